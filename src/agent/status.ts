@@ -138,6 +138,7 @@ function statusInput(view: NodeView, { bootstrapInToken, nextCallInMs }: StatusS
     overlay: view.overlay,
     k3s: view.k3sObservation,
     k3sCondition: view.k3s?.condition,
+    isRidOfSecrets: view.isRidOfSecrets,
     k3sFailure: view.k3sFailure,
     settleAt:
       founding?.kind === 'waiting' && founding.waiting.for === 'time' ? view.now + view.holdMs : undefined,

@@ -171,6 +171,7 @@ export class ClusterNode {
       overlay: this.#reach.overlay,
       k3s: this.#execution.decision,
       k3sObservation: this.#execution.observation,
+      isRidOfSecrets: this.#execution.isRidOfSecrets,
       k3sFailure: this.#execution.lastFailure,
       statements: this.#words.all(),
       refusals: this.#refusals.all(this.#moment.now),

@@ -109,7 +109,8 @@ function secretsOn(lab: Lab, host: string, secrets: readonly Secret[]): readonly
 }
 
 async function nothingIsLeft(lab: Lab, host: string, secrets: readonly Secret[]): Promise<void> {
-  expect(secretsOn(lab, host, secrets)).toEqual([])
+  const left = secretsOn(lab, host, secrets)
+  expect(left, left.join(', ')).toEqual([])
   const { stdout } = await lab.exec(host, ['sh', '-c', 'cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ'])
   expect(stdout).toContain('muster')
   expect(secrets.filter(({ text }) => stdout.includes(text))).toEqual([])

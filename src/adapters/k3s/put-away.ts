@@ -27,10 +27,11 @@ export async function putAway(layout: K3sLayout, byPlan: boolean, now: Date): Pr
   for (const name of await namesIn(agent)) {
     if (/\.(crt|key|kubeconfig)$/.test(name)) await rm(join(agent, name))
   }
-  for (const path of [...ownedPaths, nodePasswordPath]) {
+  await rm(kubeconfig, { force: true })
+  // muster's own files go last: while one of them is there, this is tried again after a crash.
+  for (const path of [nodePasswordPath, ...ownedPaths]) {
     await rm(join(root === '' ? '/' : root, path), { force: true })
   }
-  await rm(kubeconfig, { force: true })
 }
 
 /** A server that once was an agent must not keep the agent's list of servers (k3s docs, role change). */

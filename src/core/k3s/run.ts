@@ -253,9 +253,10 @@ function outdated(input: SeenInput, change: UnitChange, outcome: Outcome): K3sDe
 function retire(input: SeenInput, record: K3sRecord): K3sDecision {
   const { observation } = input
   const reason = 'this node has no place in the plan'
-  const hasFiles = observation.configured !== '' || observation.caHash !== ''
+  // Also for the record alone: the end of this step shows that the disk has the record without secrets.
+  const hasSecrets = observation.configured !== '' || observation.caHash !== '' || record.secrets !== null
   const steps: K3sDecision['steps'] =
-    hasFiles && !observation.hasEtcdData
+    hasSecrets && !observation.hasEtcdData
       ? [{ kind: 'clear', reason, byPlan: false }]
       : unitAlive(observation)
         ? [{ kind: 'stop' }]

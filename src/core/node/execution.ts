@@ -1,5 +1,5 @@
 import type { Effect } from '../effect.ts'
-import type { K3sDecision, K3sInput, EtcdMemberList } from '../k3s/decision.ts'
+import type { K3sDecision, K3sInput } from '../k3s/decision.ts'
 import { decideK3s } from '../k3s/decide.ts'
 import { isSettledWorker } from '../k3s/decision.ts'
 import { choicesOfCharter } from '../k3s/charter-choices.ts'
@@ -11,7 +11,7 @@ import type { K3sObservation, K3sSecrets, K3sStepResult, K3sUnseen } from '../k3
 import type { Chain } from '../consensus/chain.ts'
 import { decodeTree } from '../model/codec.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
-import type { MemberRecord, MembershipView, MemberView } from '../model/member.ts'
+import type { MemberRecord, MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type {
   Message,
@@ -23,9 +23,8 @@ import type {
 import { sameData } from '../model/same-data.ts'
 import type { EtcdMember, InitialisedStatement } from '../model/statement.ts'
 import { Memo } from '../model/memo.ts'
-import type { Heeded } from './heeded.ts'
-import { heededUnder } from './heeded.ts'
 import { Newcomer } from './newcomer.ts'
+import { type Noticed, Notices } from './noticed.ts'
 import { StepRetry } from './step-retry.ts'
 
 /** After its record first shows that k3s must renew its certificates, a node waits this long with the restart. */
@@ -69,18 +68,6 @@ export interface ExecutionSurroundings {
 export interface ExecutionStep {
   readonly effects: readonly Effect[]
   readonly decision: K3sDecision | undefined
-}
-
-/** What the local k3s depends on, of the records of others and the connections to them. */
-interface Noticed {
-  readonly aliveServers: readonly NodeId[]
-  readonly haltedServers: readonly NodeId[]
-  /** Ready, and connected. */
-  readonly serving: readonly NodeId[]
-  /** Connected servers and voters: they can be asked. */
-  readonly connected: readonly NodeId[]
-  /** etcd's members as the records of other nodes list them, with the generation that each node held. */
-  readonly lists: readonly EtcdMemberList[]
 }
 
 const nothingNew: ExecutionStep = { effects: [], decision: undefined }
@@ -128,9 +115,7 @@ export class Execution {
   #decision: K3sDecision | undefined
   #decidedUnder: ClusterPlan | undefined
   readonly #looked = new Memo<ExecutionStep>()
-  readonly #noticed = new Memo<Noticed>()
-  readonly #heeded = new Memo<Heeded>()
-  readonly #near = new Memo<readonly NodeId[]>()
+  readonly #notices = new Notices()
   readonly #restartDue = new Memo<boolean>()
   readonly #activeGrants = new Memo<readonly number[]>()
   readonly #removed = new Memo<ReadonlySet<string>>()
@@ -165,6 +150,14 @@ export class Execution {
   /** Why the last step failed; empty if it did not. */
   get lastFailure(): string {
     return this.#lastFailure
+  }
+
+  /**
+   * Whether the node has no secret of its cluster, and the last observation shows the disk as it is. A step begins only
+   * when the record is written, so after the step that clears, this holds for the record on the disk too.
+   */
+  get isRidOfSecrets(): boolean {
+    return !this.#busy && this.#fresh && (this.#record?.secrets ?? null) === null
   }
 
   /** Takes an observation that began under this generation. Returns whether it shows anything new. */
@@ -270,7 +263,7 @@ export class Execution {
   decide(around: ExecutionSurroundings, now: Instant): ExecutionStep {
     let step = nothingNew
     const { chain, view, own, overlayUp, initialised } = around
-    const noticed = this.#notice(around, now)
+    const noticed = this.#notices.of(around, now < this.#listensUntil, now)
     const endSoon = (this.#observation?.certificatesEnd ?? 'later') !== 'later'
     this.#renewsAt = endSoon ? (this.#renewsAt ?? now + announceMs) : undefined
     const isRemoved = this.#observation?.tombstone === true
@@ -323,39 +316,6 @@ export class Execution {
       const tries = before === undefined ? 0 : before.tries + (before.for === server ? 0 : 1)
       this.#serverWait = { for: server, serves, since: now, tries }
     }
-  }
-
-  /** Picks out what matters here of the other nodes. The same object as long as none of it changes. */
-  #notice({ chain, view, self, connected }: ExecutionSurroundings, now: Instant): Noticed {
-    const before = this.#noticed.last
-    const isListening = now < this.#listensUntil
-    return this.#noticed.of(now, [chain.newest, view, connected, isListening], () => {
-      const plan = chain.newest?.plan
-      const { servers, needed } = this.#heeded.of(now, [plan], () => heededUnder(plan))
-      const aliveServers: NodeId[] = []
-      const haltedServers: NodeId[] = []
-      const serving: NodeId[] = []
-      const lists: EtcdMemberList[] = []
-      const heard: NodeId[] = []
-      const concerned = ({ record }: MemberView): boolean =>
-        record.etcd.length > 0 || servers.has(record.nodeId)
-      for (const { record, liveness } of plan === undefined ? [] : view.members.filter(concerned)) {
-        const { nodeId: from, etcd: members } = record
-        if (members.length > 0 && from !== self && record.plan.clusterId === plan?.header.clusterId)
-          lists.push({ from, generation: record.plan.generation, members, isOld: liveness === 'dead' })
-        if (!servers.has(from)) continue
-        heard.push(from)
-        // A leaving server serves until another one has its role.
-        if (liveness === 'alive' || (liveness === 'left' && connected.includes(from))) aliveServers.push(from)
-        if (record.phase === 'stopped') haltedServers.push(from)
-        const isReady = record.phase === 'k3s-ready' || record.phase === 'k3s-outdated'
-        if (isReady && connected.includes(from)) serving.push(from)
-      }
-      if (isListening) aliveServers.push(...[...servers].filter((id) => !heard.includes(id)))
-      const known = this.#near.of(now, [connected, needed], () => connected.filter((id) => needed.has(id)))
-      const noticed = { aliveServers, haltedServers, serving, connected: known, lists }
-      return before !== undefined && sameData(before, noticed) ? before : noticed
-    })
   }
 
   /** Whether k3s is due for a restart: then it waits for its turn among all nodes, workers included. */

@@ -104,6 +104,8 @@ export interface NodeView {
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sDecision | undefined
   readonly k3sObservation: K3sObservation | undefined
+  /** Its state has no password of the cluster, and no step is under way that could write one. */
+  readonly isRidOfSecrets: boolean
   readonly k3sFailure: string
   readonly statements: readonly SignedStatement[]
   readonly refusals: readonly Refusal[]

@@ -118,14 +118,10 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   )
 }
 
-/** Whether k3s still has the files with which it joins the cluster; false if nobody is to delete them. */
-function hasK3sFiles({ k3s, k3sCondition }: StatusInput): boolean {
-  return (
-    k3s !== undefined &&
-    k3s.configured !== '' &&
-    k3sCondition !== undefined &&
-    !isHalt({ condition: k3sCondition })
-  )
+/** Whether this machine may still have what it joined the cluster with; false if nobody is to delete it. */
+function mayHaveSecrets({ k3s, k3sCondition, isRidOfSecrets }: StatusInput): boolean {
+  if (k3sCondition === undefined || isHalt({ condition: k3sCondition })) return false
+  return !isRidOfSecrets || (k3s?.configured ?? '') !== ''
 }
 
 /** Whether a leaving node is out of the cluster; empty for a node that stays. */
@@ -133,7 +129,7 @@ export function departed(input: StatusInput): readonly ConditionDraft[] {
   if (own(input)?.record.left !== true) return []
   const body = input.plan?.plan.body
   const assignment = body?.assignments.find((one) => one.nodeId === input.self)
-  if (assignment === undefined && hasK3sFiles(input)) {
+  if (assignment === undefined && mayHaveSecrets(input)) {
     const message = 'This node has left the cluster: it stops k3s, and deletes what it joined with.'
     return [draft('Departed', 'false', 'Ending', message, 'Keep the agent running until then.')]
   }

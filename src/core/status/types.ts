@@ -102,6 +102,8 @@ export interface StatusInput {
   readonly k3s: K3sObservation | undefined
   /** The condition that the decision about k3s came with; it has a hint if k3s has halted. */
   readonly k3sCondition: K3sDecision['condition'] | undefined
+  /** Its state has no password of the cluster, and no step is under way that could write one. */
+  readonly isRidOfSecrets: boolean
   /** Why the last step of running k3s failed; empty: it did not. */
   readonly k3sFailure: string
   /** When voting on a charter is enabled; with `auto`, only if no new machine appears until then. */

@@ -8,7 +8,7 @@ import type { EtcdMember } from '../../../src/core/model/statement.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
 import { flagsKeyOf } from '../../../src/core/k3s/restart.ts'
 import { Execution } from '../../../src/core/node/execution.ts'
-import { after, member, planOf, recordOf, secrets } from '../k3s/support.ts'
+import { after, blank, member, planOf, recordOf, secrets } from '../k3s/support.ts'
 
 const members: readonly EtcdMember[] = ['n1', 'n2', 'n3'].map((node) => member(node))
 
@@ -103,6 +103,29 @@ it('says nothing new between a step and the next look: others count on what it s
   })
   execution.result({ kind: 'done', step: 'configure' }, 0)
   expect(execution.decide(around, 1)).toEqual({ effects: [], decision: undefined })
+})
+
+it('is rid of its secrets only when the step is over that began after they were forgotten', () => {
+  const asWorker = atGeneration(2, ['n2'])
+  const { plan } = asWorker.chain.newest!
+  const assignments = plan.body.assignments.filter(({ nodeId }) => nodeId !== 'n1')
+  const retired = { plan: { ...plan, body: { ...plan.body, assignments } } }
+  const out = { ...asWorker, chain: { ...asWorker.chain, newest: retired } as unknown as Chain }
+  // A former server: the step that has put its data away knew it as a worker, which needs a password.
+  const record = recordOf(plan, { secrets: { ...secrets, serverPassword: '' }, role: 'server' })
+  const execution = new Execution(record, 'b0', 0)
+  execution.observed(blank, 2)
+  expect(execution.isRidOfSecrets).toBe(false)
+  expect(execution.decide(out, 0).effects).toMatchObject([
+    { kind: 'persist', writes: [{ value: { secrets: null } }] },
+    { kind: 'k3s', step: { kind: 'clear' } },
+  ])
+  expect(execution.isRidOfSecrets).toBe(false)
+  execution.result({ kind: 'done', step: 'clear' }, 0)
+  expect(execution.isRidOfSecrets).toBe(false)
+  execution.observed(blank, 2)
+  expect(execution.decide(out, 1).effects).toEqual([])
+  expect(execution.isRidOfSecrets).toBe(true)
 })
 
 it('waits longer with each failure of a step, but not when something has changed', () => {

@@ -414,7 +414,10 @@ describe('a node that leaves', () => {
     // Until its secrets are deleted, even if k3s has not heard yet that it is to end. A k3s that halted deletes nothing.
     for (const reason of ['InProgress', 'Waiting', 'Ready']) expect(endingWith(reason)).toBe('Ending')
     expect(endingWith('ForeignData')).toBe('Retired')
-    const out = statusOf(inputOf(site, { ...gone, k3s: { ...k3s, configured: '' }, k3sCondition }))
+    const withoutFiles = { ...gone, k3s: { ...k3s, configured: '' }, k3sCondition }
+    const unsure = statusOf(inputOf(site, { ...withoutFiles, isRidOfSecrets: false }))
+    expect(unsure.conditions.find(({ type }) => type === 'Departed')?.reason).toBe('Ending')
+    const out = statusOf(inputOf(site, withoutFiles))
     expect(out.waiting).toEqual([])
     expect(out.conditions.find(({ type }) => type === 'Departed')).toMatchObject({
       status: 'true',

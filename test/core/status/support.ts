@@ -89,6 +89,7 @@ export function inputOf(site: Site, change: Partial<StatusInput> = {}): StatusIn
     overlay,
     k3s,
     k3sCondition: undefined,
+    isRidOfSecrets: true,
     k3sFailure: '',
     settleAt: undefined,
     ...change,
