@@ -112,7 +112,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       const all = heard.get(to.index) ?? []
       heard.set(to.index, [...all, { subjects, clusterId, signer, turn: to.turns }])
     },
-    sent: (_serial, from, to, message) => {
+    sent: (serial, from, to, message) => {
+      if (world().network.isEcho(serial)) return
       if (isBanned(from, to.identity?.id))
         broken('S20', from, `sends ${message.kind} to a node that it knows to be banned`)
       if (!isStranger(to) || forGuests.has(message.kind) || world().liars.includes(from.index)) return

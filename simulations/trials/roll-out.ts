@@ -3,6 +3,7 @@ import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Rollout } from '../../src/core/model/rollout.ts'
 import { outlookOf } from '../../src/core/planner/outlook.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
+import type { Machine } from '../world/machine.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
 import type { TrialSite } from './site.ts'
@@ -24,7 +25,7 @@ export function rollOutEnds(site: TrialSite, time: TrialTime): TrialOutcome {
   const isQuiet = waitUntil(time, endsWithinMs, () => {
     const disks = machines.map(({ index }) => systems.diskOf(index))
     const state = JSON.stringify([site.plan?.header.generation, disks])
-    if (state !== last) since = time.now()
+    if (state !== last || site.machines.some(isFarAhead)) since = time.now()
     last = state
     return time.now() >= since + quietMs
   })
@@ -40,6 +41,12 @@ export function rollOutEnds(site: TrialSite, time: TrialTime): TrialOutcome {
   if (plan === undefined || rollout === undefined) return notMade
   const end = endOf(site, plan, rollout)
   return 'flaw' in end ? broken(end.flaw) : { kind: 'well', seen: end.seen }
+}
+
+/** A member that lied has driven this voter's ballots far ahead: the others catch up by one leap with each try. */
+function isFarAhead({ core }: Machine): boolean {
+  const { nextAttemptAt, refusals = [] } = core?.view().consensus ?? {}
+  return nextAttemptAt !== undefined && refusals.some(({ reason }) => reason === 'BallotLeaps')
 }
 
 type End = { readonly seen: CoverageName } | { readonly flaw: string }

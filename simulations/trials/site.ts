@@ -105,7 +105,10 @@ export class TrialSite {
     const { plan, machines } = this
     const isAtWork = (machine: Machine): boolean =>
       machine.isOn && machine.core?.view().own.phase !== 'stopped'
-    return plan?.header.phase === 'active' && plan.header.openChange !== null && machines.every(isAtWork)
+    if (plan?.header.phase !== 'active' || plan.header.openChange === null) return false
+    // A clone is not among those that were healed.
+    const concerned = this.holder(plan.header.openChange.node)
+    return machines.every(isAtWork) && (concerned === undefined || isAtWork(concerned))
   }
 
   /** The number of an order that a healed machine has accepted and kept, and that no plan has taken in or overtaken. */
@@ -116,8 +119,9 @@ export class TrialSite {
     return open.find(([, id]) => this.keeps(id))?.[0]
   }
 
-  /** Whether this node still has the disk with which it accepted an order. */
+  /** Whether this node still has the disk with which it accepted an order, and others listen to it. */
   keeps(id: NodeId): boolean {
+    if (this.world.gatekeeper.banned.has(id)) return false
     return this.machines.some(({ index, identity }) => identity?.id === id && !this.world.damaged.has(index))
   }
 

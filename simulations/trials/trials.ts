@@ -1,3 +1,4 @@
+import { isUntried } from '../../src/core/planner/spares.ts'
 import type { Trial } from '../plan/plan.ts'
 import { machineIsBanned, secretIsReplaced } from './access.ts'
 import { clusterIsReset, nodeIsDeleted } from './by-hand.ts'
@@ -192,6 +193,9 @@ function successorHalts(site: TrialSite, time: TrialTime): TrialOutcome {
   if (waitUntil(time, withinMs, isReplaced)) return { kind: 'well', seen: 'halted successor replaced' }
   // Its k3s was already starting, and runs without the binary.
   if (site.etcd?.members.some(({ machine }) => machine === halted.index) === true) return notMade
+  // The others have failed before, and the last one goes on trying.
+  const { plan: newest = plan } = site
+  if (!halted.core?.glance().membership.members.some((member) => isUntried(member, newest))) return notMade
   const text = `a server that cannot join is not replaced after ${withinMs / 1_000} s`
   return { kind: 'broken', invariant: 'L3', text }
 }
