@@ -40,7 +40,7 @@ export interface InstallerComponents {
   readKeys(paths: readonly string[]): Promise<VerifySignature>
   /** The same for keys that are at hand, in PEM. */
   trustKeys(keys: readonly string[]): VerifySignature
-  openEntries(directory: string, options: { readonly dropCaches: boolean }): BootEntries
+  openEntries(directory: string): BootEntries
   openText(path: string): TextFile
   /** `variables`: where efivarfs is mounted; `file`: the loader's own. */
   openLoader(places: { readonly variables: string; readonly file: string }): LoaderMemory
@@ -61,7 +61,7 @@ export function createInstaller(): InstallerComponents {
     openSource: openImageSource,
     readKeys: readImageKeys,
     trustKeys: trustImageKeys,
-    openEntries: (directory, { dropCaches }) => createBootEntries({ directory, dropCaches }),
+    openEntries: (directory) => createBootEntries({ run }, { directory }),
     openText: createTextFile,
     openLoader: ({ variables, file }) =>
       createLoaderMemory({ run }, { variables, file: createTextFile(file) }),

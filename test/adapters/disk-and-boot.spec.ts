@@ -10,6 +10,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statfsSync,
   symlinkSync,
   truncateSync,
   writeFileSync,
@@ -118,12 +119,16 @@ describe('port DiskTarget', () => {
   })
 })
 
+/** Its number for `statfs`. */
+const tmpfs = 0x01_02_19_94
+
 describe('port BootEntries', () => {
   describe('a directory', () => {
     it.each(bootEntriesSuite)('$name', ({ run }) =>
       expect(
         run({
-          open: async () => createBootEntries({ directory: join(directory, 'EFI/Linux'), dropCaches: false }),
+          open: async () =>
+            createBootEntries({ run: runProgram }, { directory: join(directory, 'EFI/Linux') }),
         }),
       ).resolves.toBeUndefined(),
     )
@@ -139,13 +144,26 @@ describe('port BootEntries', () => {
   it('says that it is full where a write finds no room', async () => {
     // Every write to that device fails as on a full file system.
     symlinkSync('/dev/full', join(directory, 'full.part'))
-    const entries = createBootEntries({ directory, dropCaches: false })
+    const entries = createBootEntries({ run: runProgram }, { directory })
     const content = Readable.from([Buffer.alloc(4_096)])
     await expect(entries.write('full.part', content)).rejects.toMatchObject({ code: 'ERR_ESP_FULL' })
   })
 
+  it('reads from the disk what it has written, and leaves the cache of other files alone', async (context) => {
+    context.skip(statfsSync(directory).type === tmpfs, 'the directory for temporary files has no disk')
+    context.skip(spawnSync('fincore', ['--version']).status !== 0, 'fincore is not installed')
+    const bytes = Buffer.alloc(65_536, 1)
+    writeFileSync(join(directory, 'other'), bytes, { flush: true })
+    const entries = createBootEntries({ run: runProgram }, { directory })
+    await entries.write('entry', Readable.from([bytes]))
+    await entries.sync()
+    const cached = (name: string): string =>
+      spawnSync('fincore', ['-nbro', 'RES', join(directory, name)], { encoding: 'utf8' }).stdout.trim()
+    expect([cached('entry'), cached('other')]).toEqual(['0', '65536'])
+  })
+
   it('takes no name that leads elsewhere', async () => {
-    const entries = createBootEntries({ directory, dropCaches: false })
+    const entries = createBootEntries({ run: runProgram }, { directory })
     for (const name of ['../x', 'a/b', '', '.x']) await expect(entries.read(name)).rejects.toThrow('name')
   })
 })

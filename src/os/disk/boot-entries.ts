@@ -1,5 +1,6 @@
 import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { RunProgram } from '../../core/ports.ts'
 import type { BootEntries } from '../ports.ts'
 import { MusterError } from '../../errors.ts'
 import { exists, syncPath } from '../../files.ts'
@@ -10,12 +11,13 @@ const unsyncedBytesMax = 8 * 1_024 * 1_024
 export interface BootEntriesInit {
   /** The directory on the mounted ESP. */
   readonly directory: string
-  /** Drop the kernel's caches at each `sync`, to read files back from the disk. Slows the machine for a moment. */
-  readonly dropCaches: boolean
 }
 
 /** Port `BootEntries` on a mounted file system. Throws ERR_ESP_FULL, ERR_DISK. */
-export function createBootEntries({ directory, dropCaches }: BootEntriesInit): BootEntries {
+export function createBootEntries(
+  { run }: { readonly run: RunProgram },
+  { directory }: BootEntriesInit,
+): BootEntries {
   const written = new Set<string>()
   const path = (name: string): string => {
     if (name.includes('/') || name === '' || name.startsWith('.'))
@@ -74,22 +76,19 @@ export function createBootEntries({ directory, dropCaches }: BootEntriesInit): B
     sync: () =>
       guarded(directory, async () => {
         for (const name of written) await syncPath(path(name))
-        written.clear()
         await syncPath(directory)
-        if (dropCaches) await dropCachesOfKernel()
+        for (const name of written) await uncache(run, path(name))
+        written.clear()
       }),
   }
 }
 
-/** Drops clean pages from memory. Where that is not allowed, files may be read back from memory, not from the disk. */
-async function dropCachesOfKernel(): Promise<void> {
-  try {
-    const file = await open('/proc/sys/vm/drop_caches', 'w')
-    await file.writeFile('1')
-    await file.close()
-  } catch {
-    // Not allowed, for example in a container.
-  }
+/**
+ * Drops a file from the kernel's cache, so that it is read back from the disk. That of other files stays: etcd and k3s run
+ * from it, and would stand still while they are read again. If this fails, the file may be read back from memory.
+ */
+async function uncache(run: RunProgram, path: string): Promise<void> {
+  await run(['dd', `if=${path}`, 'iflag=nocache', 'count=0']).catch(() => undefined)
 }
 
 async function guarded<T>(directory: string, work: () => Promise<T>): Promise<T> {

@@ -51,10 +51,7 @@ export function recordsOfMachine(
   root: string,
 ): Omit<InstalledComponents, 'disk'> {
   return {
-    // With a directory in place of a machine, the kernel is shared with other programs, and its caches must stay.
-    entries: installer.openEntries(join(root, systemPaths.esp, espPaths.entries), {
-      dropCaches: root === '',
-    }),
+    entries: installer.openEntries(join(root, systemPaths.esp, espPaths.entries)),
     records: installer.openText(join(root, systemPaths.config, configPaths.images)),
     knownEpochs: async () => [(await readRelease(root)).epoch, await readInstalledEpoch(root)],
   }

@@ -193,7 +193,7 @@ describe.skipIf(missing.length > 0)(`on a plain file${skipNote(missing.join(', '
         join(esp, name),
       )
     }
-    const entries = installer.openEntries(esp, { dropCaches: false })
+    const entries = installer.openEntries(esp)
     const records = installer.openText(join(directory, 'config', 'images.json'))
     const kept = { records, knownEpochs: async () => [1] }
     await bless({ entries, ...kept }, bootOf(one, 'a'), 1)

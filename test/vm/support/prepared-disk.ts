@@ -80,7 +80,7 @@ muster:
       must('mcopy', '-n', '-i', esp, `::/${espPaths.entries}/*`, directory)
       const record = join(scratch, configPaths.images)
       writeFileSync(record, must('debugfs', '-R', `cat /${configPaths.images}`, config))
-      const entries = installer.openEntries(directory, { dropCaches: false })
+      const entries = installer.openEntries(directory)
       const kept = { records: installer.openText(record), knownEpochs: async () => [] }
       await bless({ entries, ...kept }, boot, 0)
       if (next !== undefined) {
