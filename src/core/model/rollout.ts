@@ -111,12 +111,22 @@ export type ReleaseState =
 export interface ShownRelease {
   /** Serial of the order that it speaks of. */
   readonly serial: number
-  readonly state: ReleaseState
+  /** `resting`: it has everything, could not use its last turn, and asks for no other one for a while. */
+  readonly state: ReleaseState | 'resting'
   /** For people. */
   readonly detail: string
 }
 
-const states: readonly string[] = ['getting', 'ready', 'trial', 'done', 'refused', 'unable', 'foreign']
+const states: readonly string[] = [
+  'getting',
+  'ready',
+  'resting',
+  'trial',
+  'done',
+  'refused',
+  'unable',
+  'foreign',
+]
 const detailMax = 200
 
 /** A reason or a detail as others read it: one short line. */
@@ -138,7 +148,7 @@ export function shownRelease(
 ): ShownRelease | undefined {
   const [, of, state, detail = ''] = /^(\d{1,16}) ([a-z]+)(?: (.*))?$/.exec(specKeys['rollout'] ?? '') ?? []
   if (Number(of) !== serial || state === undefined || !states.includes(state)) return undefined
-  return { serial, state: state as ReleaseState, detail }
+  return { serial, state: state as ShownRelease['state'], detail }
 }
 
 /** The result of the operator's check, under the key `check`. */
@@ -182,6 +192,7 @@ export interface SystemIntent {
 
 /** How far the system is with the last intent that it took. A new one after each intent, and when something changes. */
 export interface SystemReport extends ShownRelease {
+  readonly state: ReleaseState
   /** `number` of that intent. */
   readonly answers: number
   /**

@@ -25,9 +25,6 @@ const lateMs = 60_000
 /** Such a machine rests before it asks for another turn, longer each time: others must get theirs meanwhile. */
 const restMsMax = 3_600_000
 
-/** What a machine shows that has everything, and could not use its turn. */
-const resting = { state: 'getting', detail: 'it could not restart when it had its turn, and waits' } as const
-
 /** The last turn that was over for this node: it never restarts by that one again. */
 interface EndedTurn {
   readonly turn: number
@@ -199,7 +196,7 @@ export class Releases {
     const { restsUntil } = this.#unused
     const rests = report.state === 'ready' && this.#context.moment.now < restsUntil
     if (rests) this.#nextAt = Math.min(this.#nextAt, restsUntil)
-    const shown = rests ? { ...report, ...resting } : report
+    const shown = rests ? ({ ...report, state: 'resting' } as const) : report
     return {
       ...(report.serial === serial ? { rollout: writeShown(shown) } : {}),
       ...(report.check?.since === since ? { check: writeCheck(report.check) } : {}),

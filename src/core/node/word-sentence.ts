@@ -43,7 +43,7 @@ export function wordSentence(word: Word): string {
       return `order ${word.serial}: ${[word.image, word.config].flatMap((one) => one?.version ?? []).join(' and ') || 'nothing'} for all machines`
     case 'turn-over':
       return word.fault === ''
-        ? 'this machine has restarted for the roll-out and is well'
+        ? 'the roll-out need not wait for this machine any more'
         : `this machine went back to what it had: ${word.fault}`
     case 'ban':
       return `order: ${word.subjects.map(shortId).join(', ')} out at once and for good`

@@ -84,7 +84,7 @@ export function deedSentence(deed: Deed): string {
       return deed.isPaused ? `${what}, but not now: the roll-out is paused.` : `${what}.`
     }
     case 'turns-over':
-      return `${named(deed.nodes)} ${deed.nodes.length === 1 ? 'has' : 'have'} restarted.`
+      return `The turn of ${named(deed.nodes)} to restart is over.`
     case 'turn-failed':
       return `The roll-out is halted: ${shortId(deed.node)} went back to what it had: ${deed.fault}.`
     case 'turns-given':

@@ -1,6 +1,6 @@
 import type { NodeId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
-import type { ReleaseState, Rollout, RolloutSettings } from '../model/rollout.ts'
+import type { Rollout, RolloutSettings, ShownRelease } from '../model/rollout.ts'
 import { hasTarget, rolloutOf, shownRelease } from '../model/rollout.ts'
 import { isPresent } from '../planner/context.ts'
 import type { StatusInput } from './types.ts'
@@ -9,7 +9,7 @@ import type { StatusInput } from './types.ts'
 
 /** How far one machine is: what it says, or what the others see of it. */
 export type RolloutProgress =
-  | ReleaseState
+  | ShownRelease['state']
   /** It has not said anything about this order yet. */
   | 'silent'
   /** It is off, and gets the release when it comes back. */
@@ -79,6 +79,8 @@ export function awaitedBy({ progress, detail }: Pick<RolloutMachine, 'progress' 
       return `the rest of it${because}`
     case 'ready':
       return 'its turn: it has everything'
+    case 'resting':
+      return 'another turn: it could not use the last one'
     case 'restarting':
       return 'its restart'
     case 'trial':

@@ -194,9 +194,16 @@ function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
   const { machines, name } = scene
   const own = machines.filter(({ nodeId }) => nodes.includes(nodeId))
   const active = own.filter(({ progress }) => !['off', 'unable', 'refused'].includes(progress))
-  if (active.length > 0) {
-    const text = `until ${listed(active.map(({ nodeId }) => name(nodeId)))} ${active.length === 1 ? 'has' : 'have'} received it`
+  const getting = active.filter(({ progress }) => progress !== 'resting')
+  if (getting.length > 0) {
+    const text = `until ${listed(getting.map(({ nodeId }) => name(nodeId)))} ${getting.length === 1 ? 'has' : 'have'} received it`
     return { reason: 'Getting', text, isCalm: true }
+  }
+  if (active.length > 0) {
+    const text = `a while, since ${listed(active.map(({ nodeId }) => name(nodeId)))} could not use the last turn`
+    const hint =
+      'A machine restarts only if it hears the voters, finds the other servers ready, and its clock is within the window.'
+    return { reason: 'TurnUnused', text, isCalm: true, hint }
   }
   const names = own.map(({ nodeId }) => name(nodeId))
   const why = own.map(({ nodeId, progress, detail }) =>

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
-import type { ReleaseState, RolloutSettings } from '../../../src/core/model/rollout.ts'
+import type { ShownRelease, RolloutSettings } from '../../../src/core/model/rollout.ts'
 import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollout.ts'
 import type { RolloutNews } from '../../../src/core/status/rollout.ts'
 import { ownRollout } from '../../../src/core/status/rollout-machine.ts'
@@ -33,7 +33,7 @@ class Rolling extends Site {
     for (const id of nodes(5)) this.show(id, 'ready')
   }
 
-  show(id: NodeId, state: ReleaseState, detail = ''): void {
+  show(id: NodeId, state: ShownRelease['state'], detail = ''): void {
     this.set(id, { specKeys: { rollout: writeShown({ serial: 1, state, detail }) } })
   }
 
@@ -191,5 +191,17 @@ it('names machines that are off, that cannot have it, and that somebody else upg
     state: 'waiting',
     reason: 'ServerCannot',
     hint: expect.stringContaining(`--without ${site.name(site.servers()[0]!)}`),
+  })
+})
+
+it('does not say of a machine that gave its turn back that it lacks the image', () => {
+  const site = new Rolling()
+  for (const id of site.servers()) site.show(id, 'done')
+  site.show(site.servers()[0]!, 'resting')
+  const name = site.name(site.servers()[0]!)
+  expect(site.news).toMatchObject({
+    state: 'going',
+    reason: 'TurnUnused',
+    message: `${name} is next to restart for image 0.3.0. It waits a while, since ${name} could not use the last turn.`,
   })
 })
