@@ -8,16 +8,18 @@ import { expect, it } from 'vitest'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { levelMax } from '../../src/core/model/level.ts'
 import { rolesOf, timeFactor } from '../support/site.ts'
-import { versionOf } from './support/images.ts'
+import { isoOf, versionOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
 import { reached, vmStatuses } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { longestSilence, observers } from './support/observer.ts'
 import { releasedSource } from '../lab/support/release.ts'
 import { releasedIso } from './support/released-iso.ts'
-import { becomesGood, readSlots, runningVersion, withMedium } from './support/slots.ts'
+import { becomesGood, readSlots, restart, runningVersion, withMedium } from './support/slots.ts'
 
 const names = ['m1', 'm2', 'm3']
+// Today's image comes first: its build makes the signing key.
+if (!isSkipped) isoOf('a')
 const iso = isSkipped ? undefined : releasedIso()
 const lacks = iso === undefined && !isSkipped ? ' (SKIPPED: this checkout lacks the history)' : ''
 
@@ -28,23 +30,23 @@ it.skipIf(iso === undefined)(
   `one order upgrades a site of muster 0.1.0${skipNote}${lacks}`,
   async () => {
     const keys = mkdtempSync(join(tmpdir(), 'muster-login-'))
-    const login_ = join(keys, 'login')
-    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'test', '-f', login_])
-    const more = `${login(readFileSync(`${login_}.pub`, 'utf8'))}${observers}`
+    const loginKey = join(keys, 'login')
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'test', '-f', loginKey])
+    const more = `${login(readFileSync(`${loginKey}.pub`, 'utf8'))}${observers}`
     try {
       const test = async (lab: VmLab): Promise<void> => {
         await reached(lab, 'ready', 600)
         const roles = rolesOf(await vmStatuses(lab))
         const byHand = 'muster upgrade --source dir:/run/upgrade/muster'
         expect(await withMedium(lab, 'm1', 'a', byHand)).toMatchObject({ code: 0 })
-        await lab.exec('m1', ['systemctl', 'reboot', '--no-block'])
+        await restart(lab, 'm1')
         await becomesGood(lab, 'm1', 'a', 2)
         await reached(lab, 'ready', 240)
 
         const operator = join(lab.state.directory, 'operator.key')
         for (const [name, path] of [
           ['operator', operator],
-          ['login', login_],
+          ['login', loginKey],
         ] as const) {
           const keep = ['sh', '-c', `umask 077; cat >/config/${name}.key`]
           expect(await lab.exec('m1', keep, { input: readFileSync(path, 'utf8') })).toMatchObject({ code: 0 })
@@ -52,21 +54,20 @@ it.skipIf(iso === undefined)(
         const orderedAt = Math.round(Date.now() / 1_000)
         const order =
           'muster upgrade --site dir:/run/upgrade/muster --key /config/operator.key --ssh-key /config/login.key'
-        const { code, said } = await withMedium(
-          lab,
-          'm1',
-          'a',
-          `${order} >/persist/order 2>&1 || { cat /persist/order; exit 1; }; cat /persist/order`,
-          1_200,
-        )
+        // Whoever looks into the machine meanwhile can read how far it is.
+        const noted = `${order} >/persist/order 2>&1 || { cat /persist/order; exit 1; }; cat /persist/order`
+        const { code, said } = await withMedium(lab, 'm1', 'a', noted, 1_200)
         process.stdout.write(said)
         expect({ code, said }).toMatchObject({ code: 0 })
         for (const name of names) expect(runningVersion(await readSlots(lab, name))).toBe(versionOf('a'))
         const after = await vmStatuses(lab)
         expect([...after.values()].map(({ plan }) => plan?.level)).toEqual(names.map(() => levelMax))
         expect(rolesOf(after)).toEqual(roles)
-        const silence = await longestSilence(lab, orderedAt, Math.round(Date.now() / 1_000))
-        process.stdout.write(`etcd was silent for at most ${silence} s\n`)
+        const doneAt = Math.round(Date.now() / 1_000)
+        const silence = await longestSilence(lab, orderedAt, doneAt)
+        process.stdout.write(
+          `the order took ${doneAt - orderedAt} s, and etcd was silent for at most ${silence} s\n`,
+        )
       }
       await withInstalledVms({ name: 'older', nodes: 3, iso: iso ?? '', more }, test, releasedSource())
     } finally {

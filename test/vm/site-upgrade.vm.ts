@@ -25,12 +25,14 @@ const electionSecondsMax = 60
 it.skipIf(isSkipped)(
   `one order brings three machines to another image, and a bad one halts by itself${skipNote}`,
   async () => {
+    // Before the machines start, which need the processors.
+    for (const name of ['b', 'panics'] as const) isoOf(name)
     await withInstalledVms({ name: 'site', nodes: 3, iso: isoOf('a'), more: observers }, async (lab) => {
       await reached(lab, 'ready', 480)
       const roles = rolesOf(await vmStatuses(lab))
-      expect([...roles.values()]).toEqual(names.map(() => 'control-plane'))
+      expect([...roles.values()]).toEqual(names.map(() => expect.stringContaining(' control-plane ')))
       const key = readFileSync(join(lab.state.directory, 'operator.key'), 'utf8')
-      await lab.exec('m1', ['tee', '/config/operator.key'], { input: key })
+      await lab.exec('m1', ['sh', '-c', 'umask 077; cat >/config/operator.key'], { input: key })
 
       const orderedAt = seconds()
       await order(lab, 'b')

@@ -82,6 +82,8 @@ ${command}
 umount /run/upgrade`
   const { code, stdout, stderr } = await lab.exec(machine, ['sh', '-c', script], {
     timeoutMs: patienceMs(lab, seconds),
+    // An emulated machine that writes an image beside etcd is slow to answer.
+    silenceMs: patienceMs(lab, 20),
   })
   return { code, said: stdout + stderr }
 }
