@@ -24,7 +24,7 @@ interface Report {
 }
 
 /** Seconds that the README's test command took on the reference machine, where the times below were measured too. */
-const testSeconds = 265
+const testSeconds = 417
 /** A machine test starts only if it will probably end before this time, in seconds after the start. */
 const limitSeconds = 2_640
 /** Whatever still runs at this time is ended, in seconds after the start: only a very slow machine comes so far. */
