@@ -1,12 +1,18 @@
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { imageCache } from '../../../src/os/image/build.ts'
 import { releasedSource } from '../../lab/support/release.ts'
 
+const treeOfDouble = fileURLToPath(
+  new URL('../../../simulations/k3s-contract/image-tree.ts', import.meta.url),
+)
+
 /**
- * An ISO of muster 0.1.0 with the double of k3s, signed with the key of today's images. Undefined if the history of this
- * checkout does not reach back so far. The first call builds it, with a Debian root of its own.
+ * An ISO of muster 0.1.0, signed with the key of today's images. Its k3s is today's double, which cannot read the data of
+ * the older double. Undefined if the history of this checkout does not reach back so far. The first call builds it, with a
+ * Debian root of its own.
  */
 export function releasedIso(): string | undefined {
   const source = releasedSource()
@@ -17,7 +23,9 @@ export function releasedIso(): string | undefined {
   const key = join(source, '.cache/image/signing.key')
   mkdirSync(dirname(key), { recursive: true })
   copyFileSync(join(imageCache, 'signing.key'), key)
-  const flags = ['--image-version', '0.1.0', '--k3s', 'contract', '--out', output]
+  const double = join(dirname(source), 'double')
+  execFileSync(process.execPath, [treeOfDouble, double], { stdio: ['ignore', 'ignore', 'inherit'] })
+  const flags = ['--image-version', '0.1.0', '--k3s', 'contract', '--tree', double, '--out', output]
   const built = spawnSync(process.execPath, ['src/cli/main.ts', 'image', 'build', ...flags], {
     cwd: source,
     encoding: 'utf8',
