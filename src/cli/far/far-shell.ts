@@ -1,5 +1,6 @@
 import { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { MusterError } from '../../errors.ts'
 import type { Invocation } from '../command.ts'
 import type { Destination } from './destination.ts'
 import { rootCommand } from './scripts.ts'
@@ -47,6 +48,8 @@ export async function runScriptThere(
   signal.throwIfAborted()
   const failure = ssh.failure(code)
   if (failure !== undefined) throw failure
+  if (code === 255)
+    throw new MusterError('ERR_SSH', { host: destination.name, detail: 'the connection ended' })
   return { code, stdout: stdout.text, stderr: said.text }
 }
 

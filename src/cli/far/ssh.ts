@@ -60,8 +60,10 @@ export class Ssh {
     }
     if (code === farCodes.noMuster) return new MusterError('ERR_HOST_MUSTER', { host })
     if (code === farCodes.noRights) return new MusterError('ERR_HOST_RIGHTS', { host, detail: said })
-    if (code === 255 && said !== '')
-      return new MusterError('ERR_SSH', { host, detail: said.replace(/^ssh: |\.$/g, '') })
+    // On a busy computer, ssh ends long after its last words.
+    const reason = said || this.#errors.passed
+    if (code === 255 && reason !== '')
+      return new MusterError('ERR_SSH', { host, detail: reason.replace(/^ssh: |\.$/g, '') })
     this.#errors.giveBack(said)
     return undefined
   }
@@ -71,6 +73,7 @@ export class Ssh {
 class LastLine {
   readonly #to: NodeJS.WritableStream
   #held = ''
+  #passed = ''
   #timer: NodeJS.Timeout | undefined
 
   constructor(from: Readable, to: NodeJS.WritableStream) {
@@ -80,6 +83,11 @@ class LastLine {
       clearTimeout(this.#timer)
       this.#timer = setTimeout(() => this.giveBack(''), holdMs)
     })
+  }
+
+  /** The last line that was passed on. */
+  get passed(): string {
+    return this.#passed
   }
 
   /** Passes on all but the last line, and returns that one. */
@@ -96,6 +104,7 @@ class LastLine {
     clearTimeout(this.#timer)
     const text = this.#held + (line === '' ? '' : `${line}\n`)
     if (text !== '') this.#to.write(text)
+    this.#passed = text.trimEnd().split('\n').at(-1) || this.#passed
     this.#held = ''
   }
 }

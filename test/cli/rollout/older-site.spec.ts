@@ -1,6 +1,6 @@
 // Proves how machines of muster 0.1.0 get an image: through ssh, by turns, and only while the others are well. In place of
 // `ssh` stands a program that runs the scripts here, for machines that are directories; they know the commands of 0.1.0.
-// test/lab/older-site.lab.ts goes the same way with a real sshd.
+// test/vm/older-site.vm.ts goes the same way with a real sshd.
 import {
   chmodSync,
   existsSync,
@@ -58,6 +58,8 @@ const ssh = `echo "$@" | head -n1 >>"$HOME_OF_ALL/ssh"
 for last; do case $last in *@10.144.0.*) NAME=$(sed -n "\${last##*.}p" "$HOME_OF_ALL/names");; esac; done
 export NAME; own=$HOME_OF_ALL/$NAME
 [ ! -e "$own/closed" ] || { echo "Permission denied (publickey)." >&2; exit 255; }
+# On a busy computer, ssh ends long after it has said why.
+[ ! -e "$own/down" ] || { cat "$own/down" >&2; rm "$own/down"; sleep 0.5; exit 255; }
 exec sh -c "$(printf %s "$last" | sed "s#/persist#$own/persist#g; s#/run/#$own/run/#g")"`
 
 /** What muster 0.1.0 does with an image: \`staged\` and \`runs\` are files of the machine. */
@@ -76,14 +78,16 @@ case "$1 $4" in
 "upgrade --reboot")
   [ ! -e "$own/needed" ] || { rm "$own/needed"; echo "muster: m3 is missing." >&2; echo "        Wait. (ERR_SERVER_NEEDED)" >&2; exit 1; }
   [ -s "\${3#dir:}/manifest.sig" ] || exit 1
-  rm "$own/staged"; touch "$own/$(cat "$own/fate" 2>/dev/null || echo runs)";;
+  rm "$own/staged"; touch "$own/$(cat "$own/fate" 2>/dev/null || echo runs)"
+  [ ! -e "$own/late" ] || mv "$own/late" "$own/down";;
 esac`
 
 const has = (name: Name, mark: string): boolean => existsSync(join(home, name, mark))
 const mark = (name: Name, what: string, text = ''): void => writeFileSync(join(home, name, what), text)
 
 /** Machines that run the new image announce the level of its muster. The first one was upgraded by hand. */
-const levelOf = (name: Name): number => ((name === 'm1' ? !has(name, 'trial') : has(name, 'runs')) ? 2 : 1)
+const levelOf = (name: Name): number =>
+  (name === 'm1' ? !has(name, 'trial') : has(name, 'runs') && !has(name, 'down')) ? 2 : 1
 
 function status(): object {
   const level = names.every((name) => levelOf(name) === 2) ? 2 : 1
@@ -149,7 +153,7 @@ async function upgrade(
   const code = await upgradeOlderSite(
     invocation as unknown as Parameters<typeof upgradeOlderSite>[0],
     { image: image(), change: { pace, without: [], ...change } },
-    { pause: 20, look: 30, goingDown: 300, settling: 300, away: 1_000 },
+    { pause: 20, look: 30, goingDown: 300, settling: 300, away: 30_000 },
   ).catch((error: Error & { readonly code?: string }) => `${error.code}: ${error.message}`)
   const log = existsSync(join(home, 'log')) ? readFileSync(join(home, 'log'), 'utf8').trim().split('\n') : []
   return { code, said: stderr.text, log: log.filter((line) => !/slots|kubectl (get|annotate)/.test(line)) }
@@ -178,6 +182,16 @@ it('goes on where it was: what is done or staged is not done again', async () =>
   const { code, log } = await upgrade()
   expect([code, log]).toEqual([0, [...steps('m3').slice(1), ...steps('w4', 'm1')]])
 })
+
+it.each(['ssh: connect to host m2 port 22: Connection timed out\n', ''])(
+  'waits for a machine that restarts before the others miss it, where ssh says %j',
+  async (words) => {
+    mark('m2', 'late', words)
+    const { code, said } = await upgrade()
+    expect(code).toBe(0)
+    expect(said).toContain('m2 restarts.\n')
+  },
+)
 
 it('begins only when the machine that was upgraded by hand is well', async () => {
   mark('m1', 'trial')
