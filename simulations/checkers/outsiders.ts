@@ -113,7 +113,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       heard.set(to.index, [...all, { subjects, clusterId, signer, turn: to.turns }])
     },
     sent: (serial, from, to, message) => {
-      if (world().network.isEcho(serial)) return
+      if (serial === world().network.lastEcho) return
       if (isBanned(from, to.identity?.id))
         broken('S20', from, `sends ${message.kind} to a node that it knows to be banned`)
       if (!isStranger(to) || forGuests.has(message.kind) || world().liars.includes(from.index)) return

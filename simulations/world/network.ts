@@ -72,7 +72,8 @@ export class SimulatedNetwork {
   readonly #mended = new Set<string>()
   #healedCore: ReadonlySet<number> = new Set()
   #serial = 0
-  #lastEcho = 0
+  /** Serial of the last old message that the network has repeated: its sender has no part in that. */
+  lastEcho = 0
 
   constructor(plan: Plan, timeline: Timeline, endpoints: readonly Endpoint[], told: NetworkTold) {
     this.#plan = plan
@@ -245,11 +246,6 @@ export class SimulatedNetwork {
     if (this.#echoes.length > 0 && !healed) this.#echoAfter(delay, from, to, message)
   }
 
-  /** Whether the message that is sent just now is an old one that the network repeats: its sender has no part in that. */
-  isEcho(serial: number): boolean {
-    return serial === this.#lastEcho
-  }
-
   #echoAfter(delay: number, from: number, to: number, message: Message): void {
     const { now } = this.#timeline
     const echo = this.#echoes.find((one) => one.until > now && one.blocks(from, to))
@@ -257,7 +253,7 @@ export class SimulatedNetwork {
     if (echo === undefined) return
     this.#timeline.after(delay + echo.afterMs, () => {
       if (this.#endpoints[from]?.id !== id || this.#isHealed(from, to)) return
-      const serial = (this.#lastEcho = ++this.#serial)
+      const serial = (this.lastEcho = ++this.#serial)
       this.#told.sent(serial, from, to, message)
       this.#deliverAfter(0, serial, from, to, message, false)
     })
