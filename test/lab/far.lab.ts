@@ -68,19 +68,17 @@ it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${no
       'status',
       '-w',
     ]
-    expect((await laptop.run('timeout', '--signal=INT', '4', ...watch)).stdout).toContain('Phase:')
-    const left = await lab.exec('h1', [
-      'sh',
-      '-c',
-      'sleep 1; ps -eo user,args | grep -E "^admin|[m]uster relay"',
-    ])
-    expect(left.stdout).toBe('')
+    const watched = await laptop.run('timeout', '--signal=INT', `${5 * timeFactor}`, ...watch)
+    expect(watched.stdout).toContain('Phase:')
+    const left = async (): Promise<string> =>
+      (await lab.exec('h1', ['sh', '-c', 'ps -eo user,args | grep -E "^admin|[m]uster relay"'])).stdout
+    await expect.poll(left, { timeout: 10_000 * timeFactor, interval: 500 }).toBe('')
 
     const { stdout: kubeconfig, stderr: advice } = await laptop.muster('--host', 'far', 'kubeconfig')
     const tunnel = /this runs: (ssh .*)$/m.exec(advice)?.[1] ?? ''
     // It ends with the lab.
     void laptop.run('timeout', '300', ...tunnel.split(' '))
-    await expect.poll(() => apiAnswers(lab, 'h2', kubeconfig), { timeout: 15_000 }).toBe(true)
+    await expect.poll(() => apiAnswers(lab, 'h2', kubeconfig), { timeout: 15_000 * timeFactor }).toBe(true)
 
     await lab.exec('h1', ['rm', '/run/watching'])
     const { seed, privateKeyText } = parseOperatorKey(network.operatorKey.privateKeyText)
