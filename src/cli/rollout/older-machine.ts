@@ -45,6 +45,9 @@ kubectl drain "$1" --ignore-daemonsets --delete-emptydir-data --timeout="$2s"`
 const release = `[ "$(kubectl get node "$1" -o 'jsonpath={.metadata.annotations.muster/drained}')" = restart ] || exit 0
 kubectl annotate node "$1" muster/drained- >/dev/null; kubectl uncordon "$1"`
 
+/** The exit code 255 would be taken for a failure of ssh. */
+const check = `sh -c "$1" || { code=$?; exit $((code == 255 ? 1 : code)); }`
+
 const releaseMsMax = 20_000
 
 /** A machine whose muster takes no part in a roll-out. */
@@ -109,7 +112,7 @@ export class OlderMachine {
 
   /** Runs the check of the operator. Returns why it fails; undefined if it succeeds. */
   async check(command: string): Promise<string | undefined> {
-    const result = await this.#run(command)
+    const result = await this.#run(check, [command])
     return result.code === 0 ? undefined : lastError(result)
   }
 

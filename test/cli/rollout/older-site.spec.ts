@@ -240,7 +240,7 @@ it('says why a machine lets nobody in, and changes nothing', async () => {
 })
 
 it("runs the operator's check on a server before each restart", async () => {
-  const check = `echo "$NAME: check" >>"$HOME_OF_ALL/log"; [ -e "$HOME_OF_ALL/fine" ] || { touch "$HOME_OF_ALL/fine"; echo "no order came in" >&2; exit 1; }`
+  const check = `echo "$NAME: check" >>"$HOME_OF_ALL/log"; [ -e "$HOME_OF_ALL/fine" ] || { touch "$HOME_OF_ALL/fine"; echo "no order came in" >&2; exit 255; }`
   const pace = { workers: 1, isShare: false, window: null, check }
   const { code, said, log } = await upgrade({ pace, without: ['id-w4'] })
   expect(code).toContain('ERR_OLDER_OFF')
