@@ -247,7 +247,7 @@ export interface MachineSystem {
 /** What a roll-out brings to a machine. */
 export type Releases = Pick<SystemIntent, 'image' | 'config'>
 
-/** How far a machine is with releases: what its disk says, without any memory of this process. */
+/** How far a machine is with releases: what its disk says, whatever the agent remembers. */
 export interface Installed {
   /** `getting`: they are not all on the disk yet, or not checked. */
   readonly state: ReleaseState

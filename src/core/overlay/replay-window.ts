@@ -8,7 +8,7 @@ const words = replayWindowWords
 /** One word is always being cleared, so that the usable window is a word shorter (RFC 6479, 3). */
 const usableFrames = replayWindowFrames - wordBits
 
-/** What a window remembers; zeros: nothing yet. It may lie in memory that outlives the process. */
+/** What a window remembers; zeros: nothing yet. It may lie in memory that outlives the agent. */
 export interface WindowMemory {
   /** One number: above the newest counter. */
   readonly next: Float64Array
