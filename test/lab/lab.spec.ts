@@ -3,8 +3,10 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
+  closeSync,
   existsSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -15,7 +17,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { endLab } from '../../src/lab/down.ts'
 import { createLab, type Lab, openLab } from '../../src/lab/lab.ts'
 import { namespaceObstacle } from '../../src/lab/namespaces.ts'
@@ -76,7 +78,7 @@ describe('a lab', () => {
       expect((await lab.await('active', { timeoutMs: 20_000 * factor })).reached).toBe(true)
 
       const inits = [lab.state.init, ...hosts.map((host) => host.init)]
-      const namespaces = inits.map(({ pid }) => namespaceOf(pid))
+      const namespaces = inits.map(({ pid }) => heldNamespaceOf(pid))
       expect(new Set(namespaces).size).toBe(4)
       expect(processesIn(namespaces).length).toBeGreaterThan(4)
       await lab.down()
@@ -278,6 +280,13 @@ async function received(lab: Lab, host: string, action: () => Promise<unknown>):
   const start = await count()
   await action()
   return (await count()) - start
+}
+
+/** Kept open until the test ends: the kernel would give its number to the next namespace that anybody makes. */
+function heldNamespaceOf(pid: number): string {
+  const descriptor = openSync(`/proc/${pid}/ns/pid`, 'r')
+  onTestFinished(() => closeSync(descriptor))
+  return namespaceOf(pid)
 }
 
 function namespaceOf(pid: number): string {

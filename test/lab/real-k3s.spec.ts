@@ -37,7 +37,7 @@ describe('a lab with a real k3s', () => {
   it.skipIf(isSkipped || !isRoot)(
     `gives each host the places of a machine, and leaves nothing (needs root)${skipNote}`,
     async () => {
-      const before = await traces()
+      const before = await traces(directory)
       const lab = await realLab()
       const mark = (host: string): Promise<string> =>
         output(
@@ -49,7 +49,7 @@ describe('a lab with a real k3s', () => {
       const seen = await output(lab, 'h1', `ls ${places.join(' ')}`)
       expect(seen.match(/of-h1/g)).toHaveLength(places.length)
       expect(seen).not.toContain('of-h2')
-      expect(await traces()).toMatchObject({ marks: before.marks, mounts: before.mounts })
+      expect(await traces(directory)).toMatchObject({ marks: before.marks, mounts: before.mounts })
 
       // The kernel shows each host its own group as the root. The host can make others there, which are nobody else's.
       expect(await output(lab, 'h1', 'cat /proc/1/cgroup')).toMatch(/:\/init\.scope$/m)
@@ -69,7 +69,7 @@ describe('a lab with a real k3s', () => {
       expect(await output(lab, 'h1', 'kubectl get nodes')).toBe('kubectl get nodes\n')
       expect(await output(lab, 'h1', 'cat /var/lib/rancher/k3s/agent/images/pause.tar')).toBe('an image')
       await lab.down()
-      expect(await traces()).toEqual(before)
+      expect(await traces(directory)).toEqual(before)
       expect(readdirSync(directory)).toEqual(['k3s-release'])
     },
   )
@@ -136,11 +136,18 @@ async function output(lab: Lab, host: string, script: string): Promise<string> {
   return stdout
 }
 
-/** What a lab might leave on this machine: files, control groups, mounts. */
-async function traces(): Promise<{ marks: unknown; groups: string; mounts: string }> {
+/** What the lab in this directory might leave on this machine: files, control groups, mounts. */
+async function traces(directory: string): Promise<{ marks: unknown; groups: string; mounts: string[] }> {
   const marks = places.map(
     (place) => existsSync(place) && readdirSync(place).filter((name) => name.startsWith('of-')),
   )
   const groups = await run(['find', '/sys/fs/cgroup', '-name', 'muster-*-real'])
-  return { marks, groups: groups.stdout, mounts: (await run(['mount'])).stdout }
+  // Only where a host mounts: tests beside this one mount elsewhere, for network namespaces and roots of their own.
+  const isOfHosts = (target: string): boolean =>
+    [...places, '/etc', '/var/lib', '/var/log'].includes(target) ||
+    [directory, '/proc', '/sys', '/etc/rancher', '/var/lib/rancher'].some((top) => target.startsWith(top))
+  const targets = await run(['findmnt', '--list', '--noheadings', '--output', 'TARGET'])
+  const mounts = targets.stdout.split('\n').filter(isOfHosts)
+  expect(mounts).toContain('/proc')
+  return { marks, groups: groups.stdout, mounts }
 }
