@@ -57,9 +57,8 @@ const singleTests: readonly MachineTest[] = [
   { file: 'test/vm/medium-left.vm.ts', seconds: 665 },
   { file: 'test/vm/recovery.vm.ts', seconds: 519 },
   { file: 'test/vm/erase.vm.ts', seconds: 460 },
-  // Estimates: these two were measured on a slower machine only.
-  { file: 'test/vm/bad-image.vm.ts', only: 'whose k3s ends at once', seconds: 450 },
-  { file: 'test/vm/bad-image.vm.ts', only: 'never gets onto the network', seconds: 400 },
+  { file: 'test/vm/bad-image.vm.ts', only: 'whose k3s ends at once', seconds: 610 },
+  { file: 'test/vm/bad-image.vm.ts', only: 'never gets onto the network', seconds: 609 },
 ]
 
 interface Count {
