@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/statement.ts'
 import { readIfThere } from '../../files.ts'
 import type { LeaderMove } from './etcd-leader.ts'
@@ -34,6 +35,15 @@ export class EtcdGateway {
     return answer?.status === 200 ? parseMembers(answer.body) : undefined
   }
 
+  /**
+   * The alarms of all members; undefined if etcd does not answer. They are read from the status, because listing them is
+   * a write to etcd's log, and needs a quorum.
+   */
+  async alarms(): Promise<readonly EtcdAlarm[] | undefined> {
+    const status = await this.#status()
+    return status === undefined ? undefined : (status.errors ?? []).flatMap(parseAlarm)
+  }
+
   /** Removes a member by its hexadecimal id. Resolves with the reason of a refusal, or undefined once it is gone. */
   async remove(memberId: string): Promise<string | undefined> {
     await this.#takeOverFrom(memberId).catch(() => undefined)
@@ -48,9 +58,7 @@ export class EtcdGateway {
    * until etcd elects a new leader, which takes 5 to 10 seconds. If this fails, the member can still be removed.
    */
   async #takeOverFrom(memberId: string): Promise<void> {
-    const status = await this.#post('/maintenance/status', {})
-    if (status?.status !== 200) return
-    const { leader = '0', header } = JSON.parse(status.body) as GatewayStatus
+    const { leader = '0', header } = (await this.#status()) ?? {}
     if (BigInt(leader).toString(16) !== memberId || header?.member_id === undefined) return
     const address = (await this.members())?.find(({ id }) => id === memberId)?.address
     const credentials = await this.#credentials()
@@ -59,6 +67,11 @@ export class EtcdGateway {
     await moveLeader({ leaderUrl, newLeader: BigInt(header.member_id), ...credentials })
     // A new leader refuses to change the members until it has applied its log. A read waits for that.
     await this.members()
+  }
+
+  async #status(): Promise<GatewayStatus | undefined> {
+    const answer = await this.#post('/maintenance/status', {})
+    return answer?.status === 200 ? (JSON.parse(answer.body) as GatewayStatus) : undefined
   }
 
   async #post(path: string, body: object): Promise<LocalAnswer | undefined> {
@@ -91,12 +104,19 @@ function parseMembers(body: string): readonly EtcdMember[] | undefined {
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
 
+/** Reads `memberID:123 alarm:NOSPACE`. The status has other errors too. */
+function parseAlarm(text: string): readonly EtcdAlarm[] {
+  const [, id = '0', kind] = /^(?:memberID:(\d+) +)?alarm:(\w+)/.exec(text) ?? []
+  return kind === 'NOSPACE' || kind === 'CORRUPT' ? [{ kind, memberId: BigInt(id).toString(16) }] : []
+}
+
 type Credentials = Pick<LeaderMove, 'ca' | 'cert' | 'key'>
 
 interface GatewayStatus {
   readonly header?: { readonly member_id?: string }
   /** Omitted while there is no leader. */
   readonly leader?: string
+  readonly errors?: readonly string[]
 }
 
 interface GatewayMember {

@@ -31,6 +31,7 @@ import { writeKubeletShutdown } from './kubelet-shutdown.ts'
 import { askLocal } from './local-https.ts'
 import { endPods, isAnythingLeft } from './pods.ts'
 import { dropAgentBalancer, putAway } from './put-away.ts'
+import { StorageWatch } from './storage-watch.ts'
 import type { Readiness } from './trouble.ts'
 import { TroubleWatch } from './trouble.ts'
 import { UnpackedVersions } from './unpacked.ts'
@@ -100,6 +101,7 @@ class K3sDriver implements Distribution {
   readonly #node: NodeWatch
   readonly #door: ApiDoor
   readonly #certificates = new CertificateWatch()
+  readonly #storage: StorageWatch
   readonly #trouble: TroubleWatch
   readonly #unpacked: UnpackedVersions
   readonly #version: BinaryVersion
@@ -117,6 +119,7 @@ class K3sDriver implements Distribution {
       from: init.apiFrom,
     })
     this.#etcd = new EtcdGateway(this.#layout, this.#loopback)
+    this.#storage = new StorageWatch(this.#layout.data, () => this.#etcd.alarms())
     this.#api = new KubeApi(this.#layout, this.#loopback)
     this.#node = new NodeWatch(this.#layout, this.#api)
     this.#unpacked = new UnpackedVersions(this.#layout.data, components.exec)
@@ -272,6 +275,7 @@ class K3sDriver implements Distribution {
       configured: fingerprintOf(await readOwned(this.#init.root)),
       access: await this.#door.read(),
       members,
+      ...(await this.#storage.observe(alive && !agent, performance.now())),
     }
   }
 

@@ -121,6 +121,25 @@ export interface K3sTrouble {
   readonly hint: string
 }
 
+/** The file system under k3s' data directory is full, or nearly: the kubelet evicts pods, and etcd may exit. */
+export interface FullDisk {
+  /** k3s' data directory. */
+  readonly path: string
+  readonly lacks: 'space' | 'inodes'
+  /** Rounded down. */
+  readonly freePercent: number
+}
+
+/**
+ * An alarm of etcd, which then refuses writes in the whole cluster. `NOSPACE`: a member's database has reached its quota;
+ * restarting k3s on that server defragments it and disarms the alarm. `CORRUPT`: a member's data differs from the others'.
+ */
+export interface EtcdAlarm {
+  readonly kind: 'NOSPACE' | 'CORRUPT'
+  /** Hexadecimal, like `EtcdMember.id`; `0` if etcd could not tell which member it is. */
+  readonly memberId: string
+}
+
 /** What the machine and the local k3s look like now. */
 export interface K3sObservation {
   /** Whether there is a binary to run. */
@@ -167,6 +186,10 @@ export interface K3sObservation {
   readonly access: string
   /** Linearizable member list, sorted by id; undefined while etcd has no quorum or is not there. */
   readonly members: readonly EtcdMember[] | undefined
+  /** Left out: there is room. */
+  readonly fullDisk?: FullDisk
+  /** The alarms of all members, on a running server. Left out: none. */
+  readonly etcdAlarms?: readonly EtcdAlarm[]
 }
 
 /** k3s could not be observed, so its state is unknown. */

@@ -1,4 +1,4 @@
-// Proves that etcd keeps a leader while one is removed: real etcd processes on loopback addresses, whose election
+// Proves that etcd keeps a leader while one is removed, and that its alarms are seen: real etcd processes on loopback addresses, whose election
 // time-out is longer than the test.
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -20,16 +20,20 @@ import { reapAfterThisProcess } from '../../support/reaper.ts'
 const can = missingTools === ''
 const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
-/** What a host's etcd says of itself, as decimal ids. */
-async function statusOf(host: Host): Promise<{ readonly own: string; readonly leader: string }> {
+function post(host: Host, path: string, body: object): ReturnType<typeof ask> {
   const file = (name: string): string => read(join(host.data, 'server/tls/etcd', name)) ?? ''
-  const answer = await ask(`https://${host.address}:2382/v3/maintenance/status`, {
+  return ask(`https://${host.address}:2382/v3/maintenance/${path}`, {
     method: 'POST',
-    body: '{}',
+    body: JSON.stringify(body),
     ca: file('server-ca.crt'),
     cert: file('client.crt'),
     key: file('client.key'),
   })
+}
+
+/** What a host's etcd says of itself, as decimal ids. */
+async function statusOf(host: Host): Promise<{ readonly own: string; readonly leader: string }> {
+  const answer = await post(host, 'status', {})
   const status = JSON.parse(answer.body) as { header: { member_id: string }; leader?: string }
   return { own: status.header.member_id, leader: status.leader ?? 'nobody' }
 }
@@ -58,6 +62,17 @@ it.skipIf(!can)(
     const after = await statusOf(remover)
     expect(after.leader).toBe(after.own)
     expect(await gateway.members()).toHaveLength(2)
+
+    expect(await gateway.alarms()).toEqual([])
+    const memberID = (await statusOf(other)).own
+    await post(remover, 'alarm', { action: 'ACTIVATE', alarm: 'NOSPACE', memberID })
+    await post(remover, 'alarm', { action: 'ACTIVATE', alarm: 'CORRUPT' })
+    expect(new Set(await gateway.alarms())).toEqual(
+      new Set([
+        { kind: 'NOSPACE', memberId: BigInt(memberID).toString(16) },
+        { kind: 'CORRUPT', memberId: '0' },
+      ]),
+    )
   },
 )
 
