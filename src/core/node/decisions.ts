@@ -362,6 +362,7 @@ export class Decisions {
       prefix6,
       clusterId,
       promisers,
+      quorum: this.#terms()?.quorum,
     })
     this.#charterRefused = result.kind === 'refused' ? result : undefined
     return result.kind === 'plan' ? result.plan : undefined

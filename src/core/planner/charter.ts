@@ -51,7 +51,10 @@ export function planCharter(input: CharterInput): CharterResult {
     [...promisers, ...sortedIds(present).filter((id) => !promisers.includes(id))],
   )
   const outside = admission.refused.find(({ node }) => promisers.includes(node))
-  if (outside !== undefined) return notLetIn(outside.node)
+  const admitted = promisers.filter((id) => admission.nodes.includes(id))
+  // More nodes may have a voucher than it is for. The surplus waits, and does not block the others.
+  if (outside !== undefined && admitted.length < (input.quorum ?? promisers.length))
+    return notLetIn(outside.node)
   const everybody = sortedIds(admission.nodes)
   const roster = {
     assignments: [],
@@ -76,7 +79,7 @@ export function planCharter(input: CharterInput): CharterResult {
     return facts !== undefined && serverObstacle(facts) === undefined
   }
   const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
-  const voters = charterVoters(promisers.map(candidateOf), canServe)
+  const voters = charterVoters(admitted.map(candidateOf), canServe)
   const team = chooseTeam({
     eligible: everybody.filter(canServe).map(candidateOf),
     voters,

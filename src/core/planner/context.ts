@@ -60,6 +60,8 @@ export interface CharterInput extends PlannerContext {
   readonly clusterId: string
   /** Nodes that promised in the charter's ballot: only they may become voters. */
   readonly promisers: readonly NodeId[]
+  /** How many of them must be admitted; by default all. */
+  readonly quorum?: number | undefined
 }
 
 /** The charter, or why none can be made with these machines. */
