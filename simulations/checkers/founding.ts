@@ -24,7 +24,7 @@ const rememberedMs = 300_000
  *  * `auto`: no vote for a list that lacks a machine which the voter knows, and nobody on it is left out without order;
  *  * `voters`: no vote from a machine that is not listed;
  *  * no vote for a charter of another setting or another spec than the voter's own, and none from a live system;
- *  * join beats init: no vote from a machine that was told of a certified plan;
+ *  * join beats init: no vote from a machine that was told of a certified plan by one whose word counts;
  *  * no newcomer follows a plan without fresh answers from a majority of its newest voters.
  */
 export function foundingChecker(world: () => World, violations: Violations): Watcher {
@@ -132,7 +132,7 @@ export function foundingChecker(world: () => World, violations: Violations): Wat
     delivered: (_serial, from, to, message) => {
       if (message.kind === 'accept' || (message.kind === 'promise' && message.accepted !== null))
         counting.add(to.index)
-      if (message.kind === 'plan-announce') news.tell(to, world().timeline.now)
+      if (message.kind === 'plan-announce' && isBelieved(from, to)) news.tell(to, world().timeline.now)
       const clusterId =
         message.kind === 'plan-announce'
           ? message.clusterId
@@ -154,6 +154,12 @@ export function foundingChecker(world: () => World, violations: Violations): Wat
       )
     },
   }
+}
+
+/** Where admission is not open, the word of a peer counts once it has shown its pass, which is in its record. */
+function isBelieved(from: Machine, { token, core }: Machine): boolean {
+  if (token.admission === 'open') return true
+  return core?.glance().membership.members.some(({ record }) => record.nodeId === from.identity?.id) === true
 }
 
 /** Why a machine that knows these others may not vote for a charter under its own setting; undefined: it may. */

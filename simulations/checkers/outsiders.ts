@@ -57,7 +57,6 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     const waiting = heard.get(machine.index) ?? []
     const rest = waiting.filter(({ turn }) => machine.turns <= turn)
     heard.set(machine.index, rest)
-    // Without the plan it could not tell whose order it was.
     if (plan === undefined || machine.identity === undefined) return
     const taken = waiting.filter(
       (one) =>
@@ -109,6 +108,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       const { subjects, clusterId } = statement
       // Only what an operator did order counts.
       if (!subjects.every((id) => world().gatekeeper.ordered.has(id))) return
+      // A node without a plan cannot verify it, even if the plan is the next message.
+      if ((to.core?.generation ?? -1) < 0) return
       const all = heard.get(to.index) ?? []
       heard.set(to.index, [...all, { subjects, clusterId, signer, turn: to.turns }])
     },

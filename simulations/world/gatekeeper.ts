@@ -82,7 +82,7 @@ export class Gatekeeper {
   readonly leaves = new Map<NodeId, Leave[]>()
   /** Nodes whose ban the operator has signed. */
   readonly ordered = new Set<NodeId>()
-  /** Those of them that are banned: a machine said so, or a plan. Nothing is expected of them any more. */
+  /** Those of them that are banned: a machine said so or enforces it, or a plan names it. Nothing is expected of them any more. */
   readonly banned = new Set<NodeId>()
   /** Every secret that the operator gave to the network, by its digest. */
   readonly secrets = new Map<Hash, string>()
@@ -176,6 +176,11 @@ export class Gatekeeper {
     for (const id of ban.subjects) this.banned.add(id)
   }
 
+  /** A node cuts these off. The ban holds even if the answer to the operator was lost in a crash. */
+  enforced(banned: readonly NodeId[]): void {
+    for (const id of banned) if (this.ordered.has(id)) this.banned.add(id)
+  }
+
   #step(on: Machine, step: Step): void {
     this.#desk = on.index
     this.#steps.push(step)
@@ -216,7 +221,7 @@ export class Gatekeeper {
     }
     if (newest !== undefined) {
       const { admission, secret, operators, banned } = accessOf(newest.body)
-      for (const id of banned) if (this.ordered.has(id)) this.banned.add(id)
+      this.enforced(banned)
       const first = this.#keys.all[0].id
       this.token = {
         secret: this.secrets.get(secret) ?? firstSecret,

@@ -299,6 +299,8 @@ export class World {
       case 'cut-off':
         return this.network.cutOff(machine.index, effect.peer)
       case 'door':
+        this.gatekeeper.enforced(effect.door.banned)
+        return this.network.change(machine.index, effect)
       case 'secrets':
         return this.network.change(machine.index, effect)
       case 'overlay': {
