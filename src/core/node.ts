@@ -87,6 +87,7 @@ export class ClusterNode {
       vet: (held, offered) => vetPlan(init, held, offered, (id) => this.#door.isInside(id)),
       isLetIn: (id) => this.#door.isInside(id),
       isClosed: () => this.#door.isClosed,
+      isTokenRotated: () => this.#refusals.isTokenRotated,
     })
     this.#words = new Words(context, this.#history, (id) => this.#membership.member(id)?.record)
     this.#execution = new Execution(stored.values.k3s, init.boot.nonce, now)

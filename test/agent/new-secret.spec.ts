@@ -53,7 +53,7 @@ describe.skipIf(!canNetns)('a new secret (skipped without root and network names
       const stranger = start(2, text)
       expect(await event(stranger, 'peer-refused')).toMatchObject({
         peer: self,
-        code: 'NotAdmitted',
+        code: 'TokenRotated',
         detail: expect.stringContaining('the token is an old one'),
       })
     } finally {

@@ -33,6 +33,15 @@ const refusalCodes: readonly RefusalCode[] = [
   'NotAdmitted',
 ]
 
+/**
+ * The details of a verdict `NotAdmitted` that the refused end acts on. Every release sends these very words, so they are
+ * part of the protocol.
+ */
+export const lockoutDetails: Readonly<Record<'Banned' | 'TokenRotated', string>> = {
+  Banned: 'this machine was banned by the operator',
+  TokenRotated: 'the token is an old one: this network has a new secret',
+}
+
 /** The first frame of each end. */
 export interface Hello {
   readonly version: number
@@ -187,5 +196,7 @@ function decodeVerdict(frame: Uint8Array): 'welcome' | Extract<Admission, { kind
   if (head !== 'VERDICT') return undefined
   if (code === 'welcome') return 'welcome'
   const known = refusalCodes.find((candidate) => candidate === code) ?? 'NotAdmitted'
-  return { kind: 'refused', by: 'them', code: known, detail: rest.join(' ').slice(0, 256) }
+  const detail = rest.join(' ').slice(0, 256)
+  const lockout = (['Banned', 'TokenRotated'] as const).find((each) => lockoutDetails[each] === detail)
+  return { kind: 'refused', by: 'them', code: lockout ?? known, detail }
 }

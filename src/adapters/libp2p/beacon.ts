@@ -83,7 +83,7 @@ export interface BeaconInit {
   /** Of all secrets, the present one first. */
   readonly admissionKeys: readonly Uint8Array[]
   /** `isFormer`: the peer called under a former secret. */
-  readonly onFound: (peer: NodeId, endpoint: string, isFormer: boolean) => void
+  readonly onFound: (call: BeaconCall, endpoint: string, isFormer: boolean) => void
   readonly onTrouble: (device: string, error: Error) => void
 }
 
@@ -212,7 +212,7 @@ export class Beacon {
     if (last?.session === call.session && call.counter + 64 < last.counter) return
     if (last === undefined && this.#heard.size >= membersMax) return
     this.#heard.set(call.peer, call)
-    this.#init.onFound(call.peer, dialAddress(from, call.port), isFormer)
+    this.#init.onFound(call, dialAddress(from, call.port), isFormer)
   }
 
   #open(packet: Uint8Array, from: string): { readonly call?: BeaconCall; readonly isFormer: boolean } {

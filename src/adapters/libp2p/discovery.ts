@@ -1,10 +1,12 @@
 import type { Libp2p } from '@libp2p/interface'
+import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { DiscoveredVia } from '../../core/ports.ts'
 import { Beacon } from './beacon.ts'
 import { wantsDht } from './host.ts'
 import type { LinkScan } from './interfaces.ts'
 import type { Mdns } from './mdns.ts'
+import { OldTokenNotifier } from './old-token-notifier.ts'
 import { describe } from './peer-link.ts'
 import type { Rendezvous } from './rendezvous.ts'
 import type { Keyring, NetworkInit, NetworkLogger } from './settings.ts'
@@ -37,7 +39,8 @@ export interface DiscoveryInit {
 
 /**
  * All methods of finding members, at a common pace. mDNS and DHT are loaded only if they are used. They call under the
- * present secret; the beacon also hears members that know only a former one, because they were off.
+ * present secret; the beacon also hears members that know only a former one, because they were off, and machines whose
+ * token was rotated.
  */
 export class Discovery {
   readonly #init: DiscoveryInit
@@ -54,13 +57,18 @@ export class Discovery {
     const { isMember, onFound, logger } = init
     this.#keys = init.keys
     if (!init.init.discovery.beacon) return
+    const notifier = new OldTokenNotifier(
+      async (address) => await init.libp2p.dial(multiaddr(address)),
+      () => performance.now(),
+    )
     this.#beacon = new Beacon({
       self: init.libp2p.peerId.toString(),
       session: init.session,
       port: init.port,
       admissionKeys: init.keys.map(({ admissionKey }) => admissionKey),
-      onFound: (peer, endpoint, isFormer) => {
-        if (!isFormer || isMember(peer)) onFound(peer, [endpoint], 'beacon')
+      onFound: (call, endpoint, isFormer) => {
+        if (!isFormer || isMember(call.peer)) onFound(call.peer, [endpoint], 'beacon')
+        else void notifier.notify(call, endpoint)
       },
       onTrouble: (device, error) =>
         logger.debug({ device, error: describe(error) }, 'the beacon cannot use this link yet'),

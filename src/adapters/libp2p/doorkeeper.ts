@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/model/ids.ts'
 import { invariant } from '../../core/model/invariant.ts'
 import type { Door, RefusalCode } from '../../core/ports.ts'
+import { lockoutDetails } from './admission.ts'
 import type { Keyring, NetworkInit } from './settings.ts'
 
 /** Why a peer is refused. */
@@ -9,12 +10,11 @@ export interface DoorRefusal {
   readonly detail: string
 }
 
-// The peer reads these too, so they fit both ends.
-const banned: DoorRefusal = { code: 'NotAdmitted', detail: 'this machine was banned by the operator' }
-const oldToken: DoorRefusal = {
-  code: 'NotAdmitted',
-  detail: 'the token is an old one: this network has a new secret',
-}
+/** Limit for ended secrets: each one costs a try for every beacon packet of another network. */
+const endedMax = 32
+
+const banned: DoorRefusal = { code: 'NotAdmitted', detail: lockoutDetails.Banned }
+const oldToken: DoorRefusal = { code: 'NotAdmitted', detail: lockoutDetails.TokenRotated }
 
 /**
  * Who may come in: everybody who proves the present secret, and members of the cluster also with a former one; but
@@ -23,6 +23,8 @@ const oldToken: DoorRefusal = {
 export class Doorkeeper {
   readonly #keysOf: NetworkInit['keysOf']
   #keys: Keyring
+  /** Secrets that let nobody in any more, the newest first. Their handshakes stay, to tell a peer why it is refused. */
+  #ended: readonly Keyring[number][] = []
   #banned: ReadonlySet<NodeId> = new Set()
   #members: ReadonlySet<NodeId> = new Set()
 
@@ -31,8 +33,9 @@ export class Doorkeeper {
     this.#keys = keyring(secrets, keysOf)
   }
 
+  /** All secrets whose handshakes and beacons this host understands, the current one first. */
   get keys(): Keyring {
-    return this.#keys
+    return [...this.#keys, ...this.#ended]
   }
 
   /** Returns whether anything changed. */
@@ -46,7 +49,9 @@ export class Doorkeeper {
   /** Returns whether anything changed. */
   setSecrets(secrets: readonly Uint8Array[]): boolean {
     const before = protocolsOf(this.#keys)
+    const known = this.keys
     this.#keys = keyring(secrets, this.#keysOf)
+    this.#ended = known.filter(({ noiseProtocol }) => !speaks(this.#keys, noiseProtocol)).slice(0, endedMax)
     return protocolsOf(this.#keys) !== before
   }
 
@@ -71,6 +76,15 @@ export class Doorkeeper {
     const isPresent = protocol === this.#keys[0].noiseProtocol
     return isPresent || this.#members.has(peer) ? undefined : oldToken
   }
+
+  /** Like `refusal`, but an ended secret opens no new link, not even for a member. */
+  refusalOfNewLink(peer: NodeId, protocol: string | undefined): DoorRefusal | undefined {
+    return this.refusal(peer, protocol) ?? (speaks(this.#keys, protocol) ? undefined : oldToken)
+  }
+}
+
+function speaks(keys: Keyring, protocol: string | undefined): boolean {
+  return keys.some(({ noiseProtocol }) => noiseProtocol === protocol)
 }
 
 function keyring(secrets: readonly Uint8Array[], keysOf: NetworkInit['keysOf']): Keyring {

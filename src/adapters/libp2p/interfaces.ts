@@ -88,7 +88,8 @@ export function isExcluded(scan: LinkScan, ip: string): boolean {
   return list.check(ip, isIPv4(ip) ? 'ipv4' : 'ipv6')
 }
 
-function isLinkLocal(ip: string): boolean {
+/** True for an IPv6 link-local address. */
+export function isLinkLocal(ip: string): boolean {
   return /^fe[89ab]/i.test(ip)
 }
 

@@ -106,8 +106,8 @@ export class LinkSetup {
       await closeQuietly(connection)
       return
     }
-    // Barred in the meantime: whoever did that is closing this connection.
-    if (this.#init.barred(peer, connection) !== undefined) return
+    // Barred in the meantime.
+    if (this.#init.barred(peer, connection) !== undefined) return await closeQuietly(connection)
     const opener = role === 'opener' ? self : peer
     this.#init.admitted(
       new PeerLink({

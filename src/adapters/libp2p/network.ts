@@ -21,6 +21,7 @@ import { dialPeer } from './dial-peer.ts'
 import { Discovery } from './discovery.ts'
 import { Doorkeeper } from './doorkeeper.ts'
 import { EventQueue } from './event-queue.ts'
+import { reportForeignTokens } from './handshake-failures.ts'
 import { startHost } from './host.ts'
 import type { Host } from './host.ts'
 import { hostKey } from './host-key.ts'
@@ -43,9 +44,6 @@ const swapGraceMs = 2_000
 
 /** A link that ends sooner counts as one that did not last. */
 const steadyLinkMs = 10_000
-
-/** Who hung up during the handshake and has a link after this time is a member. */
-const strangerPatienceMs = 5_000
 
 /** With this many links a node waits twice as long for the other side's dial. */
 const linksOfHaste = 8
@@ -121,7 +119,7 @@ class Libp2pNetwork implements Network {
       limits: this.#limits,
       key: ({ encryption }) => this.#door.admissionKey(encryption),
       barred: (peer, { encryption }) =>
-        this.#door.refusal(peer, encryption) ?? this.#refusals.barred(peer, performance.now()),
+        this.#door.refusalOfNewLink(peer, encryption) ?? this.#refusals.barred(peer, performance.now()),
       queueOf: (peer, opener) => this.#noted(peer, [], this.#unannounced(opener)).queue,
       linkCount: () => this.#book.connectedCount,
       refused: (peer, address, code, detail) => this.#onRefused(peer, address, code, detail),
@@ -144,16 +142,9 @@ class Libp2pNetwork implements Network {
       this.#door.keys,
       this.#limits,
       {
-        onHandshakeFailure: (address, direction, error) => {
-          const detail = `the ${direction} handshake failed: it has another network token (${describe(error)})`
-          const tell = (): void => this.#onRefused(undefined, address, 'ForeignNetwork', detail)
-          if (direction === 'outbound') return tell()
-          // A member that expected another peer at our address hangs up in the same way as a stranger. After this machine
-          // was installed again, all do so before they have a link with it.
-          setTimeout(() => {
-            if (!this.#book.hasLinkWith(address)) tell()
-          }, strangerPatienceMs).unref()
-        },
+        onHandshakeFailure: reportForeignTokens(this.#book, (address, detail) =>
+          this.#onRefused(undefined, address, 'ForeignNetwork', detail),
+        ),
         announced: (address) => this.#own.isOwn(address),
         usable: (address) => this.#own.isUsable(address),
       },
@@ -476,7 +467,7 @@ class Libp2pNetwork implements Network {
     if (record !== undefined) record.lastError = `${code}: ${detail}`
     const who = peer ?? multiaddrHost(address) ?? address
     const isBanned = peer !== undefined && this.#door.isBanned(peer)
-    if (!this.#refusals.worthTelling(who, isBanned ? 'Banned' : code, performance.now())) return
+    if (!this.#refusals.worthTelling(who, isBanned ? 'BannedPeer' : code, performance.now())) return
     this.#events.push({ kind: 'peer-refused', peer, address, code, detail })
   }
 

@@ -45,10 +45,10 @@ export class Refusals {
    * True if this refusal should be reported. The same one is reported again only after a while, and that of a banned
    * machine never: it may knock for years.
    */
-  worthTelling(who: string, code: RefusalCode | 'Banned', nowMs: number): boolean {
+  worthTelling(who: string, code: RefusalCode | 'BannedPeer', nowMs: number): boolean {
     const key = `${code} ${who}`
     const last = this.#told.get(key)
-    if (last !== undefined && (code === 'Banned' || nowMs - last < this.#reportMs)) return false
+    if (last !== undefined && (code === 'BannedPeer' || nowMs - last < this.#reportMs)) return false
     this.#forget(this.#told)
     this.#told.set(key, nowMs)
     return true

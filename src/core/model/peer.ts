@@ -18,3 +18,6 @@ export type RefusalCode =
   | 'Flood'
   | 'Replay'
   | 'NotAdmitted'
+  // A peer that proved this node's token has refused this node. On the wire, both are `NotAdmitted`.
+  | 'Banned'
+  | 'TokenRotated'

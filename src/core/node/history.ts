@@ -67,14 +67,16 @@ export class History {
   #companions: readonly NodeId[] = []
   #chain: Chain
   readonly #vet: FollowSources['vet']
+  readonly #isTokenRotated: (() => boolean) | undefined
   #refused: RefusedPlan | undefined
 
   /** @throws if the chain on disk does not verify: the agent must not start with a damaged history */
-  constructor(context: NodeContext, sources: FollowSources) {
+  constructor(context: NodeContext, sources: FollowSources & { readonly isTokenRotated?: () => boolean }) {
     const { self, stored, networkId, crypto } = context.init
     this.#context = context
     this.#chain = loadChain(stored, networkId, crypto)
     this.#vet = sources.vet
+    this.#isTokenRotated = sources.isTokenRotated
     this.#follow = new Follow(self, networkId, crypto, sources)
   }
 
@@ -133,9 +135,9 @@ export class History {
     return this.#companions
   }
 
-  /** Whether a certified plan was heard of, followed or not: join beats init. */
+  /** Whether a certified plan was heard of, followed or not: join beats init. Only a cluster rotates a token. */
   get heardOfPlan(): boolean {
-    return this.#follow.heardOfPlan
+    return this.#follow.heardOfPlan || this.#isTokenRotated?.() === true
   }
 
   /** @param record its record, if known: the announcement may get lost, and the record may never change again */

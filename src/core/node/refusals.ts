@@ -24,6 +24,15 @@ const atTheDoor: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
   'ForeignNetwork',
   'NotAdmitted',
   'ProtocolVersion',
+  'Banned',
+  'TokenRotated',
+])
+
+/** What time does not undo: ignored votes, and this node's own lockout. */
+const lasting: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
+  'Equivocation',
+  'Banned',
+  'TokenRotated',
 ])
 
 /** Who was refused and why, for the status: one entry for each peer (or host) and reason. */
@@ -35,7 +44,19 @@ export class Refusals {
     const count = (this.#entries.get(key)?.count ?? 0) + 1
     this.#entries.delete(key)
     this.#entries.set(key, { ...refusal, count, lastAt: now })
-    if (this.#entries.size > refusalsMax) this.#entries.delete(this.#entries.keys().next().value as string)
+    if (this.#entries.size <= refusalsMax) return
+    // Strangers cause any number of refusals, and must not push out a lasting one.
+    const entries = [...this.#entries]
+    const [oldest] = entries.find(([, { code }]) => !lasting.has(code)) ?? entries[0] ?? [key]
+    this.#entries.delete(oldest)
+  }
+
+  /**
+   * Whether a peer that has this node's token said that it was rotated: a cluster exists, so this node must not bootstrap
+   * one. A stranger cannot cause this, since it fails the handshake before any verdict.
+   */
+  get isTokenRotated(): boolean {
+    return [...this.#entries.values()].some(({ code }) => code === 'TokenRotated')
   }
 
   /** A peer was admitted: forgets why it was not before, and what unnamed peers at the same host were refused for. */
@@ -47,10 +68,10 @@ export class Refusals {
     }
   }
 
-  /** Oldest first, without old ones. The votes of a voter that voted twice stay ignored, however long ago that was. */
+  /** Oldest first, without old ones. */
   all(now: Instant): readonly Refusal[] {
     return [...this.#entries.values()].filter(
-      ({ code, lastAt }) => code === 'Equivocation' || now < lastAt + newsMs,
+      ({ code, lastAt }) => lasting.has(code) || now < lastAt + newsMs,
     )
   }
 }

@@ -38,6 +38,15 @@ describe('the door', () => {
     expect(door.setSecrets(secrets('one'))).toBe(true)
   })
 
+  it('understands an ended secret, to say why it opens no link', () => {
+    const door = doorkeeper()
+    door.setSecrets(secrets('one-2'))
+    expect(door.keys.map(({ noiseProtocol }) => noiseProtocol)).toEqual(['one-2', 'one'].map(protocolOf))
+    for (const peer of ['member', 'newcomer'])
+      expect(door.refusalOfNewLink(peer, protocolOf('one'))?.detail).toContain('old one')
+    expect(door.refusalOfNewLink('member', protocolOf('one-2'))).toBeUndefined()
+  })
+
   it('asks for the proof of the secret that a connection began with', () => {
     const door = doorkeeper()
     for (const name of ['one', 'one-2']) {

@@ -71,8 +71,11 @@ describe.skipIf(!canNetns)('a new secret (skipped without root and network names
       expect(strangers).not.toContain('ForeignNetwork')
 
       for (const host of whole) host.tell({ do: 'secrets', secrets: ['one-2'] })
-      guest.tell({ do: 'keep', peers: [{ id: members[0]?.id ?? '', endpoints: [endpoint(0)] }] })
-      await guest.event('peer-refused', ({ code }) => code === 'ForeignNetwork')
+      // A machine from an old ISO knows no address, and understands no member's beacon.
+      await guest.process.kill()
+      const late = await start(4, 'one')
+      await late.event('peer-refused', ({ code }) => code === 'TokenRotated')
+      expect(late.seen('peer-up')).toEqual([])
       await Promise.all(whole.map((host) => linkedTo(host, others(host, whole))))
       for (const host of members) {
         const lost = host.seen('peer-down').map(({ peer }) => peer)

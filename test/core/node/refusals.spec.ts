@@ -38,6 +38,19 @@ it('forgets why a peer was not admitted once it is, and remembers what it did', 
   expect(refusals.all(7_000).map(({ code }) => code)).toEqual(['Flood'])
 })
 
+it('keeps knowing that the token was rotated, whatever strangers do, until that peer admits this node', () => {
+  const refusals = new Refusals()
+  refusals.note(refused('/ip4/10.9.0.2/tcp/4001'), 0)
+  expect(refusals.isTokenRotated).toBe(false)
+  refusals.note({ ...refused('/ip4/10.9.0.3/tcp/4001', 'member'), code: 'TokenRotated' }, 0)
+  for (let host = 0; host < 200; host++) refusals.note(refused(`/ip4/10.9.1.${host}/tcp/4001`), 1)
+  refusals.admitted('from the same ISO', '/ip4/10.9.0.4/tcp/4710')
+  expect(refusals.isTokenRotated).toBe(true)
+  expect(refusals.all(86_400_000)).toMatchObject([{ code: 'TokenRotated' }])
+  refusals.admitted('member', '/ip4/10.9.0.3/tcp/4710')
+  expect(refusals.isTokenRotated).toBe(false)
+})
+
 it('forgets who is no longer refused, but not whose votes are ignored', () => {
   const refusals = new Refusals()
   refusals.note(refused('/ip6/2001:db8::2/tcp/4001'), 0)

@@ -1,0 +1,40 @@
+import { membersMax } from '../../core/model/limits.ts'
+import { TokenBucket } from '../../core/model/token-bucket.ts'
+import type { BeaconCall } from './beacon.ts'
+
+/** The wait between two dials of one run of an agent: it doubles, since a dial does not show that the verdict arrived. */
+const [waitMinMs, waitMaxMs] = [2_000, 600_000]
+
+/** Limit for these dials: anybody with an old token can invent peers. */
+const [dialsPerSecond, dialsBurst] = [2, 32]
+
+/**
+ * Dials machines that announce themselves with a rotated token, so that the admission handshake refuses them and says
+ * why. They cannot find the cluster themselves, and would wait forever or bootstrap a second one.
+ */
+export class OldTokenNotifier {
+  readonly #dial: (address: string) => Promise<unknown>
+  readonly #clock: () => number
+  readonly #dials: TokenBucket
+  readonly #notified = new Map<string, { readonly atMs: number; readonly waitMs: number }>()
+
+  constructor(dial: (address: string) => Promise<unknown>, clock: () => number) {
+    this.#dial = dial
+    this.#clock = clock
+    this.#dials = new TokenBucket(dialsPerSecond, dialsBurst, clock())
+  }
+
+  /** Takes one beacon packet of such a machine. Never rejects. */
+  async notify({ peer, session }: Pick<BeaconCall, 'peer' | 'session'>, endpoint: string): Promise<void> {
+    const key = `${peer} ${session} ${endpoint}`
+    const nowMs = this.#clock()
+    const last = this.#notified.get(key)
+    if ((last !== undefined && nowMs < last.atMs + last.waitMs) || !this.#dials.take(1, nowMs)) return
+    if (this.#notified.size >= membersMax) this.#notified.clear()
+    this.#notified.set(key, {
+      atMs: nowMs,
+      waitMs: Math.min(waitMaxMs, last === undefined ? waitMinMs : 2 * last.waitMs),
+    })
+    await this.#dial(`${endpoint}/p2p/${peer}`).catch(() => undefined)
+  }
+}
