@@ -126,7 +126,12 @@ describe('remove', () => {
   it.each(['edge-3', silent, silent.slice(-8)])(
     'finds %s, signs an order for its last life alone, and says what is left to do',
     async (text) => {
-      agent.answer({ '/v1/spec': spec, '/v1/members': members, '/v1/order': accepted })
+      agent.answer({
+        '/v1/spec': spec,
+        '/v1/members': members,
+        '/v1/order': accepted,
+        '/v1/status': { conditions: [] },
+      })
       expect(await agent.run('remove', text, '--key', key)).toMatchObject({
         code: 0,
         stdout: '',
@@ -145,6 +150,19 @@ describe('remove', () => {
       })
     },
   )
+
+  it('promises nothing without a majority of the voters', async () => {
+    const lost = { type: 'VotersQuorum', status: 'false', message: 'Only 1 of 3.', hint: 'Recover.' }
+    agent.answer({
+      '/v1/spec': spec,
+      '/v1/members': members,
+      '/v1/order': accepted,
+      '/v1/status': { conditions: [lost] },
+    })
+    const { stderr } = await agent.run('remove', 'edge-3', '--key', key)
+    expect(stderr).toMatch(/Not applied: .* Only 1 of 3\.\nRecover\.\n$/)
+    expect(stderr).not.toContain('retire')
+  })
 
   it.each([
     [['remove', 'edge-9', '--key', 'k'], 'no machine edge-9'],

@@ -235,7 +235,8 @@ describe('spec', () => {
       }),
     })
     const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--key', key)
-    expect(ran.stderr).toContain('waits until a majority of the voters is there. Only 1 of 3.')
+    expect(ran.stderr).toContain('only if a majority of the voters comes back. Only 1 of 3.')
+    expect(ran.stderr).not.toContain('muster wait')
     const { signed } = JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body) as {
       signed: string
     }

@@ -17,6 +17,7 @@ import { agentFlags, type Command, type Invocation, outputFlag } from '../comman
 import { requireOperatorKey, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { tellExposure } from '../tell-exposure.ts'
+import { noMajorityText } from './no-majority.ts'
 
 const orderFlags = { ...signingFlags, ...agentFlags }
 
@@ -311,9 +312,8 @@ async function post(invocation: Invocation, body: OrderRequest): Promise<OrderRe
 
 async function awaitOrder(invocation: Invocation, before: AccessResource, done: string): Promise<void> {
   const isDone = await carriedOut(invocation, ({ applied }) => applied > before.applied)
-  invocation.terminal.stderr.write(
-    isDone ? `${done}\n` : 'the voters have the order: it counts from their next plan on\n',
-  )
+  const pending = 'the voters have the order: it counts from their next plan on'
+  invocation.terminal.stderr.write(`${isDone ? done : ((await noMajorityText(invocation)) ?? pending)}\n`)
 }
 
 /** Whether the order is carried out soon. */

@@ -14,6 +14,7 @@ import { durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'
 import { requireOperatorKey, signingFlags } from '../operator-key.ts'
 import { drainFlags, leaveDrained } from './draining.ts'
+import { noMajorityText } from './no-majority.ts'
 import { awaitGoal } from './wait.ts'
 
 /** Printed if the wait ends early, since that does not cancel the leave request. */
@@ -84,6 +85,8 @@ is still there much later. Signed with the operator key.`,
         const { removeOrder } = await import('../../agent/api/operator.ts')
         return removeOrder(key, present, dead)
       })
+      const lacking = await noMajorityText(invocation)
+      if (lacking !== undefined) return void invocation.terminal.stderr.write(`${lacking}\n`)
       const silence = dead.lastHeard === null ? 'Nothing' : `For ${formatAge(now - dead.lastHeard)}, nothing`
       const patience = formatAge(present.spec.timers.deadAfterMs)
       const name = dead.name === '' ? dead.nodeId : dead.name

@@ -4,7 +4,6 @@ import {
   type OrderRequest,
   type OrderResource,
   type SpecResource,
-  type StatusResource,
 } from '../../agent/api/resources.ts'
 import { CodecError } from '../../core/model/codec.ts'
 import type { ClusterSpec } from '../../core/model/spec.ts'
@@ -18,6 +17,7 @@ import { agentFlags, type Command, type Flag, type Invocation, outputFlag } from
 import { operatorKeyOf, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { type SpecChange, specChanges, withSettings } from '../spec-changes.ts'
+import { noMajorityText } from './no-majority.ts'
 
 const orderFlags: Readonly<Record<keyof typeof signingFlags | 'dry-run', Flag>> = {
   ...signingFlags,
@@ -193,12 +193,11 @@ async function send(
     if (operatorSerial >= serial) return isIn(spec) ? `generation ${generation} has the change` : undefined
     await sleep(askIntervalMs, undefined, { signal }).catch(() => undefined)
   }
-  const { conditions } = await ask<StatusResource>(invocation, '/v1/status')
-  const lacking = conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
+  const lacking = await noMajorityText(invocation)
   const next = `\`muster wait plan=${before.generation + 1}\` waits for the next plan`
   return lacking === undefined
     ? `the voters have the request; ${next}`
-    : `The change waits until a majority of the voters is there. ${lacking.message}\nUntil then order no other one elsewhere: only one of them would be carried out. ${next}`
+    : `${lacking}\nRequest no other change on another node meanwhile: only one of them would be applied.`
 }
 
 function outdated(path: string, request: number, newest: number): MusterError {
