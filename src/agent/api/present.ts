@@ -3,6 +3,7 @@ import { accessOf } from '../../core/model/access.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { shortId } from '../../core/model/ids.ts'
 import { announced, levelOf } from '../../core/model/level.ts'
+import { majorityOf } from '../../core/model/majority.ts'
 import { assignmentOf, changeOf } from '../../core/model/plan.ts'
 import type { OverlayPeerState } from '../../core/overlay/intent.ts'
 import type { PeerStatus } from '../../core/ports.ts'
@@ -249,6 +250,12 @@ function removalOf(view: NodeView, nodeId: string): readonly string[] {
   )
   const role = assignmentOf(view.chain.newest!.plan.body, nodeId)?.role
   if (!isOrdered || role === undefined) return []
+  const { voters } = view.chain.newest!.plan.header
+  const heard = view.membership.members.filter(
+    ({ record, liveness }) => liveness === 'alive' && voters.includes(record.nodeId),
+  )
+  if (heard.length < majorityOf(voters.length))
+    return ['Its removal is requested, but cannot be applied while no majority of the voters is reachable.']
   return [
     role === 'worker'
       ? 'Its removal is ordered: it leaves the plan when a majority of the voters has not heard of it for long enough.'

@@ -1,11 +1,11 @@
-import { firstAccess } from '../model/access.ts'
+import { firstAccess, shownPass } from '../model/access.ts'
 import { overlaps } from '../addresses/prefix.ts'
-import type { NodeId } from '../model/ids.ts'
 import { shortId, sortedIds } from '../model/ids.ts'
 import { announced, levelMax } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan, PlanBody } from '../model/plan.ts'
 import { bodyHash } from '../model/plan-hash.ts'
+import type { Admitted } from './access.ts'
 import { admitNewcomers, changedAccess } from './access.ts'
 import type { CharterInput, CharterResult } from './context.ts'
 import { isPresent } from './context.ts'
@@ -15,6 +15,7 @@ import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
 import { charterVoters } from './voters.ts'
 import { overlapOf } from './overlap.ts'
+import { clockHint, expirySentence } from './voucher-expiry.ts'
 
 /**
  * Makes generation 0: the voters, and a name, addresses and a role for every machine that is known now. Its control
@@ -54,7 +55,7 @@ export function planCharter(input: CharterInput): CharterResult {
   const admitted = promisers.filter((id) => admission.nodes.includes(id))
   // More nodes may have a voucher than it is for. The surplus waits, and does not block the others.
   if (outside !== undefined && admitted.length < (input.quorum ?? promisers.length))
-    return notLetIn(outside.node)
+    return notLetIn(outside, input)
   const everybody = sortedIds(admission.nodes)
   const roster = {
     assignments: [],
@@ -118,12 +119,23 @@ export function planCharter(input: CharterInput): CharterResult {
   return { kind: 'plan', plan }
 }
 
-function notLetIn(node: NodeId): CharterResult {
+function notLetIn(
+  { node, fault }: Admitted['refused'][number],
+  { view, clock }: CharterInput,
+): CharterResult {
+  const record = membersById(view).get(node)?.record
+  const who = `${record?.facts.hostname ?? shortId(node)} cannot bootstrap the cluster`
+  const refused = { kind: 'refused', reason: 'NotLetIn' } as const
+  const admit = 'it in with `muster admit`, or put another voucher into the files of all machines.'
+  if (fault !== 'voucher-over') {
+    const why = fault === 'voucher-full' ? 'its voucher is used up' : 'it is not admitted'
+    return { ...refused, message: `${who}: ${why}.`, hint: `Let ${admit}` }
+  }
+  const until = record && shownPass(record)?.voucher?.until
   return {
-    kind: 'refused',
-    reason: 'NotLetIn',
-    message: `${shortId(node)} cannot found the cluster: its voucher is used up or over.`,
-    hint: 'Let it in with `muster admit`, or put another voucher into the files of all machines.',
+    ...refused,
+    message: `${who}. ${expirySentence(until, clock)}`,
+    hint: `${clockHint} Otherwise let ${admit}`,
   }
 }
 

@@ -1,6 +1,11 @@
+import { shownPass } from '../model/access.ts'
+import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
+import { membersById } from '../model/member.ts'
 import type { PassFault } from '../planner/notes.ts'
+import { clockHint, expirySentence } from '../planner/voucher-expiry.ts'
 import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
+import { lockoutOf } from './lockout.ts'
 import { counted, listed } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
@@ -25,8 +30,15 @@ function admit(fingerprint: string): string {
   return `\`muster admit ${fingerprint} --key FILE\``
 }
 
+/** Both dates of a node's expired voucher, and what to do about a wrong clock. */
+function expiry({ view, clock }: StatusInput, nodeId: NodeId): string {
+  const record = membersById(view).get(nodeId)?.record
+  return `${expirySentence(record && shownPass(record)?.voucher?.until, clock)} ${clockHint}`
+}
+
 /** Who comes into the cluster, and who waits outside. */
-export function admission({ door }: StatusInput): ConditionDraft {
+export function admission(input: StatusInput): ConditionDraft {
+  const { door } = input
   const { guests } = door
   if (door.admission === 'open' && !door.isTurnedAway)
     return draft(
@@ -38,14 +50,16 @@ export function admission({ door }: StatusInput): ConditionDraft {
   const [guest] = guests
   if (guest === undefined)
     return draft('Admission', 'true', 'Guarded', 'Only machines that the operator lets in join.')
+  const late = guests.find(({ fault }) => fault === 'voucher-over')
+  const hint = late === undefined ? strangerHint : `${expiry(input, late.nodeId)} ${strangerHint}`
   if (guests.length === 1) {
     const name = nameOf(guest)
     const message = `${name} ${whyOutside[guest.fault]}. If its console shows ${guest.fingerprint}, ${admit(guest.fingerprint)} lets it in.`
-    return draft('Admission', 'false', 'MachinesWait', message, strangerHint)
+    return draft('Admission', 'false', 'MachinesWait', message, hint)
   }
   const names = guests.map((one) => `${nameOf(one)} (${one.fingerprint})`)
   const message = `${counted(guests.length, 'machine')} wait to be let in: ${listed(names)}. If the console of one shows the same fingerprint, ${admit('FINGERPRINT')} lets it in.`
-  return draft('Admission', 'false', 'MachinesWait', message, strangerHint)
+  return draft('Admission', 'false', 'MachinesWait', message, hint)
 }
 
 /** A certified plan that breaks the rules, and that this node does not follow; empty: there is none. */
@@ -72,8 +86,12 @@ export function isOutside({ door, plan }: StatusInput): boolean {
 
 /** The wait of a machine that nobody has let in. */
 export function admissionWait(input: StatusInput): readonly WaitingDraft[] {
+  const lockout = lockoutOf(input)
+  if (lockout !== undefined) return [waitFor('admission', lockout.message)]
   if (!isOutside(input)) return []
   const { fingerprint, fault = 'no-pass' } = input.door
   const message = `This machine ${whyOutside[fault]}. Its fingerprint is ${fingerprint}: the operator lets it in with ${admit(fingerprint)}, on a machine of the cluster or on this one.`
-  return [waitFor('admission', message)]
+  return [
+    waitFor('admission', fault === 'voucher-over' ? `${message} ${expiry(input, input.self)}` : message),
+  ]
 }

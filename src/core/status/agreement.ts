@@ -1,3 +1,4 @@
+import { overlaps } from '../addresses/prefix.ts'
 import { sameSetting } from '../consensus/terms.ts'
 import { shownKeys } from '../model/access.ts'
 import { compareIds } from '../model/ids.ts'
@@ -6,6 +7,7 @@ import type { MemberView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { isHalt } from '../k3s/decision.ts'
+import { overlapOf } from '../planner/overlap.ts'
 import { isOutside } from './admission.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import type { StatusInput } from './types.ts'
@@ -18,7 +20,8 @@ const outsideText = 'The settings of others matter once this machine is let in.'
 /** Machines that must agree with this one: not those that have left or were removed. */
 function others(input: StatusInput): readonly MemberView[] {
   return missedOrHere(input).filter(
-    ({ record, liveness }) => record.nodeId !== input.self && liveness !== 'left',
+    ({ record, liveness }) =>
+      record.nodeId !== input.self && liveness !== 'left' && !input.door.banned.includes(record.nodeId),
   )
 }
 
@@ -162,11 +165,32 @@ export function hostnameUnique(input: StatusInput): ConditionDraft {
   )
 }
 
+/** Which network of a running cluster this machine's own network has moved into; undefined if none. */
+function overlapNow(input: StatusInput): string | undefined {
+  const spec = input.plan?.plan.body.spec
+  if (spec === undefined) return undefined
+  const networks = own(input)?.record.facts.localNetworks ?? []
+  // The devices of a custom CNI have addresses of pods, and any name.
+  const isOfCni = (network: string): boolean =>
+    spec.k3s.flannelBackend === 'none' &&
+    spec.k3s.clusterCidr.split(',').some((prefix) => overlaps(prefix, [network]).length > 0)
+  return overlapOf(
+    spec,
+    networks.filter((network) => !isOfCni(network)),
+  )
+}
+
 /** Whether the overlay's addresses are free on this site, and this node has one. */
 export function addressFree(input: StatusInput): ConditionDraft {
   // Other refusals of the charter belong to `Chartered` alone.
   if (input.clusterObstacle?.reason.startsWith('Address') === true) {
     return { type: 'AddressFree', status: 'false', ...input.clusterObstacle }
+  }
+  const overlap = overlapNow(input)
+  if (overlap !== undefined) {
+    const hint =
+      "Pods and this machine cannot reach the addresses that are in both. Give the machine's network other addresses: those of a cluster cannot change."
+    return draft('AddressFree', 'false', 'AddressOverlap', `${overlap}, a network of this machine.`, hint)
   }
   const mine = input.plan?.plan.body.assignments.find((one) => one.nodeId === input.self)
   return mine === undefined

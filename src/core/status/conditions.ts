@@ -4,6 +4,7 @@ import { fullMeshMax } from '../membership/contacts.ts'
 import { shortId } from '../model/ids.ts'
 import { waitSentence } from '../planner/sentences.ts'
 import { majorityOf } from '../model/majority.ts'
+import { membersById } from '../model/member.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { multiaddrHost } from '../overlay/path.ts'
 import { admission, planTrusted } from './admission.ts'
@@ -17,8 +18,10 @@ import {
 } from './agreement.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { etcdQuorum, etcdRedundant } from './etcd.ts'
+import { isAboutSelf, lockoutOf } from './lockout.ts'
 import { rolledOut } from './rollout.ts'
 import { membersHeard } from './silence.ts'
+import { etcdWritable, k3sDiskSpace } from './storage.ts'
 import type { StatusInput } from './types.ts'
 import { autoCaveat } from './why.ts'
 import {
@@ -29,13 +32,16 @@ import {
   lostMajorityHint,
   missedOrHere,
   namesOf,
+  otherNodes,
   sentence,
 } from './phrases.ts'
 
 /** All conditions of a node, in the order in which they matter on its way to a ready k3s. */
 export function conditionsOf(input: StatusInput): readonly ConditionDraft[] {
+  const lockout = lockoutOf(input)
   return [
     identityTrusted(input),
+    ...(lockout === undefined ? [] : [lockout]),
     ...departed(input),
     peersFound(input),
     membersHeard(input),
@@ -54,7 +60,9 @@ export function conditionsOf(input: StatusInput): readonly ConditionDraft[] {
     clusterActive(input),
     overlayReady(input),
     k3sInstalled(input),
+    k3sDiskSpace(input),
     etcdQuorum(input),
+    etcdWritable(input),
     etcdRedundant(input),
     k3sReady(input),
   ]
@@ -73,8 +81,11 @@ function identityTrusted({ quarantine }: StatusInput): ConditionDraft {
 
 function peersFound(input: StatusInput): ConditionDraft {
   const { connected, linkUp, view } = input
-  const others = missedOrHere(input).filter(({ record }) => record.nodeId !== input.self)
+  const others = missedOrHere(input).filter(
+    ({ record }) => record.nodeId !== input.self && !input.door.banned.includes(record.nodeId),
+  )
   const known = others.length
+  const lockout = lockoutOf(input)
   if (connected.length > 0) {
     // In a large network it is normal that nobody is connected to everybody.
     const apart = others
@@ -92,9 +103,11 @@ function peersFound(input: StatusInput): ConditionDraft {
   if (input.bootstrap.mode === 'expect' && input.bootstrap.expect === 1 && known === 0) {
     return draft('PeersFound', 'true', 'Single', 'This machine is configured to start alone.')
   }
-  if (known === 0 && input.plan?.plan.body.assignments.length === 1) {
+  if (known === 0 && input.plan !== undefined && otherNodes(input).length === 0 && lockout === undefined) {
     return draft('PeersFound', 'true', 'Single', 'This machine is the only one of its cluster.')
   }
+  if (linkUp && lockout !== undefined)
+    return draft('PeersFound', 'false', 'Refused', 'The members refuse this node.', lockout.hint)
   if (!linkUp) {
     return draft(
       'PeersFound',
@@ -119,18 +132,19 @@ function peersFound(input: StatusInput): ConditionDraft {
 
 /**
  * The refused peers, without members that only seem to be strangers: who expects another machine at our address, as after
- * one was installed again, hangs up like somebody with another token.
+ * one was installed again, hangs up like somebody with another token. Refusing a banned node is no fault either.
  */
-function refusedPeers({ refused, view }: StatusInput): StatusInput['refused'] {
+function refusedPeers({ refused, view, door }: StatusInput): StatusInput['refused'] {
   const hostOf = (address: string): string => multiaddrHost(address)?.split('%')[0] ?? address
   const here = new Set(
     view.members.flatMap(({ record, liveness }) =>
       liveness === 'alive' || liveness === 'suspect' ? record.endpoints.map(hostOf) : [],
     ),
   )
-  return refused.filter(
-    ({ peer, code, address }) =>
-      peer !== undefined || code !== 'ForeignNetwork' || !here.has(hostOf(address)),
+  return refused.filter((one) =>
+    one.peer === undefined
+      ? one.code !== 'ForeignNetwork' || !here.has(hostOf(one.address))
+      : !isAboutSelf(one) && !door.banned.includes(one.peer),
   )
 }
 
@@ -138,8 +152,12 @@ function peersTrusted(input: StatusInput): ConditionDraft {
   const refused = refusedPeers(input)
   if (refused.length === 0) return draft('PeersTrusted', 'true', 'NoneRefused', 'No machine was refused.')
   const name = namesOf(input)
+  const known = membersById(input.view)
   const lines = refused.map(({ peer, address, code, detail }) => {
-    const who = peer === undefined ? (multiaddrHost(address) ?? address) : name(peer)
+    const who =
+      peer !== undefined && known.has(peer)
+        ? name(peer)
+        : (multiaddrHost(address) ?? (peer === undefined ? address : name(peer)))
     if (code === 'ForeignNetwork') return `${who} has another network token`
     return `${who}: ${code}${detail === '' ? '' : `, ${detail}`}`
   })
@@ -149,7 +167,7 @@ function peersTrusted(input: StatusInput): ConditionDraft {
     : codes.has('ProtocolVersion')
       ? 'Update muster on the older machines.'
       : codes.has('NotAdmitted')
-        ? 'A machine with an old token needs the one that `muster token show` prints on a member. A banned one comes back only as a new machine: `muster reset --level factory --force`.'
+        ? 'A machine with an old token needs the one that `muster token show` prints on a member.'
         : 'Check these machines: they misbehave or are not admitted.'
   return draft(
     'PeersTrusted',
@@ -171,6 +189,8 @@ function chartered(input: StatusInput): ConditionDraft {
       `Cluster ${clusterId.slice(0, 8)} exists; this node holds generation ${generation}.`,
     )
   }
+  const lockout = lockoutOf(input)
+  if (lockout !== undefined) return { ...lockout, type: 'Chartered' }
   const crowd = tooMany(input)
   if (crowd !== undefined) return crowd
   if (input.clusterObstacle !== undefined) {

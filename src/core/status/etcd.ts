@@ -7,6 +7,7 @@ import { isReady } from '../planner/context.ts'
 import { serversOf, voterOf } from '../planner/evidence.ts'
 import { isSpare } from '../planner/spares.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
+import { lockoutOf } from './lockout.ts'
 import { aliveAmong, canDecide, counted, listed, lostMajorityHint, namesOf, spanText } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
@@ -84,12 +85,14 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     const message = `A control plane of ${counted(servers.length, 'server')} tolerates no loss; the spec asks for ${body.spec.controlPlane}.`
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)
   }
+  const isOnlyBanned = away.every(({ nodeId }) => input.door.banned.includes(nodeId))
   const heir = view.members.some((member) => isSpare(member, plan.plan))
     ? 'A worker takes over by itself'
-    : 'Repair what is missing, or add a machine that can be a server: it takes over by itself'
+    : `${isOnlyBanned ? 'Add' : 'Repair what is missing, or add'} a machine that can be a server: it takes over by itself`
   const voter = header.voters.includes(self) ? undefined : header.voters.find(isHere)
   const more =
     voter === undefined ? '' : ` \`muster why\` on ${namesOf(input)(voter)} says what is still missing.`
+  const when = isOnlyBanned ? '' : `, from a silent server after ${spanText(body.spec.timers.deadAfterMs)}`
   const [first] = away
   const isOnlyUnready = away.every(({ nodeId }) => isHere(nodeId))
   const whyUnready =
@@ -101,8 +104,8 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     `Without ${listed(away.map(({ name }) => name))}, etcd cannot tolerate another loss: ${left} of ${servers.length} servers are left.`,
     isOnlyUnready
       ? whyUnready
-      : !canDecide(input)
+      : !canDecide(input) || lockoutOf(input) !== undefined
         ? lostMajorityHint(input)
-        : `${heir}, from a silent server after ${spanText(body.spec.timers.deadAfterMs)}.${more}`,
+        : `${heir}${when}.${more}`,
   )
 }

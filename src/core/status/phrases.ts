@@ -1,14 +1,21 @@
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
+import type { NodeAssignment } from '../model/plan.ts'
+import { lockoutOf } from './lockout.ts'
 import type { StatusInput } from './types.ts'
 
+/** The other nodes of the plan, without banned ones: those stay in it until the voters can replace them. */
+export function otherNodes({ plan, self, door }: StatusInput): readonly NodeAssignment[] {
+  const assignments = plan?.plan.body.assignments ?? []
+  return assignments.filter(({ nodeId }) => nodeId !== self && !door.banned.includes(nodeId))
+}
+
 /** Whether this node has a place beside others, and hears none of them. */
-export function hearsNobody({ plan, view, self }: StatusInput): boolean {
-  const others = plan?.plan.body.assignments.filter(({ nodeId }) => nodeId !== self) ?? []
+export function hearsNobody(input: StatusInput): boolean {
   const isHeard = ({ record, liveness }: StatusInput['view']['members'][number]): boolean =>
-    record.nodeId !== self && (liveness === 'alive' || liveness === 'suspect')
-  return others.length > 0 && !view.members.some(isHeard)
+    record.nodeId !== input.self && (liveness === 'alive' || liveness === 'suspect')
+  return otherNodes(input).length > 0 && !input.view.members.some(isHeard)
 }
 
 /**
@@ -16,14 +23,23 @@ export function hearsNobody({ plan, view, self }: StatusInput): boolean {
  * that are cut off.
  */
 export function lostMajorityHint(input: StatusInput): string {
+  const lockout = lockoutOf(input)
+  if (lockout !== undefined) return lockout.hint
+  const voters = input.plan?.plan.header.voters ?? []
+  const left = voters.filter((id) => !input.door.banned.includes(id))
+  if (left.length < Math.min(voters.length, majorityOf(voters.length))) return bannedHint
   return hearsNobody(input) ? cutOffHint : lostHint
 }
 
-const cutOffHint =
-  'It hears none of the others, so look here first: the cable, the switch port, the address (`ip address`), the firewall. The others may go on without it.'
+/** Where to read on if a majority never comes back. */
+export const recoveryHint: string =
+  'A majority that is permanently lost is not replaced: "When machines are lost" in docs/operating.md says how to recover on a surviving server.'
 
-const lostHint =
-  'The network to them may be cut: look at cables, switches and firewalls, and whether they are switched on. Remove and reset nothing meanwhile: all goes on when they are heard again. Only a majority that is lost for good is not replaced: docs/operating.md says what to do then.'
+const bannedHint = `Too many of them are banned, and never come back. ${recoveryHint}`
+
+const cutOffHint = `It hears none of the others, so look here first: the cable, the switch port, the address (\`ip address\`), the firewall. The others may go on without it, or be switched off. ${recoveryHint}`
+
+const lostHint = `The network to them may be cut: look at cables, switches and firewalls, and whether they are switched on. Remove and reset nothing meanwhile: all goes on when they are heard again. ${recoveryHint}`
 
 /** How to correct the number of machines. The token takes precedence over the configuration, and cannot be edited. */
 export function correctNumber({ bootstrapInToken }: Pick<StatusInput, 'bootstrapInToken'>): string {

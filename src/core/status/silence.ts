@@ -3,7 +3,8 @@ import { membersById } from '../model/member.ts'
 import type { NodeAssignment } from '../model/plan.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { etcdQuorum } from './etcd.ts'
-import { canDecide, hearsNobody, listed, lostMajorityHint, namesOf } from './phrases.ts'
+import { lockoutOf } from './lockout.ts'
+import { canDecide, hearsNobody, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 // Machines of the plan that are not heard. From here, one that is off and one that is cut off look the same: so the advice
@@ -14,14 +15,14 @@ const longSilenceMs = 3_600_000
 
 /** Whether all machines of the plan are heard. A silent worker stops nothing, but somebody should know. */
 export function membersHeard(input: StatusInput): ConditionDraft {
-  const { plan, view, self } = input
+  const { plan, view } = input
   if (plan === undefined)
     return draft('MembersHeard', 'unknown', 'NoPlan', 'Nobody belongs to the cluster before the charter.')
-  if (hearsNobody(input))
+  if (hearsNobody(input) || lockoutOf(input) !== undefined)
     return draft('MembersHeard', 'unknown', 'Alone', 'This node hears none of the others.')
   const members = membersById(view)
-  const silent = plan.plan.body.assignments.filter(
-    ({ nodeId }) => nodeId !== self && (members.get(nodeId)?.liveness ?? 'dead') === 'dead',
+  const silent = otherNodes(input).filter(
+    ({ nodeId }) => (members.get(nodeId)?.liveness ?? 'dead') === 'dead',
   )
   return silent.length === 0
     ? draft('MembersHeard', 'true', 'AllHeard', 'All machines of the plan are heard.')
@@ -37,9 +38,12 @@ export function membersHeard(input: StatusInput): ConditionDraft {
 /** What to do about silent machines. Those that were ordered away need nothing more. */
 function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): string {
   const missed = silent.filter(({ nodeId }) => !input.ordered.includes(nodeId))
-  if (missed.length === 0) return 'The operator ordered their removal: the voters carry it out.'
   // Without a quorum of etcd, the disk of a silent server may be needed; without one of the voters, nobody is removed.
   if (etcdQuorum(input).status === 'false' || !canDecide(input)) return lostMajorityHint(input)
+  if (missed.length === 0)
+    return silent.some(({ role }) => role === 'control-plane')
+      ? 'Their removal is requested. A server keeps its place until another machine has taken it.'
+      : 'Their removal is requested: the voters apply it.'
   const again = missed.flatMap((one) => {
     const heir = heirOf(input, one, silent)
     return heir === undefined

@@ -7,32 +7,26 @@ import { correctNumber, formatAge } from './phrases.ts'
 const obstacles: readonly string[] = [
   'StateWritable',
   'IdentityTrusted',
+  'AccessGranted',
   'NoFork',
   'PlanTrusted',
   'AddressFree',
+  'K3sDiskSpace',
   'Chartered',
   'BootstrapAgreed',
   // The cause comes before what follows from it.
   'MembersHeard',
   'VotersQuorum',
   'EtcdQuorum',
+  'EtcdWritable',
 ]
 
 /** What to check if machines were never heard of. */
 const unknownHint: string =
-  'Are they switched on, on this network, and do they have this token? Without multicast, name one of them under `muster.peers`.'
+  'Are they switched on, on this network, and do they have this token? To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, name one of them under `muster.peers`.'
 
-/** Conditions that may explain a wait, or do not block anything: they come after the waits. */
-const circumstances: readonly string[] = [
-  'PeersFound',
-  'PeersTrusted',
-  'Admission',
-  'SpecAgreed',
-  'OverlayReady',
-  'K3sInstalled',
-  'K3sReady',
-  'EtcdRedundant',
-]
+/** Conditions that follow from others, or block nothing: they come last. */
+const afterthoughts: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
 
 /** The risk of a founding without a declared number of machines. */
 export const autoCaveat: string =
@@ -40,17 +34,23 @@ export const autoCaveat: string =
 
 /**
  * The lines of `muster why`: first what to repair, then what the node waits for (since when, and when it tries next),
- * then what may explain it, and last the risk of `auto`.
+ * then every other condition that is false, and last the risk of `auto`. No list decides whether a condition is
+ * explained, only where.
  * @param now the instant at which the status was made
  */
 export function why(status: NodeStatus, now: Instant): readonly string[] {
+  const failed = status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now))
+  const ofTypes = (types: readonly string[]): readonly Condition[] =>
+    types.flatMap((type) => failed.filter((one) => one.type === type))
+  const others = failed.filter(({ type }) => !obstacles.includes(type) && !afterthoughts.includes(type))
   const told = new Set<string>()
+  // A wait for a lockout would only repeat it.
+  const isLockedOut = failed.some(({ type }) => type === 'AccessGranted')
+  const waits = status.waiting.filter((wait) => !isLockedOut || wait.for !== 'admission')
   const lines = [
-    ...new Set([
-      ...obstacles.flatMap((type) => failed(status, type, now, told)),
-      ...status.waiting.map((wait) => awaited(wait, status, now)),
-      ...circumstances.flatMap((type) => failed(status, type, now, told)),
-    ]),
+    ...ofTypes(obstacles).flatMap((one) => explained(one, told)),
+    ...waits.map((wait) => awaited(wait, status, now)),
+    ...[...others, ...ofTypes(afterthoughts)].flatMap((one) => explained(one, told)),
   ]
   if (lines.length === 0) {
     const departure = status.conditions.find(({ type }) => type === 'Departed')
@@ -86,27 +86,26 @@ function fewerHint(status: NodeStatus, { have, need }: Waiting): string {
   return isCounted ? ` Are there no more machines? ${correctNumber(status)}` : ''
 }
 
-/** @param told hints that were given already: each is given once */
-function failed(status: NodeStatus, type: string, now: Instant, told: Set<string>): readonly string[] {
-  const condition = status.conditions.find((one) => one.type === type)
-  if (condition?.status !== 'false' || !stands(condition, status, now)) return []
-  const { message, hint } = condition
-  const isNews = hint !== '' && !told.has(hint)
-  told.add(hint)
-  return [`${type}: ${message}${isNews ? ` ${hint}` : ''}`]
+/** @param told messages and hints that were given already: each is given once */
+function explained({ type, message, hint }: Condition, told: Set<string>): readonly string[] {
+  const news = [message, hint].filter((text) => text !== '' && !told.has(text))
+  told.add(message).add(hint)
+  return news.length === 0
+    ? []
+    : [`${type}: ${[message, ...news.filter((text) => text !== message)].join(' ')}`]
 }
 
 /** If a server refuses k3s, it tries forever, and only its journal says so: a start this long is reported. */
 const slowStartMs = 300_000
 
-/** Whether a false condition means that something is wrong, and not just that a step is still to come. */
-function stands({ type, reason, since }: Condition, status: NodeStatus, now: Instant): boolean {
-  if (type === 'K3sReady' && reason === 'Starting') return now - since >= slowStartMs
-  // `Bet` blocks nothing, and its text is the last line anyway.
-  if (['Waiting', 'NotStarted', 'Starting', 'Bet'].includes(reason)) return false
-  // k3s matters only once this node has a role.
-  if (type === 'K3sInstalled') return status.assignment !== undefined
-  // An address refusal shows in two conditions; one line is enough.
-  const twice = status.conditions.some((one) => one.type === 'AddressFree' && one.status === 'false')
-  return !(type === 'Chartered' && twice)
+/** Reasons of a step that is still to come. */
+const steps: readonly string[] = ['Waiting', 'NotStarted', 'Starting', 'NotGranted', 'Initialising']
+
+/** Whether a false condition is only a step that another line describes. */
+function isStep({ type, reason, since }: Condition, { waiting }: NodeStatus, now: Instant): boolean {
+  // Its text is the last line.
+  if (reason === 'Bet') return true
+  if (type === 'RolledOut') return waiting.some((wait) => wait.for === 'roll-out')
+  if (type === 'K3sReady' && reason === 'Starting' && now - since >= slowStartMs) return false
+  return steps.includes(reason) && waiting.length > 0
 }

@@ -176,6 +176,29 @@ describe('a site with a voucher for four machines', () => {
   })
 })
 
+it('a clock that ends a voucher is named, with both dates', () => {
+  const pass = voucherFor(1, 1_000, Date.UTC(2027, 0, 25) / 1_000)
+  const clock = Date.UTC(2028, 11, 27) / 1_000
+  const cluster = site(1, (index) => ({ admission: 'voucher', pass: pass(index), clock }), 1)
+  cluster.run(30_000)
+  expect(cluster.view(0).clusterObstacle).toMatchObject({
+    message: expect.stringMatching(/valid until 2027-01-25 .* clock shows 2028-12-27 /),
+    hint: expect.stringMatching(/^If the clock is wrong/),
+  })
+})
+
+it.each([
+  ['TokenRotated', false],
+  ['ForeignNetwork', true],
+  ['NotAdmitted', true],
+] as const)('machines that a peer refuses with %s bootstrap a cluster: %s', (code, isBootstrapped) => {
+  const cluster = site(3, () => ({}))
+  cluster.run(0)
+  for (const index of [0, 1, 2])
+    cluster.tell(index, { kind: 'peer-refused', peer: virtualId(9), address: '', code, detail: '' })
+  expect(cluster.run(120_000, () => planOf(cluster) !== undefined)).toBe(isBootstrapped)
+})
+
 describe('a site where the operator lets each machine in', () => {
   it('is founded by those whom he let in, and grows in the same way', () => {
     const cluster = site(4, () => ({ admission: 'approve' }), 3)

@@ -36,12 +36,12 @@ it.each([
   expect(why(status, input.now)).toEqual([`${message} (for 0ms)`])
 })
 
-it('a machine that is refused learns what would change that', () => {
+it('a member says what a machine with an old token needs', () => {
   const detail = 'the token is an old one: this network has a new secret'
   const refused = [{ peer: node(2), address: '', code: 'NotAdmitted', detail }]
   expect(condition(inputOf(running(), { refused }), 'PeersTrusted')).toMatchObject({
     message: expect.stringContaining(detail),
-    hint: expect.stringMatching(/`muster token show`.*`muster reset --level factory --force`/),
+    hint: expect.stringMatching(/`muster token show`/),
   })
 })
 
@@ -55,4 +55,5 @@ it('a member says who waits outside, what to compare, and what to do about stran
   expect(why(statusOf(two), two.now)[0]).toMatch(
     /^Admission: 2 machines wait to be let in: edge7 \(1-2\), \w+ \(3-4\)\. If the console of one/,
   )
+  expect(why(statusOf(two), two.now)[0]).toContain("this machine's clock shows 1970-01-01")
 })

@@ -19,7 +19,7 @@ it('no worker takes over, and nobody is removed, while most voters are lost: als
   expect(condition(reset, 'EtcdRedundant')?.status).toBe('false')
   expect(tell(reset)).not.toContain('takes over')
   expect(tell(reset)).not.toContain('muster remove')
-  expect(tell(reset)).toContain('a majority that is lost for good is not replaced')
+  expect(tell(reset)).toContain('A majority that is permanently lost is not replaced')
 })
 
 /** What is told an hour later. */
@@ -39,6 +39,19 @@ it('after a cut, neither side is told to remove or reset machines that live, and
       many === 4 ? /look here first: the cable/ : /network to (it|them) may be cut/,
     )
   }
+})
+
+it('the last of three servers is pointed to recovery, also when the removal of the others is requested', () => {
+  const site = running(3)
+  for (const id of [node(2), node(3)]) site.set(id, { liveness: 'dead' })
+  expect(tell(inputOf(site, { connected: [] }))).toContain('"When machines are lost" in docs/operating.md')
+
+  const larger = running(4)
+  const [self = '', ...lost] = larger.servers()
+  for (const id of lost) larger.set(id, { liveness: 'dead' })
+  const told = tell(inputOf(larger, { self, ordered: lost }))
+  expect(told).toContain('"When machines are lost"')
+  expect(told).not.toMatch(/removal/)
 })
 
 it('a machine that was installed again is taken for the same one, unless many have its name', () => {
@@ -71,7 +84,7 @@ it('a removal is recommended until it is ordered', () => {
   expect(long(inputOf(site))).toMatch(/`muster remove host-\S+ --key FILE`/)
   const ordered = tell(inputOf(site, { ordered: [first] }))
   expect(ordered).not.toContain('muster remove')
-  expect(ordered).toContain('The operator ordered their removal')
+  expect(ordered).toContain('Their removal is requested')
   site.set(second, { liveness: 'dead' })
   expect(long(inputOf(site, { ordered: [first] }))).toMatch(/If host-\S+ is gone for good, `muster remove/)
 })

@@ -12,6 +12,37 @@ describe('why', () => {
     expect(why(statusOf(inputOf(running())), 0)).toEqual(['Nothing: this node is ready.'])
   })
 
+  it('explains every false condition, also one that the core does not know, with its hint', () => {
+    const ready = statusOf(inputOf(running()))
+    for (const type of [...ready.conditions.map((one) => one.type), 'ApiAddress', 'AddedTomorrow']) {
+      const failed = {
+        type,
+        status: 'false',
+        reason: 'Broken',
+        message: 'It broke.',
+        hint: 'Mend it.',
+        since: 0,
+      } as const
+      const conditions = [...ready.conditions.filter((one) => one.type !== type), failed]
+      expect(why({ ...ready, conditions }, 0)).toEqual([`${type}: It broke. Mend it.`])
+    }
+  })
+
+  it.each(['Waiting', 'NotStarted', 'Starting', 'NotGranted', 'Initialising'])(
+    'explains the step %s if no wait does',
+    (reason) => {
+      const step = {
+        type: 'K3sReady',
+        status: 'false',
+        reason,
+        message: 'Not yet.',
+        hint: '',
+        since: 0,
+      } as const
+      expect(why({ ...statusOf(inputOf(running())), conditions: [step] }, 0)).toEqual(['K3sReady: Not yet.'])
+    },
+  )
+
   it('names the journal of a k3s that is restarted for ever, on servers and on workers', () => {
     const site = running(4)
     const worker = site.plan?.body.assignments.find(({ role }) => role === 'worker')?.nodeId
@@ -59,7 +90,7 @@ describe('why', () => {
       /^Waiting for machines .*2 not found yet\. \(for 60s, next try in 1s\) Are they switched on/,
     )
     expect(lines[1]).toMatch(/^PeersFound: /)
-    expect(lines.join(' ')).not.toMatch(/OverlayReady|K3sInstalled|tun/)
+    expect(lines.join(' ')).not.toMatch(/OverlayReady|tun/)
   })
 
   it('says how a wrong number is corrected where it stands', () => {
