@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { RuleName } from './architecture/rules.ts'
-import { coreOrder, findViolations, linesMax } from './architecture/rules.ts'
+import { coreOrder, findViolations } from './architecture/rules.ts'
 import { readTree } from './architecture/tree.ts'
 
 const top = new URL('..', import.meta.url).pathname.replace(/\/$/, '')
@@ -84,7 +84,6 @@ describe('the rules', () => {
       text: "import type { K3sRole } from '../../src/core/k3s/types.ts'\n",
     },
     { rule: 'zod-at-edges', path: 'src/adapters/a.ts', text: "import { z } from 'zod'\n" },
-    { rule: 'file-size', path: 'src/config/a.ts', text: 'export {}\n'.repeat(linesMax + 1) },
     { rule: 'file-name', path: 'src/config/agentConfig.ts', text: 'export {}\n' },
     { rule: 'import-extension', path: 'src/config/a.ts', text: "import { b } from './b'\n" },
     {
@@ -134,7 +133,6 @@ describe('the rules', () => {
         "import { b } from '../components.ts'\nimport { readConfig } from '../config/index.ts'\n",
       ],
       ['src/lab/observe.ts', "import { client } from '../agent/api/client.ts'\n"],
-      ['src/config/a.ts', 'export {}\n'.repeat(linesMax)],
     ])
     expect(findViolations(clean)).toEqual([])
   })

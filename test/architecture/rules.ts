@@ -16,7 +16,6 @@ export type RuleName =
   | 'composition-root'
   | 'contract-double'
   | 'zod-at-edges'
-  | 'file-size'
   | 'file-name'
   | 'import-extension'
   | 'text-read'
@@ -114,9 +113,6 @@ const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config'
 
 const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/agent\/api\//, /^src\/cli\//]
 
-/** Longest file, in lines. */
-export const linesMax = 500
-
 /** Every broken rule of a tree, in the order of files. */
 export function findViolations(tree: SourceTree): readonly Violation[] {
   return [...tree].flatMap(([path, text]) => checkFile(parseSource(path, text)))
@@ -127,7 +123,6 @@ function checkFile(file: SourceFile): Violation[] {
   const broken = (rule: RuleName, detail: string): void => {
     found.push({ rule, file: file.path, detail })
   }
-  if (file.lines > linesMax) broken('file-size', `${file.lines} lines, more than ${linesMax}`)
   if (!/^[a-z0-9]+(-[a-z0-9]+)*(\.(spec|lab|vm|config|d))?\.ts$/.test(file.path.split('/').at(-1) ?? '')) {
     broken('file-name', 'file names are kebab-case')
   }

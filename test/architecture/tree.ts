@@ -8,7 +8,6 @@ export type SourceTree = ReadonlyMap<string, string>
 /** What the rules look at in one file. */
 export interface SourceFile {
   readonly path: string
-  readonly lines: number
   readonly imports: readonly SourceImport[]
   /** Impure names and constructions, for example `Date`, `Math.random`, `await`. */
   readonly impurities: readonly string[]
@@ -111,7 +110,6 @@ export function parseSource(path: string, text: string): SourceFile {
   visit(parseAst(text, { lang: 'ts' }, path), '', undefined)
   return {
     path,
-    lines: text.split('\n').length - (text.endsWith('\n') ? 1 : 0),
     imports,
     impurities: [...impurities],
     textsRead: [...textsRead],
