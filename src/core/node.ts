@@ -373,7 +373,8 @@ export class ClusterNode {
     // In quarantine, another machine may have this overlay address: the two would cut each other off.
     const plan = this.#quarantine.isActive ? undefined : this.#history.plan
     const membership = this.#membership
-    this.#reach.settle(plan, membership.view(), membership.ways(), membership.contacts(this.#companions))
+    const contacts = membership.contacts(this.#companions)
+    this.#reach.settle(plan, membership.view(), membership.ways(), contacts, this.#door.banned)
     this.#noteRest(seen)
   }
 

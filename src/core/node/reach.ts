@@ -102,12 +102,13 @@ export class Reach {
     view: MembershipView,
     ways: object,
     contacts: readonly PeerAddress[],
+    banned: readonly NodeId[],
   ): void {
     if (plan !== undefined) {
       const k3s = this.#k3s()
       const isBound = k3s !== undefined && unitAlive(k3s)
-      const from = [plan, ways, this.#linksToShow(plan, view), this.#localNetworks, isBound]
-      this.#intended.of(this.#context.moment.now, from, () => this.#applyOverlay(plan, view, isBound))
+      const from = [plan, ways, this.#linksToShow(plan, view), this.#localNetworks, isBound, banned]
+      this.#intended.of(this.#context.moment.now, from, () => this.#applyOverlay(plan, view, isBound, banned))
     }
     this.#setPace(plan === undefined ? 'forming' : 'settled')
     this.#keepPeers(contacts)
@@ -136,12 +137,17 @@ export class Reach {
     return this.#drawn?.links ?? this.#links
   }
 
-  #applyOverlay({ body }: ClusterPlan, view: MembershipView, isBound: boolean): void {
+  #applyOverlay(
+    { body }: ClusterPlan,
+    view: MembershipView,
+    isBound: boolean,
+    banned: readonly NodeId[],
+  ): void {
     this.#overlayRefused = isBound ? undefined : this.#overlapFound(body)
     if (this.#overlayRefused !== undefined) return
     const { self, overlay } = this.#context.init
     const { device, mtu } = overlay
-    const source = { self, body, view, connections: this.#connections, device, mtu }
+    const source = { self, body, view, banned, connections: this.#connections, device, mtu }
     const intent = buildOverlayIntent(source)
     if (intent === undefined || sameData(intent, this.#intent)) return
     this.#intent = intent

@@ -20,6 +20,8 @@ export interface OverlayIntentSource {
   /** Body of the newest certified plan. */
   readonly body: PlanBody
   readonly view: MembershipView
+  /** Banned nodes are no peers, even while the plan still assigns them a role: no plan may follow the ban. */
+  readonly banned: readonly NodeId[]
   /** Remote multiaddr of each admitted connection. */
   readonly connections: ReadonlyMap<NodeId, string>
   readonly device: string
@@ -31,7 +33,7 @@ export interface OverlayIntentSource {
  * are left out until one comes. Silent ones stay: routes do not depend on liveness.
  */
 export function buildOverlayIntent(source: OverlayIntentSource): OverlayIntent | undefined {
-  const { self, body, view, connections, device, mtu } = source
+  const { self, body, view, banned, connections, device, mtu } = source
   invariant(mtu >= overlayMtuMin, `the overlay's MTU is at least ${overlayMtuMin}`)
   const own = assignmentOf(body, self)
   if (own === undefined) return undefined
@@ -43,7 +45,7 @@ export function buildOverlayIntent(source: OverlayIntentSource): OverlayIntent |
   for (const assignment of body.assignments) {
     const { nodeId } = assignment
     const record = members.get(nodeId)?.record
-    if (nodeId === self || record === undefined) continue
+    if (nodeId === self || record === undefined || banned.includes(nodeId)) continue
     const peer = knownPeer(assignment, record, connections.get(nodeId), body, [prefix4, prefix6])
     if (peer !== undefined) peers.push(peer)
   }

@@ -20,7 +20,7 @@ function start(k3s?: K3sObservation): { readonly reach: Reach; readonly overlays
   const reach = new Reach({ init, outbox, moment: { now: 0 } } as unknown as NodeContext, () => k3s)
   const ways = {}
   const overlays = (): number => {
-    reach.settle(plan, { self: 'n1', members: [] }, ways, [])
+    reach.settle(plan, { self: 'n1', members: [] }, ways, [], [])
     return outbox.drain().filter(({ kind }) => kind === 'overlay').length
   }
   return { reach, overlays }

@@ -34,7 +34,16 @@ function member(nodeId: string, endpoints: readonly string[], key = nodeId.repea
 function source(change: Partial<OverlayIntentSource> = {}): OverlayIntentSource {
   const members = [member('b', ['/ip4/192.0.2.2/tcp/7946']), member('c', ['/ip4/192.0.2.3/tcp/7946'])]
   const view = { self: 'a', members }
-  return { self: 'a', body, view, connections: new Map(), device: 'muster0', mtu: 1_420, ...change }
+  return {
+    banned: [],
+    self: 'a',
+    body,
+    view,
+    connections: new Map(),
+    device: 'muster0',
+    mtu: 1_420,
+    ...change,
+  }
 }
 
 /** The endpoint that is best for b. */
