@@ -27,6 +27,8 @@ export class Keyring {
   #told: readonly string[]
   #sentAt: Instant = Number.NEGATIVE_INFINITY
   #isLacking = false
+  /** Whether the secrets are in the node's own state. A rollout may replace the file that has the token. */
+  #isStored = false
 
   constructor(context: NodeContext) {
     this.#context = context
@@ -66,6 +68,7 @@ export class Keyring {
   /** Remembers these secrets, and with which one the next start begins. */
   #keep(present: string, secrets: readonly string[]): void {
     this.#secrets = [present, ...secrets.filter((one) => one !== present)]
+    this.#isStored = true
     this.#context.outbox.persist({ op: 'put', key: 'secrets', value: { secrets: this.#secrets } })
   }
 
@@ -120,7 +123,7 @@ export class Keyring {
     const former = body.assignments.some(({ nodeId }) => lacks(nodeId))
       ? this.#secrets.filter((one) => one !== present)
       : []
-    if (this.#secrets[0] !== present) this.#keep(present, this.#secrets)
+    if (this.#secrets[0] !== present || !this.#isStored) this.#keep(present, this.#secrets)
     const secrets = [present, ...former]
     if (sameData(secrets, this.#told)) return
     this.#told = secrets

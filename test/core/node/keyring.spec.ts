@@ -43,3 +43,12 @@ it('takes a secret before the plan names it, and shows and uses it only then', (
   expect(keyring.secrets).toEqual([second, first])
   expect(secretsAtStart(stored()[0], first)).toEqual([second, first])
 })
+
+it('stores the secret with which it joined: a rollout may put a file with an earlier token in place of its own', () => {
+  const outbox = new Outbox(virtualId(0))
+  const init = { self: virtualId(0), crypto, secrets: [second] }
+  const keyring = new Keyring({ init, outbox, moment: { now: 0 } } as never)
+  keyring.settle(planWith({ serial: 1, secret }), [], { self: virtualId(0), members: [] }, [])
+  const [stored] = outbox.drain().flatMap((effect) => (effect.kind === 'persist' ? effect.writes : []))
+  expect(secretsAtStart(stored?.value, first)).toContain(second)
+})
