@@ -181,9 +181,8 @@ it.each([
   const release = { id: 'b1'.repeat(32), version: '0.3.0', k3sVersion }
   const check = (without: readonly string[]) => () =>
     checkImage({ release, architecture: 'x86_64', rootBytes: 1 }, site.rollout, without)
-  // Whoever is left out is in the same cluster.
-  for (const without of [[], site.rollout.items.map(({ nodeId }) => nodeId)])
-    expect(check(without)).toThrow(message)
+  expect(check([])).toThrow(message)
+  expect(check(site.rollout.items.map(({ nodeId }) => nodeId))).not.toThrow()
 })
 
 function otherKey(): string {

@@ -26,7 +26,7 @@ export function checkImage(
 ): void {
   const skew = refuseSkew(
     release.k3sVersion,
-    items.map(({ k3sVersion }) => k3sVersion),
+    items.filter(({ nodeId }) => !without.includes(nodeId)).map(({ k3sVersion }) => k3sVersion),
   )
   if (skew !== undefined) throw new MusterError('ERR_SITE_SKEW', { detail: skew.message })
   const takers = items.filter(({ nodeId, progress }) => !without.includes(nodeId) && progress !== 'foreign')

@@ -1,4 +1,6 @@
 import type { LocalAnswer } from '../effect.ts'
+import { accessOf } from '../model/access.ts'
+import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -8,7 +10,7 @@ import type { RolloutStatement } from '../model/statement.ts'
 
 /** Why an order about a roll-out cannot be carried out now; undefined if it can. */
 export function refuseRollout(
-  { serial, image }: RolloutStatement,
+  { serial, image, without }: RolloutStatement,
   plan: ClusterPlan | undefined,
   view: MembershipView,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
@@ -19,7 +21,15 @@ export function refuseRollout(
   }
   if (serial <= rolloutOf(plan.body).serial)
     return { reason: 'SerialUsed', message: 'another order about a roll-out came first' }
-  const members = view.members.filter(({ record }) => assignmentOf(plan.body, record.nodeId) !== undefined)
+  // A request repeats the image of the one before. It causes skew only on nodes that were not to get that image yet.
+  const before = rolloutOf(plan.body)
+  const isAffected = (id: NodeId): boolean =>
+    !without.includes(id) && (image?.id !== before.image?.id || before.without.includes(id))
+  const { banned } = accessOf(plan.body)
+  const members = view.members.filter(
+    ({ record: { nodeId } }) =>
+      assignmentOf(plan.body, nodeId) !== undefined && !banned.includes(nodeId) && isAffected(nodeId),
+  )
   return refuseSkew(
     image?.k3sVersion ?? '',
     members.map(({ record }) => record.facts.k3sVersion),
