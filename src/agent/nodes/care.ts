@@ -8,6 +8,7 @@ import { membersById } from '../../core/model/member.ts'
 import type { ClusterPlan } from '../../core/model/plan.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
+import { isNewestKnown } from '../../core/planner/newest.ts'
 import type { KubeNode, KubeNodes } from '../../core/ports.ts'
 
 /** Pause between two looks. A look at a large cluster takes longer, and so does the pause after it. */
@@ -34,14 +35,13 @@ export interface CareInput {
  * Whether this server may judge Node objects by its plan: an older plan could lack a machine that has just joined. It
  * must hear a majority of the voters, and nobody with a newer plan.
  */
-export function isUpToDate({ header }: ClusterPlan, view: MembershipView): boolean {
+export function isUpToDate(plan: ClusterPlan, view: MembershipView): boolean {
+  const { header } = plan
   const members = membersById(view)
   const heard = header.voters.filter(
     (voter) => voter === view.self || members.get(voter)?.liveness === 'alive',
   )
-  const isNewest = view.members.every(
-    ({ record }) => record.plan.clusterId !== header.clusterId || record.plan.generation <= header.generation,
-  )
+  const isNewest = isNewestKnown(plan, view)
   return header.phase === 'active' && isNewest && heard.length >= majorityOf(header.voters.length)
 }
 

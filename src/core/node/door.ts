@@ -14,7 +14,8 @@ import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
 import { multiaddrHost } from '../overlay/path.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
-import { genuinePassOf } from '../planner/access.ts'
+import { admitNewcomers, genuinePassOf } from '../planner/access.ts'
+import type { PassFault } from '../planner/notes.ts'
 import type { DoorView, Guest as WaitingGuest } from '../status/types.ts'
 import type { NodeContext } from './outbox.ts'
 import { fingerprintOf, withoutPlace } from './outside.ts'
@@ -31,6 +32,14 @@ const answersAtOnce = 50
 
 /** The reason with which a guest that asks for the plan is refused. */
 const notLetIn = 'NotLetIn'
+
+/** The reasons of a refusal for each fault. Nodes below level 3 know only the first. */
+const refusalReasons: Readonly<Record<PassFault, string>> = {
+  'no-pass': notLetIn,
+  'used-before': 'PassUsed',
+  'voucher-full': 'VoucherUsedUp',
+  'voucher-over': 'VoucherExpired',
+}
 
 /** The value under the state key `pass`: the operator's leave for this machine. */
 const passCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
@@ -61,7 +70,7 @@ interface Guest {
  * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a pass (docs/protocol.md).
  *
  * ```
- *   connected ─▶ a place in the plan, or a pass ─▶ member: all messages count
+ *   connected ─▶ a place in the plan, or a valid pass ─▶ member: all messages count
  *           └──▶ neither ──▶ guest ── pass, or plan ──▶ member
  *   banned   ─▶ no link, no record, no place
  * ```
@@ -81,7 +90,8 @@ export class Door {
   readonly #stored: readonly string[]
   #told: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
   #shown: readonly unknown[] = []
-  #isTurnedAway = false
+  /** Why a cluster has refused this node. */
+  #refusal: PassFault | undefined
 
   constructor(context: NodeContext, sources: DoorSources) {
     this.#context = context
@@ -127,7 +137,18 @@ export class Door {
       [plan],
       () => new Set(plan?.body.assignments.map(({ nodeId }) => nodeId)),
     )
-    return assigned.has(id) || genuinePassOf(record, this.#rule, this.#context.init.crypto) !== undefined
+    return assigned.has(id) || this.#faultOf(record) === undefined
+  }
+
+  /** Why a node that is not in the plan may not join. A pass that is used up or expired counts as little as none. */
+  #faultOf(record: MemberRecord | undefined): PassFault | undefined {
+    const { init, moment } = this.#context
+    const { networkId, crypto } = init
+    if (record === undefined || genuinePassOf(record, this.#rule, crypto) === undefined) return 'no-pass'
+    const body = this.#plan?.body
+    if (body === undefined) return undefined
+    const input = { access: accessOf(body), networkId, retired: body.retired, crypto, clock: moment.clock }
+    return admitNewcomers({ ...input, recordOf: () => record }, [record.nodeId]).refused[0]?.fault
   }
 
   /** Those of the connected peers that are inside. The same object as long as nothing changes. */
@@ -197,7 +218,7 @@ export class Door {
         return undefined
       case 'plan-request':
         if (this.#mayReadPlan(from)) return message
-        this.#answer(from, refusalOf(init.self, message.fromGeneration))
+        this.#answer(from, refusalOf(init.self, message.fromGeneration, this.#reasonFor(from)))
         return undefined
       case 'plan-announce':
       case 'plan-chain':
@@ -233,8 +254,15 @@ export class Door {
 
   /** Takes note if a message says that the operator has not let this machine in. */
   turnedAway(message: Message): void {
-    if (message.kind === 'refuse' && message.reason === notLetIn && this.#plan === undefined)
-      this.#isTurnedAway = true
+    if (message.kind !== 'refuse' || this.#plan !== undefined) return
+    const faults = Object.keys(refusalReasons) as PassFault[]
+    this.#refusal = faults.find((fault) => refusalReasons[fault] === message.reason) ?? this.#refusal
+  }
+
+  #reasonFor(guest: NodeId): string {
+    const record = this.#guests.get(guest)?.record
+    const isCurrent = record !== undefined && announced(record.facts.version).level > 2
+    return isCurrent ? refusalReasons[this.#faultOf(record) ?? 'no-pass'] : notLetIn
   }
 
   /** The part of a member's gossip that counts: records of members, and of machines that have a pass. */
@@ -254,7 +282,7 @@ export class Door {
     return this.#belongs(from, record) ? message : undefined
   }
 
-  /** Whoever was retired must learn it, and whoever has a pass waits for its place. */
+  /** A retired node must learn that it was retired. */
   #mayReadPlan(id: NodeId): boolean {
     return this.#plan?.body.retired.some(({ nodeId }) => nodeId === id) === true
   }
@@ -358,6 +386,7 @@ export class Door {
       if (serial <= (shownPass(record)?.pass.serial ?? -1)) continue
       const texts = writePass({ pass: { nodeId: init.self, serial, signer, signature }, voucher: undefined })
       outbox.persist({ op: 'put', key: 'pass', value: texts })
+      this.#refusal = undefined
       const { voucher: _, ...others } = record.specKeys
       return { ...others, ...texts }
     }
@@ -368,9 +397,11 @@ export class Door {
     const { init, moment } = this.#context
     const { self, crypto } = init
     const refused = this.isClosed ? withoutPlace(this.#plan, members, init, moment.clock) : []
+    const refusal = this.#plan === undefined ? this.#refusal : undefined
     const guests = [...this.#guests].map(([nodeId, { record, since }]): WaitingGuest => {
       const hostname = record?.facts.hostname ?? ''
-      return { nodeId, fingerprint: fingerprintOf(nodeId, crypto), hostname, since, fault: 'no-pass' }
+      const fault = this.#faultOf(record) ?? 'no-pass'
+      return { nodeId, fingerprint: fingerprintOf(nodeId, crypto), hostname, since, fault }
     })
     return {
       admission: this.#rule.admission,
@@ -381,9 +412,10 @@ export class Door {
           ({ nodeId }) => nodeId !== self && !this.isGuest(nodeId) && !this.banned.includes(nodeId),
         ),
       ],
-      fault: refused.find(({ nodeId }) => nodeId === self)?.fault,
+      fault:
+        refusal === 'no-pass' ? undefined : (refusal ?? refused.find(({ nodeId }) => nodeId === self)?.fault),
       isLetIn: this.isLetIn,
-      isTurnedAway: this.#isTurnedAway && this.#plan === undefined,
+      isTurnedAway: refusal !== undefined,
       banned: this.banned,
     }
   }
@@ -411,12 +443,12 @@ function leaveFor(id: NodeId, statements: readonly SignedStatement[]): readonly 
 }
 
 /** An answer in a form that every release reads. */
-function refusalOf(self: NodeId, generation: number): Message {
+function refusalOf(self: NodeId, generation: number, reason: string): Message {
   return {
     kind: 'refuse',
     generation,
     ballot: { number: 0, proposer: self },
-    reason: notLetIn,
+    reason,
     message: 'the operator of this cluster has not let this machine in',
     promised: null,
     view: [],

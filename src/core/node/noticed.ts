@@ -1,6 +1,7 @@
 import type { Chain } from '../consensus/chain.ts'
 import type { EtcdMemberList } from '../k3s/decision.ts'
 import { serversOfPlan } from '../k3s/unit.ts'
+import { accessOf } from '../model/access.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView, MemberView } from '../model/member.ts'
 import { Memo } from '../model/memo.ts'
@@ -42,17 +43,22 @@ export class Notices {
     const before = this.#noticed.last
     return this.#noticed.of(now, [chain.newest, view, connected, isListening], () => {
       const plan = chain.newest?.plan
-      const { servers, needed } = this.#heeded.of(now, [plan], () => heededUnder(plan))
+      const { servers, needed, trusted } = this.#heeded.of(now, [plan], () => heededUnder(plan))
       const aliveServers: NodeId[] = []
       const haltedServers: NodeId[] = []
       const serving: NodeId[] = []
       const lists: EtcdMemberList[] = []
       const heard: NodeId[] = []
       const concerned = ({ record }: MemberView): boolean =>
-        record.etcd.length > 0 || servers.has(record.nodeId)
+        (record.etcd.length > 0 && trusted.has(record.nodeId)) || servers.has(record.nodeId)
       for (const { record, liveness } of plan === undefined ? [] : view.members.filter(concerned)) {
         const { nodeId: from, etcd: members } = record
-        if (members.length > 0 && from !== self && record.plan.clusterId === plan?.header.clusterId)
+        if (
+          members.length > 0 &&
+          from !== self &&
+          trusted.has(from) &&
+          record.plan.clusterId === plan?.header.clusterId
+        )
           lists.push({ from, generation: record.plan.generation, members, isOld: liveness === 'dead' })
         if (!servers.has(from)) continue
         heard.push(from)
@@ -74,9 +80,17 @@ export class Notices {
 interface Heeded {
   readonly servers: ReadonlySet<NodeId>
   readonly needed: ReadonlySet<NodeId>
+  /** Nodes whose list of etcd members counts: those of the plan that are not banned. */
+  readonly trusted: ReadonlySet<NodeId>
 }
 
 function heededUnder(plan: ClusterPlan | undefined): Heeded {
   const servers = plan === undefined ? [] : serversOfPlan(plan).map(({ nodeId }) => nodeId)
-  return { servers: new Set(servers), needed: new Set([...servers, ...(plan?.header.voters ?? [])]) }
+  const banned = plan === undefined ? [] : accessOf(plan.body).banned
+  const assigned = plan?.body.assignments.map(({ nodeId }) => nodeId) ?? []
+  return {
+    servers: new Set(servers),
+    needed: new Set([...servers, ...(plan?.header.voters ?? [])]),
+    trusted: new Set(assigned.filter((id) => !banned.includes(id))),
+  }
 }

@@ -13,6 +13,7 @@ import type { Rollout, SystemIntent, SystemReport } from '../model/rollout.ts'
 import { rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
 import { serversOf } from '../planner/evidence.ts'
+import { isNewestKnown } from '../planner/newest.ts'
 import { checkerOf, isOpen, outlookOf, serversBefore, untilWindowTurns } from '../planner/outlook.ts'
 import type { History } from './history.ts'
 import type { NodeContext } from './outbox.ts'
@@ -135,16 +136,14 @@ export class Releases {
    * nobody knows a newer plan, and if it is a server, the other servers are well. The plan looked at the same, but a while
    * ago.
    */
-  #canGo({ header, body }: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
+  #canGo(plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
+    const { header, body } = plan
     const { clock, now } = this.#context.moment
     this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowTurns(rollout.pace, clock))
     if (!isOpen(rollout.pace, clock)) return false
     const members = membersById(view)
     const isHeard = (id: NodeId): boolean => id === view.self || members.get(id)?.liveness === 'alive'
-    const isNewest = view.members.every(
-      ({ record }) =>
-        record.plan.clusterId !== header.clusterId || record.plan.generation <= header.generation,
-    )
+    const isNewest = isNewestKnown(plan, view)
     if (!isNewest || header.voters.filter(isHeard).length < majorityOf(header.voters.length)) return false
     if (assignmentOf(body, view.self)?.role !== 'control-plane') return true
     const servers = serversOf(body.assignments).map(({ nodeId }) => nodeId)

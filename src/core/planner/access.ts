@@ -88,7 +88,8 @@ export interface AdmissionInput {
 
 /** Whom of these the plan may take in, in this order. A voucher lets in as many as the operator wrote into it. */
 export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[]): Admitted {
-  const { access, retired, clock } = input
+  const { access, retired } = input
+  const clock = provenClock(access, input.clock)
   if (access.admission === 'open') return { nodes: wanted, passes: [], vouchers: [], refused: [] }
   const used = new Map(access.vouchers.map(({ voucher, used: count }) => [voucher.key, count]))
   const fresh = new Map<string, Voucher>()
@@ -115,6 +116,14 @@ export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[])
     vouchers: [...fresh.values()],
     refused,
   }
+}
+
+/**
+ * The time by which vouchers are judged, in seconds since 1970. A clock may be slow, but it cannot be earlier than the day on
+ * which the operator signed the newest pass of the plan.
+ */
+export function provenClock({ newestPass }: Pick<Access, 'newestPass'>, clock: number): number {
+  return Math.max(clock, Math.floor(newestPass / 1_000))
 }
 
 function faultOf(

@@ -100,14 +100,10 @@ describe('a site with a voucher for four machines', () => {
     cluster.start(4)
     cluster.run(120_000)
     expect(members(cluster)).toEqual([0, 1, 2, 3])
-    const [leader] = cluster.views().filter(({ planning }) => planning.length > 0)
-    expect(leader?.planning).toContainEqual({
-      code: 'not-let-in',
-      fault: 'voucher-full',
-      nodes: [virtualId(4)],
-    })
+    expect(cluster.view(4).chain.headers).toEqual([])
+    expect(cluster.view(0).membership.members.map(({ record }) => record.nodeId)).not.toContain(virtualId(4))
     // Both sides say why, and the operator sees whom he may let in.
-    expect(cluster.view(4).door.fault).toBe('voucher-full')
+    expect(cluster.view(4).door.isTurnedAway).toBe(true)
     expect(cluster.view(0).door.guests).toContainEqual(
       expect.objectContaining({ nodeId: virtualId(4), fault: 'voucher-full' }),
     )
