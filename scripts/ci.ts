@@ -2,6 +2,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { requirementOf } from '../simulations/checkers/required.ts'
 
 // `.ci/run` runs this once the packages are installed: the checks, the README's test command, the lab's tests, the
 // searches, and as many machine tests as fit into the time: they take turns, and the commit decides who begins. Every
@@ -27,6 +28,8 @@ interface Report {
 const testSeconds = 417
 /** A machine test starts only if it will probably end before this time, in seconds after the start. */
 const limitSeconds = 2_640
+/** Duration of the hostile seeds on both cores of the reference machine. The machine tests leave that much time. */
+const hostileSeconds = 340
 /** Whatever still runs at this time is ended, in seconds after the start: only a very slow machine comes so far. */
 const endSeconds = 4_800
 /**
@@ -93,7 +96,7 @@ try {
   const searches = search()
   await Promise.all([lab, runSingleTests(lab)])
   // The searches only take what the machines leave, and may end after them.
-  if (hasSiteTest) await runMachineTest(siteTest, true, limitSeconds)
+  if (hasSiteTest) await runMachineTest(siteTest, true, limitSeconds - hostileSeconds * slowness)
   else count.skipped.push(`test:vm: ${siteTest.file} (it runs with every third commit)`)
   for (const file of longTests) count.skipped.push(`test:vm: ${file} (too long: npm run test:vm -- ${file})`)
   await searches
@@ -129,6 +132,9 @@ async function compute(name: string, argv: readonly string[], beside = false): P
 /** These only compute, so they run with low priority: other tests have time-outs. */
 async function search(): Promise<void> {
   const node = ['nice', '-n', '19', 'node']
+  // Always the same seeds, and enough of them for the rule of coverage.
+  const seeds = String(requirementOf({ nodes: 5, faults: 'hostile' })?.seeds)
+  await compute('hostile seeds', [...node, 'simulations/run/main.ts', '--seeds', seeds], true)
   await compute('explore', [...node, 'simulations/explore/main.ts'], true)
   // Fails if there is a seeded bug that no checker finds.
   await compute('mutants', [...node, 'simulations/run/main.ts', '--mutants'], true)
@@ -193,9 +199,10 @@ function withoutLibraries(text: string): string {
 async function runSingleTests(lab: Promise<unknown>): Promise<void> {
   const first = turn % singleTests.length
   const waiting = [...singleTests.slice(first), ...singleTests.slice(0, first)]
+  const laterSeconds = hostileSeconds + (hasSiteTest ? siteTest.seconds : 0)
   const lane = async (): Promise<void> => {
     for (let test = waiting.shift(); test !== undefined; test = waiting.shift())
-      await runMachineTest(test, true, limitSeconds - (hasSiteTest ? siteTest.seconds : 0) * slowness)
+      await runMachineTest(test, true, limitSeconds - laterSeconds * slowness)
   }
   const laterLanes = Array.from({ length: lanes.alone - lanes.besideLab }, () => lab.then(lane))
   await Promise.all([...Array.from({ length: lanes.besideLab }, lane), ...laterLanes])
