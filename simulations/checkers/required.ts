@@ -12,28 +12,39 @@ export interface Requirement {
 const rollOuts: readonly CoverageName[] = [
   'image proved itself',
   'image taken back',
+  'configuration proved itself',
+  'configuration taken back',
+  'image and configuration in one restart',
   'roll-out came to everybody',
   'roll-out halted',
   'roll-out waits for a machine',
   'roll-out stopped by order',
 ]
 
+const upgrades: readonly CoverageName[] = [
+  'newest level reached from 0.1.0',
+  'newest level reached from 0.2.0',
+]
+
 const forks: readonly CoverageName[] = coverageNames.filter((name) => name.startsWith('fork by '))
 
 /**
- * What is not required of hostile sites. Forks need a site beyond the premise, bad plans a liar that leads, and roll-outs
- * an order: all have their own presets. A certified plan that nobody may follow, a corrupt frame that is still a message, an etcd that
- * refuses a removal in the 300 ms between the plan and the step, and what takes five servers (two of them die without a
+ * What is not required of hostile sites. Forks need a site beyond the premise, bad plans a liar that leads, roll-outs
+ * an order, and upgrades an older release: all have their own presets. A certified plan that nobody may follow, a corrupt frame that is still a message, an etcd that
+ * refuses a removal in the 300 ms between the plan and the step, and what takes five servers (one or two go without a
  * spare, or one has halted when new flags are ordered) are too rare: another 2000 seeds might miss them.
  */
 const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   ...forks,
   ...rollOuts,
+  ...upgrades,
   'bad plan refused',
   'false plan refused',
   'corrupt frame that reads as a message',
   'etcd removal refused',
   'two dead servers given up',
+  'dead server removed without a spare',
+  'banned server replaced without a spare',
   'new flags beside a halted server',
 ])
 
@@ -50,7 +61,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
     ],
   },
   versions: { seeds: 100, names: ['other version named', 'active certified', 'healed and formed'] },
-  releases: { seeds: 100, names: ['level raised', 'active certified', 'healed and formed'] },
+  releases: { seeds: 100, names: ['level raised', ...upgrades, 'active certified', 'healed and formed'] },
   'roll-outs': { seeds: 100, names: rollOuts },
   access: {
     seeds: 200,

@@ -121,13 +121,17 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
       offSince.delete(index)
       if (world().systems.diskOf(index).trial === undefined) restarting.delete(index)
     },
-    system: ({ machine: index, what, turn }) => {
+    system: ({ machine: index, what, parts, turn }) => {
       const machine = world().machines[index] as Machine
       if (what === 'restarts' || what === 'goes down') checkRestart(machine, turn)
       if (what === 'restarts') restarting.add(index)
       if (what === 'proves itself') restarting.delete(index)
-      if (what === 'proves itself') coverage.count('image proved itself')
-      if (what === 'falls back') coverage.count('image taken back')
+      if (what === 'restarts' && parts.length > 1) coverage.count('image and configuration in one restart')
+      for (const { kind } of parts) {
+        const noun = kind === 'image' ? kind : 'configuration'
+        if (what === 'proves itself') coverage.count(`${noun} proved itself`)
+        if (what === 'falls back') coverage.count(`${noun} taken back`)
+      }
     },
   }
 }

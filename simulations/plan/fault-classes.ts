@@ -81,6 +81,10 @@ const classes: Readonly<Record<string, readonly Preset[]>> = {
   'replace-key': ['access', 'hostile'],
   cheat: ['access', 'liars'],
   'roll-out': ['roll-outs', 'hostile'],
+  configs: ['roll-outs', 'hostile'],
+  previous: ['releases', 'roll-outs'],
+  'short-voucher': ['access', 'hostile'],
+  'dated-voucher': ['access', 'hostile'],
 }
 
 /** What a preset with one purpose is for: all its sites have it. */
@@ -99,7 +103,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   liars: { equivocate: 0.4, fewer: 0.5, corrupt: 0.4 },
   crashes: { 'long-death': 0.2 },
   versions: { fewer: 0.5 },
-  releases: { grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2 },
+  releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, grown: 0.8 },
 }
@@ -142,6 +146,8 @@ const rareShare: Readonly<Record<string, number>> = {
   'replace-key': 0.05,
   cheat: 0.1,
   'roll-out': 0.01,
+  'short-voucher': 0.3,
+  'dated-voucher': 0.3,
 }
 
 /** Which classes of faults a site has (swarm testing). */

@@ -3,9 +3,11 @@ import { stream } from '../kernel/streams.ts'
 import { beyondPremise } from './beyond-premise.ts'
 import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
-import type { Fault, Plan, Unlike } from './plan.ts'
+import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
-import { rollOuts } from './roll-outs.ts'
+import { rollOuts, withConfigurations } from './roll-outs.ts'
+import { withPreviousRelease } from './upgrades.ts'
+import { withDatedVoucher, withShortVoucher } from './vouchers.ts'
 
 /** What a plan is made from. */
 export interface GenerateOptions {
@@ -72,7 +74,7 @@ export function generatePlan(options: GenerateOptions): Plan {
     for (let count = 1 + late.below(2); count > 0; count--)
       boots[late.below(nodes)] = Math.floor(late.between(15_000, 40_000))
   }
-  const plan: Plan = {
+  let plan: Plan = {
     format: 'muster-plan/1',
     seed,
     nodes,
@@ -108,6 +110,12 @@ export function generatePlan(options: GenerateOptions): Plan {
     patienceMs,
     crypto: seed % realEvery === realEvery - 1 ? 'real' : 'tagged',
   }
+  if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
+  if (has('configs')) plan = withConfigurations(plan, draw('configs'))
+  if (plan.admission === 'voucher' && has('short-voucher'))
+    plan = withShortVoucher(plan, draw('short-voucher'))
+  if (plan.admission === 'voucher' && has('dated-voucher'))
+    plan = withDatedVoucher(plan, draw('dated-voucher'))
   if (has('grown')) return later(plan, grownMs)
   return preset === 'beyond-premise' ? beyondPremise(plan) : plan
 }
@@ -441,7 +449,9 @@ function unlikeOf(has: (name: string) => boolean, draw: (name: string) => Random
 }
 
 /** The share of seeds with trials: rare, as their minutes of virtual time cost as much as the rest of a run. */
-const trialShare: Partial<Record<Preset, number>> = { hostile: 0.06, crashes: 0.06, k3s: 0.06 }
+const trialShare: Partial<Record<Preset, number>> = { hostile: 0.06, crashes: 0.06, k3s: 0.06, access: 0.1 }
+
+const accessTrials: readonly Trial[] = ['ban', 'new-secret', 'remove-server']
 
 /** The machines to heal, and in some seeds a trial that the healed cluster must pass. */
 function afterwards(
@@ -453,7 +463,7 @@ function afterwards(
   const all = Array.from({ length: nodes }, (_, index) => index)
   if (preset === 'clean') return { core: all }
   if (trial.unit() >= (trialShare[preset] ?? 0)) return { core: coreOf(core, nodes) }
-  return { core: all, trials: trial.sample(trials, 1) }
+  return { core: all, trials: trial.sample(preset === 'access' ? accessTrials : trials, 1) }
 }
 
 /** All machines in half of the seeds, any other set in the rest. The healing adds the machines that a quorum needs. */

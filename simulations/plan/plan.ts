@@ -117,8 +117,8 @@ export const faultSchema = z.discriminatedUnion('kind', [
     to: z.array(node),
     afterMs: ms,
   }),
-  /** A machine with muster 0.1.0 gets the release of today: its agent goes down and comes back. */
-  z.object({ kind: z.literal('renew'), at: ms, forMs: ms, node }),
+  /** A machine with an older muster is upgraded, by default to the current one: its agent goes down and comes back. */
+  z.object({ kind: z.literal('renew'), at: ms, forMs: ms, node, to: z.literal('0.2.0').optional() }),
   /** The agent goes down and comes back with this version of the protocol. */
   z.object({ kind: z.literal('upgrade'), at: ms, forMs: ms, node, version: z.number().int().min(1) }),
   /**
@@ -165,14 +165,15 @@ export const faultSchema = z.discriminatedUnion('kind', [
   /** The operator gives the network another secret. */
   z.object({ kind: z.literal('rotate'), at: ms, node }),
   /**
-   * The operator rolls out an image through this machine, or changes what is rolled out: `resume` goes on without the
-   * machines on which it failed. `flaws`: what is wrong with the image, and where. Not a fault.
+   * The operator rolls out an image or a configuration through this machine, or changes what is rolled out: `resume` goes on without the
+   * machines on which it failed. `flaws`: what is wrong with it, and where. Not a fault.
    */
   z.object({
     kind: z.literal('roll-out'),
     at: ms,
     node,
-    how: z.enum(['image', 'pause', 'resume', 'abort']),
+    how: z.enum(['image', 'config', 'pause', 'resume', 'abort']),
+    /** Number of the image, or of the configuration. */
     image: z.number().int().min(1).max(255).optional(),
     flaws: z.array(z.object({ node, how: z.enum(['hangs', 'breaks k3s', 'does not fit']) })).optional(),
     /** How many workers may restart at once; 1 by default. */
@@ -263,12 +264,18 @@ export const planSchema = z.object({
   versions: z.array(z.number().int().min(1)).optional(),
   /** Highest level that the machines announce; by default that of today. */
   level: z.number().int().min(1).optional(),
-  /** Machines that run muster 0.1.0 at first; the others run the release of today. */
+  /** Machines that run muster 0.1.0 at first. */
   old: z.array(node).optional(),
+  /** Those that run 0.2.0 at first. The others run the current core. */
+  previous: z.array(node).optional(),
   /** Who comes in, as the files of all machines say it; by default everybody with the token. */
   admission: z.enum(['approve', 'voucher']).optional(),
   /** How many machines the voucher in these files lets in; by default as many as there are. */
   vouched: z.number().int().min(1).optional(),
+  /** When that voucher expires; by default never. */
+  voucherEndsAt: ms.optional(),
+  /** By how many seconds the date on each machine is wrong; negative: it is behind. */
+  dateErrors: z.array(z.number().int()).optional(),
   /**
    * Machines of others, which know the token and nothing else: when each comes, how it lies, and whether they found a
    * cluster of their own. Only for sites that are closed: elsewhere the token is the key.

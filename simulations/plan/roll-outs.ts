@@ -1,5 +1,5 @@
 import type { Random } from '../../src/core/model/random.ts'
-import type { Fault } from './plan.ts'
+import type { Fault, Plan } from './plan.ts'
 
 type RollOut = Extract<Fault, { readonly kind: 'roll-out' }>
 
@@ -34,6 +34,16 @@ export function rollOuts(random: Random, nodes: number, horizonMs: number): read
     keeps: random.unit() < 0.5,
   }))
   return [...images, ...changes, ...cuts]
+}
+
+/** Most of what the operator rolls out is a configuration. It joins an image that is still being rolled out. */
+export function withConfigurations(plan: Plan, random: Random): Plan {
+  const faults = plan.faults.map((fault): Fault =>
+    fault.kind === 'roll-out' && fault.how === 'image' && random.unit() < 0.6
+      ? { ...fault, how: 'config' }
+      : fault,
+  )
+  return { ...plan, faults }
 }
 
 /** Every second image is good. The others fail on some machines, or on all. */

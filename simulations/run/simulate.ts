@@ -82,7 +82,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     namingChecker(getWorld, violations),
     outsiderChecker(getWorld, violations),
     speechChecker(getWorld, violations),
-    releasesChecker(getWorld, violations),
+    releasesChecker(getWorld, violations, coverage),
     memberListChecker(getWorld, violations),
     trafficChecker(getWorld, violations),
     restartChecker(getWorld, violations, coverage),

@@ -1,4 +1,5 @@
 import { accessOf } from '../../src/core/model/access.ts'
+import type { NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import type { Machine } from '../world/machine.ts'
@@ -29,8 +30,8 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   const [asked] = victim === undefined ? [] : site.votersWithout(victim)
   if (victim === undefined || id === undefined || asked === undefined || levelOf(newest?.plan.header) === 1)
     return notMade
-  // A dead server without a successor would not lose its place either.
-  if (servers.includes(victim) && (servers.length < 3 || spares.length === 0)) return notMade
+  if (servers.includes(victim) && servers.length < 3) return notMade
+  const lacksSpare = servers.includes(victim) && spares.length === 0
   const absent = time.random.unit() < 0.5 ? site.votersWithout(victim).filter((one) => one !== asked) : []
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
   world.gatekeeper.ban([id], asked, absent.length > 0)
@@ -40,6 +41,7 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
     others.every(({ index }) => !world.network.linksOf(index).includes(victim.index))
   if (!waitUntil(time, cutOffWithinMs, isCutOff))
     return broken(`a banned node still has a link ${cutOffWithinMs / 1_000} s later`)
+  if (lacksSpare) return serverIsReinstalled(site, time, victim, id)
   const isOut = (): boolean => {
     const { plan, etcd } = site
     return (
@@ -53,6 +55,27 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   return waitUntil(time, outWithinMs, isOut)
     ? { kind: 'well', seen: 'banned node out of the plan' }
     : broken(`a banned node has a vote, a role or a place ${outWithinMs / 1_000} s later`)
+}
+
+/**
+ * L7: no node can replace a banned server. A plan still takes its vote, and the other servers keep serving. When its
+ * machine is installed again, the new node takes its place.
+ */
+function serverIsReinstalled(site: TrialSite, time: TrialTime, victim: Machine, id: NodeId): TrialOutcome {
+  const { world, servers } = site
+  const others = servers.filter((server) => server !== victim)
+  const goesOn = (): boolean =>
+    site.plan?.header.voters.includes(id) === false &&
+    others.every(({ index }) => world.k3s.observe(index).ready)
+  if (!waitUntil(time, outWithinMs, goesOn))
+    return broken(`a banned server has a vote, or the others do not serve, ${outWithinMs / 1_000} s later`)
+  if (!time.advance(time.now() + time.random.between(0, offMs))) return notMade
+  world.reinstall(victim, offMs)
+  const isReplaced = (): boolean =>
+    site.plan !== undefined && assignmentOf(site.plan.body, id) === undefined && site.hasWholeControlPlane
+  return waitUntil(time, offMs + outWithinMs, isReplaced)
+    ? { kind: 'well', seen: 'banned server replaced without a spare' }
+    : broken(`a banned server is not replaced ${outWithinMs / 1_000} s after a new node came`)
 }
 
 /** L7: the operator replaces the secret while one member is off. All come to have it, and then the former one ends. */

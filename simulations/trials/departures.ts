@@ -11,6 +11,8 @@ const answerMs = 5_000
 const outageMs = 4_000
 /** Between the answer of a leaver and its next start. */
 const offMs = 5_000
+/** A machine is installed again within this time. */
+const reinstallMs = 90_000
 
 /** L3: a machine says goodbye and loses its power before others have heard it. Its goodbye is still carried out. */
 export function machineLeaves(site: TrialSite, time: TrialTime): TrialOutcome {
@@ -52,18 +54,21 @@ export function serversLeave(site: TrialSite, time: TrialTime): TrialOutcome {
 }
 
 /**
- * L3: a machine dies for good, and the operator orders its removal. A server is replaced as well. In half of the trials
+ * L3: a machine dies for good, and the operator orders its removal. A server is replaced as well: without a
+ * spare, by its own machine when that is installed again. In half of the trials
  * all others lose their power before they can attest the death: they have no record of the dead one any more.
  */
 export function machineIsRemoved(site: TrialSite, time: TrialTime, who: 'worker' | 'server'): TrialOutcome {
   const { world, servers, spares } = site
-  if (who === 'server' && (servers.length < 3 || spares.length === 0)) return notMade
+  if (who === 'server' && servers.length < 3) return notMade
+  const lacksSpare = spares.length === 0
   const [victim] = time.random.sample(who === 'server' ? servers : spares, 1)
   const id = victim?.identity?.id
   const [asked] = victim === undefined ? [] : site.votersWithout(victim)
   if (victim === undefined || id === undefined || asked === undefined) return notMade
   world.powerOff(victim, `trial: a ${who} dies`, undefined)
   world.operator.orderRemoval(asked, id)
+  if (lacksSpare) world.reinstall(victim, time.random.between(offMs, reinstallMs))
   if (time.random.unit() < 0.5) {
     const cutAt = time.random.between(outageMs, site.plan?.body.spec.timers.deadAfterMs ?? 0)
     world.timeline.after(cutAt, () => {
@@ -84,7 +89,7 @@ export function machineIsRemoved(site: TrialSite, time: TrialTime, who: 'worker'
   }
   return (
     waitForRetirement(site, time, id, `a dead ${who} that was ordered away`, servers.length, look) ??
-    seen(`dead ${who} removed`)
+    seen(lacksSpare ? 'dead server removed without a spare' : `dead ${who} removed`)
   )
 }
 

@@ -4,6 +4,7 @@ import type { Rollout } from '../../src/core/model/rollout.ts'
 import { outlookOf } from '../../src/core/planner/outlook.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import type { Machine } from '../world/machine.ts'
+import { partsOf } from '../world/systems.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
 import type { TrialSite } from './site.ts'
@@ -71,7 +72,7 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
     isChanging: site.hasOpenChange,
   }
   const { next, wait } = outlookOf(situation)
-  const id = rollout.image?.id ?? ''
+  const parts = partsOf(rollout)
   const nameOf = (node: NodeId): string => assignments.find(({ nodeId }) => nodeId === node)?.name ?? node
   const placeOf = (node: NodeId): number | undefined => {
     const machine = site.holder(node)
@@ -80,9 +81,9 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const isAway = (node: NodeId): boolean => placeOf(node) === undefined
   const isUnwell = (node: NodeId): boolean => !world.k3s.observe(placeOf(node) ?? -1).ready
   const lacks = (node: NodeId): boolean =>
-    id !== '' && world.systems.diskOf(placeOf(node) ?? -1).proven !== id
+    parts.some(({ kind, id }) => world.systems.diskOf(placeOf(node) ?? -1).proven[kind] !== id)
   const cannotHave = (node: NodeId): boolean =>
-    isAway(node) || !world.systems.canHave(placeOf(node) ?? -1, id)
+    isAway(node) || parts.some((part) => !world.systems.canHave(placeOf(node) ?? -1, part))
   /** It waits for these, and for good reason. */
   const waits = (nodes: readonly NodeId[], isTrue: (node: NodeId) => boolean): End => {
     const innocent = nodes.filter((node) => !isTrue(node)).map(nameOf)

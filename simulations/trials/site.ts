@@ -100,12 +100,14 @@ export class TrialSite {
     return servers.length === wanted && servers.every(isReady)
   }
 
-  /** Whether a change of the control plane is open although no machine waits for a person. */
+  /** Whether a change of the control plane is open although it could go on. */
   get hasStuckChange(): boolean {
     const { plan, machines } = this
     const isAtWork = (machine: Machine): boolean =>
       machine.isOn && machine.core?.view().own.phase !== 'stopped'
     if (plan?.header.phase !== 'active' || plan.header.openChange === null) return false
+    // An even number of servers keeps the change open until there is a node to add.
+    if (this.isEtcdAsPlanned && this.servers.length % 2 === 0 && this.spares.length === 0) return false
     // A clone is not among those that were healed.
     const concerned = this.holder(plan.header.openChange.node)
     return machines.every(isAtWork) && (concerned === undefined || isAtWork(concerned))

@@ -32,6 +32,15 @@ describe('a calm cluster', () => {
     expect(coverage[seen]).toBe(1)
   })
 
+  it.each<readonly [Trial, string]>([
+    ['ban', 'banned server replaced without a spare'],
+    ['remove-server', 'dead server removed without a spare'],
+  ])('of three nodes bears the trial %s', (trial, seen) => {
+    const { violations, coverage } = simulate(calm(3, trial)).result
+    expect(violations).toEqual([])
+    expect(coverage[seen]).toBe(1)
+  })
+
   it('gives up two of five servers where nobody can follow, and takes them back', () => {
     const { violations, coverage } = simulate(calm(5, 'two-servers-die', { controlPlane: 5 })).result
     expect(violations).toEqual([])

@@ -9,7 +9,7 @@ const endpoint = (index: number, secrets: readonly string[], version = 1): Endpo
   id: `node-${index}`,
   boots: 1,
   version,
-  isOld: false,
+  release: 'current',
   secrets,
   push: () => undefined,
 })

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { NetworkEvent, RefusalCode } from '../../src/core/ports.ts'
+import type { MusterVersion } from '../releases/versions.ts'
 
 /** What the network knows of a machine. */
 export interface Endpoint {
@@ -11,8 +12,7 @@ export interface Endpoint {
   readonly boots: number
   /** Version of the protocol that its agent speaks. */
   readonly version: number
-  /** Whether it runs muster 0.1.0. */
-  readonly isOld: boolean
+  readonly release: MusterVersion
   /** The secrets of the network in hex, as its agent chooses them at its start: the present one first. */
   readonly secrets: readonly string[]
   push(event: NetworkEvent): void

@@ -4,7 +4,8 @@ import type { SignedRecord } from '../../src/core/model/member.ts'
 import type { HelloMessage, Message } from '../../src/core/model/message.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import { decodeMessage, encodeMessage } from '../../src/core/model/wire.ts'
-import { decodeMessage as decodeOld } from '../releases/muster-0-1-0.js'
+import type { MusterVersion } from '../releases/versions.ts'
+import { released } from '../releases/versions.ts'
 
 /** What a receiver makes of a frame: a message, garbage, or a corrupt message that no signature protects. */
 export type Arrival =
@@ -28,9 +29,12 @@ export function readWhole(message: Message): Arrival {
   return read(encodeMessage(message))
 }
 
-/** Decodes a message of an honest node with the codec of muster 0.1.0, or one that comes from such a node. */
-export function readAcross(message: Message, isOld: boolean): Arrival {
-  return read(encodeMessage(message), isOld ? decodeOld : decodeMessage)
+/** Decodes a message of an honest node with the codec of the release that receives it. */
+export function readAcross(message: Message, receiver: MusterVersion): Arrival {
+  return read(
+    encodeMessage(message),
+    receiver === 'current' ? decodeMessage : released[receiver].decodeMessage,
+  )
 }
 
 /** The same for a message of an honest node. Members' records in it are encoded once, and not by everybody again. */

@@ -9,6 +9,7 @@ import type { Statement } from '../../src/core/model/statement.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import { seedBytes } from '../kernel/streams.ts'
 import type { Fault, Plan } from '../plan/plan.ts'
+import { dateAt, serialAt } from './dates.ts'
 import { networkId } from './hardware.ts'
 import type { Identity } from './identity.ts'
 import { makeOperator } from './identity.ts'
@@ -27,10 +28,11 @@ const againMs = 60_000
 const insistsMs = 30_000
 /** Numbers of the requests. */
 const requests = { admit: 2_000_000, access: 2_000_001, ban: 2_000_002 } as const
-/** When the voucher of the site was signed, as passes tell the time; all else is signed later. */
-const voucherSerial = 1
-/** The voucher is good for as long as any run takes. */
-const voucherUntil = 4_000_000_000
+/** When the voucher of the site was signed: a day before the run. */
+const voucherSignedAt = -86_400_000
+const voucherSerial = serialAt(voucherSignedAt)
+/** A voucher lasts longer than any run, unless the plan says when it ends. */
+const voucherLastsMs = 1_000 * 86_400_000
 
 /** A pass as somebody signed it: with a key of the operator, or with a voucher. */
 export interface Leave {
@@ -96,8 +98,9 @@ export class Gatekeeper {
     this.#key = first
     this.token = { secret: firstSecret, operatorKey: first.id, admission: site.plan.admission ?? 'open' }
     this.#voucherKey = makeOperator(site.plan, 'voucher')
-    const { vouched = site.plan.nodes } = site.plan
-    const claim = { key: this.#voucherKey.id, machines: vouched, until: voucherUntil, serial: voucherSerial }
+    const { vouched = site.plan.nodes, voucherEndsAt = voucherLastsMs } = site.plan
+    const until = Math.floor(dateAt(voucherEndsAt))
+    const claim = { key: this.#voucherKey.id, machines: vouched, until, serial: voucherSerial }
     const signature = first.crypto.sign('muster/order/1', voucherClaim(networkId, claim))
     this.#voucher = { ...claim, signature }
     this.#digest(firstSecret)
@@ -196,7 +199,7 @@ export class Gatekeeper {
   #note(nodeId: NodeId, signer: string): void {
     const before = this.leaves.get(nodeId) ?? []
     if (before.some((leave) => leave.signer === signer && signer === this.#voucherKey.id)) return
-    const at = signer === this.#voucherKey.id ? voucherSerial : this.#site.timeline.now
+    const at = signer === this.#voucherKey.id ? voucherSignedAt : this.#site.timeline.now
     this.leaves.set(nodeId, [...before, { at, signer }])
   }
 
@@ -248,8 +251,8 @@ export class Gatekeeper {
     const { machines } = this.#site
     const subjects = this.#bans[0]?.subjects ?? []
     const from = this.#desk
-    const able = ({ id, isOld }: Machine): boolean =>
-      id !== undefined && !isOld && !this.banned.has(id) && !subjects.includes(id)
+    const able = ({ id, release }: Machine): boolean =>
+      id !== undefined && release !== '0.1.0' && !this.banned.has(id) && !subjects.includes(id)
     const chosen = machines
       .map((_, step) => machines[(from + step) % machines.length] as Machine)
       .find((machine) => able(machine) && planOf(machine) !== undefined)
@@ -297,7 +300,7 @@ export class Gatekeeper {
   #lookAfter(machine: Machine, newest: ClusterPlan | undefined, desk: Machine | undefined): void {
     const { id } = machine
     const { plan, timeline, isLeaving, restart } = this.#site
-    if (id === undefined || machine.isOld) return
+    if (id === undefined || machine.release === '0.1.0') return
     const isAssigned = newest !== undefined && assignmentOf(newest.body, id) !== undefined
     // An older disk may have none of the secrets that still count.
     const isIn = isAssigned && !(machine.disk.wasPutBack && !machine.secrets.includes(this.token.secret))
@@ -306,8 +309,7 @@ export class Gatekeeper {
     const { now } = timeline
     const since = this.#outside.get(id)
     if (since === undefined) this.#outside.set(id, now)
-    // Before there is a cluster, vouchers are enough, and nobody else waits for a hand.
-    const isDue = newest === undefined ? plan.admission === 'approve' : now >= (since ?? now) + outsideMs
+    const isDue = newest === undefined ? this.#isApprovalNeeded : now >= (since ?? now) + outsideMs
     if (!isDue || (newest === undefined && since !== undefined && now < since + outsideMs)) return
     this.#outside.set(id, now)
     if (!sameData(machine.token, this.token)) {
@@ -321,8 +323,15 @@ export class Gatekeeper {
     if (isClosed) this.#letIn(id, machine.index % 2 === 0 ? machine : (desk ?? machine))
   }
 
+  /** Before there is a cluster, a voucher is enough, unless a node reports that it is used up or expired. */
+  get #isApprovalNeeded(): boolean {
+    const { plan, machines } = this.#site
+    if (plan.admission !== 'voucher') return plan.admission === 'approve'
+    return machines.some(({ core }) => core?.view().clusterObstacle?.reason === 'NotLetIn')
+  }
+
   #letIn(subject: NodeId, on: Machine): void {
-    const serial = voucherSerial + 1 + Math.floor(this.#site.timeline.now)
+    const serial = serialAt(this.#site.timeline.now)
     this.#note(subject, this.#keyOn(on).id)
     this.#give(on, requests.admit, { kind: 'admit', networkId, subject, serial })
   }

@@ -4,6 +4,7 @@ import { announce, levelMax } from '../../src/core/model/level.ts'
 import type { NodeInit } from '../../src/core/node.ts'
 import { seedBytes } from '../kernel/streams.ts'
 import type { Plan } from '../plan/plan.ts'
+import { released } from '../releases/versions.ts'
 import type { Document } from './disk.ts'
 import { factsOf, hardwareOf, networkId } from './hardware.ts'
 import type { Machine } from './machine.ts'
@@ -14,10 +15,10 @@ import { specOf, unlikenessOf } from './wishes.ts'
 export function initOf(
   machine: Machine,
   { identity, values, chain }: Document,
-  site: Pick<NodeInit, 'bootstrap' | 'quarantine' | 'pass'> & { readonly plan: Plan },
+  site: Pick<NodeInit, 'bootstrap' | 'quarantine' | 'pass' | 'clock'> & { readonly plan: Plan },
 ): NodeInit {
   const { plan, ...configured } = site
-  const { index, board, boots } = machine
+  const { index, board, boots, release } = machine
   const entropy = seedBytes(plan.seed, `node/${index}/${boots}`)
   const previous = values.boot as { counter: number; nonce: string } | undefined
   return {
@@ -34,7 +35,9 @@ export function initOf(
     facts: factsOf(
       index,
       unlikenessOf(plan, index),
-      machine.isOld ? '0.1.0' : announce('0', plan.level ?? levelMax),
+      release === 'current'
+        ? announce('0', plan.level ?? levelMax)
+        : announce(release, released[release].level),
     ),
     birth: birthDigest(hardwareOf(index, board), identity.crypto),
     boot: nextBoot(previous, Buffer.from(entropy.slice(0, 16)).toString('hex')),

@@ -9,6 +9,7 @@ import type { Write } from '../../src/core/ports.ts'
 import { secretsAtStart } from '../../src/core/token/secrets.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import type { Fault } from '../plan/plan.ts'
+import type { MusterVersion } from '../releases/versions.ts'
 import type { Core } from './core.ts'
 import type { Disk } from './disk.ts'
 import type { Identity } from './identity.ts'
@@ -69,8 +70,7 @@ export class Machine {
   readonly clock: MachineClock
   /** Version of the protocol that its agent speaks. */
   version: number
-  /** Whether it runs muster 0.1.0. */
-  isOld: boolean
+  release: MusterVersion
   readonly #world: MachineWorld
   /** What the token in its configuration says. */
   token: SiteToken = { secret: firstSecret, operatorKey: '', admission: 'open' }
@@ -99,15 +99,15 @@ export class Machine {
     index: number,
     disk: Disk,
     clock: MachineClock,
-    release: { readonly version: number; readonly isOld: boolean },
+    installed: { readonly version: number; readonly release: MusterVersion },
     world: MachineWorld,
   ) {
     this.index = index
     this.board = index
     this.disk = disk
     this.clock = clock
-    this.version = release.version
-    this.isOld = release.isOld
+    this.version = installed.version
+    this.release = installed.release
     this.#world = world
   }
 
@@ -118,7 +118,8 @@ export class Machine {
 
   /** The secrets with which its agent starts, the present one first. */
   get secrets(): readonly string[] {
-    return secretsAtStart(this.isOld ? undefined : this.disk.document?.values.secrets, this.token.secret)
+    const stored = this.release === '0.1.0' ? undefined : this.disk.document?.values.secrets
+    return secretsAtStart(stored, this.token.secret)
   }
 
   get isOn(): boolean {

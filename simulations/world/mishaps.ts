@@ -1,4 +1,5 @@
 import type { Fault } from '../plan/plan.ts'
+import type { MusterVersion } from '../releases/versions.ts'
 import { doubleVotes } from './liar.ts'
 import type { Machine } from './machine.ts'
 import type { LinkFault } from './network.ts'
@@ -67,7 +68,7 @@ export class Mishaps {
       case 'upgrade':
         return this.upgrade(machine, fault.version, fault.forMs)
       case 'renew':
-        return machine.isOld ? this.renew(machine, fault.forMs) : undefined
+        return this.renew(machine, fault.to ?? 'current', fault.forMs)
       case 'leave':
         return world.operator.askToLeave(machine, fault.staysAfterMs)
       case 'k3s-renewal':
@@ -136,9 +137,10 @@ export class Mishaps {
     this.#world.powerOff(machine, 'upgraded', downMs)
   }
 
-  /** Muster 0.1.0 goes down, and the release of today comes back. */
-  renew(machine: Machine, downMs: number): void {
-    machine.isOld = false
+  /** An older release goes down, and this one comes back. */
+  renew(machine: Machine, to: MusterVersion, downMs: number): void {
+    if (machine.release === to || machine.release === 'current') return
+    machine.release = to
     this.#world.powerOff(machine, 'upgraded', downMs)
   }
 

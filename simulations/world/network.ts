@@ -298,17 +298,12 @@ export class SimulatedNetwork {
       if (one !== undefined && this.#random.unit() < one.share) return readCorrupt(message, this.#random)
     }
     if (raw) return readWhole(message)
-    const across = this.#isAcross(from, to)
-      ? readAcross(message, this.#endpoints[to]?.isOld === true)
-      : undefined
+    const receiver = this.#endpoints[to]?.release ?? 'current'
+    const isAcross = (this.#endpoints[from]?.release ?? 'current') !== receiver
+    const across = isAcross ? readAcross(message, receiver) : undefined
     // A tagged signature is an object that no codec carries: then only whether the message can be read matters.
     if (across?.kind === 'garbage') return across
     return this.#plan.crypto === 'real' ? (across ?? readBack(message)) : undefined
-  }
-
-  /** Whether one of them runs muster 0.1.0: then the codecs of both matter. */
-  #isAcross(a: number, b: number): boolean {
-    return this.#endpoints[a]?.isOld === true || this.#endpoints[b]?.isOld === true
   }
 
   /** Treats an invalid frame as the production adapter does: the peer is named, and refused for a while. */

@@ -8,7 +8,7 @@ import type { Timeline } from '../kernel/timeline.ts'
 import type { Fault } from '../plan/plan.ts'
 import type { Machine } from './machine.ts'
 import type { OperatorKeys } from './operator-keys.ts'
-import type { Systems } from './systems.ts'
+import type { Part, Systems } from './systems.ts'
 import { signedBy } from './wishes.ts'
 
 /** How often the operator tries again, and for how long. */
@@ -19,7 +19,7 @@ const firstRequest = 3_000_000
 
 type RollOut = Extract<Fault, { readonly kind: 'roll-out' }>
 
-/** The operator, as far as it rolls out images. It orders what the command would, from what one machine shows. */
+/** The operator, as far as it rolls out images and configurations. It orders what the command would, from what one machine shows. */
 export class Releaser {
   readonly #keys: OperatorKeys
   readonly #timeline: Timeline
@@ -55,12 +55,12 @@ export class Releaser {
     if (order !== undefined && id !== undefined && isAccepted) this.accepted.push({ order, by: id })
   }
 
-  /** An image enters the site at the machine on which it is ordered. */
-  #isThere({ index, isOld }: Machine, { image, flaws = [] }: RollOut): boolean {
-    if (image === undefined) return true
-    const { id } = imageOf(image)
+  /** A release enters the site at the machine on which it is ordered. */
+  #isThere({ index, release }: Machine, { how: kind, image = 1, flaws = [] }: RollOut): boolean {
+    if (kind !== 'image' && kind !== 'config') return true
+    const { id } = releaseOf(kind, image)
     for (const { node, how } of flaws) this.#systems.spoil(id, node, how)
-    return !isOld && this.#systems.bring(id, index)
+    return release !== '0.1.0' && this.#systems.bring({ kind, id }, index)
   }
 
   #give(machine: Machine, plan: ClusterPlan, change: Partial<RolloutSettings>): RolloutStatement {
@@ -95,8 +95,11 @@ function changeOf(
   const { failures, pace } = rolloutOf(body)
   switch (how) {
     case 'image':
+    case 'config':
       return {
-        image: imageOf(image ?? 1),
+        // The other kind stays, unless the rollout has failed.
+        ...(failures.length > 0 ? { image: null, config: null } : {}),
+        [how]: releaseOf(how, image ?? 1),
         pace: { ...pace, workers: workers ?? 1, check: isChecked === true ? 'true' : '' },
         isPaused: false,
         without: [],
@@ -106,12 +109,19 @@ function changeOf(
     case 'resume':
       return { isPaused: false, without: failures.map(({ nodeId }) => nodeId).toSorted() }
     case 'abort':
-      return { image: null, isPaused: false, without: [] }
+      return { image: null, config: null, isPaused: false, without: [] }
   }
 }
 
-/** The image with this number. */
-function imageOf(number: number): Release {
-  const id = number.toString(16).padStart(2, '0').repeat(32)
-  return { id, version: `0.${number}.0`, pieces: id, bytes: 300_000_000, k3sVersion: '' }
+/** The image or the configuration with this number. */
+function releaseOf(kind: Part['kind'], number: number): Release {
+  const byte = number.toString(16).padStart(2, '0')
+  const id = kind === 'image' ? byte.repeat(32) : `c0${byte}`.repeat(16)
+  return {
+    id,
+    version: `0.${number}.0`,
+    pieces: id,
+    bytes: kind === 'image' ? 300_000_000 : 2_000,
+    k3sVersion: '',
+  }
 }

@@ -100,7 +100,7 @@ export class Strangers {
       carryOut: (_, effect) => this.#carryOut(intruder, effect),
       broke: this.#loot.broke,
     }
-    const release = { version: 1, isOld: false }
+    const release = { version: 1, release: 'current' } as const
     const machine = new Machine(
       index,
       new Disk(this.#plan.crypto === 'real'),
@@ -112,7 +112,7 @@ export class Strangers {
     const endpoint: Endpoint = {
       index,
       version: 1,
-      isOld: false,
+      release: 'current',
       get id() {
         return machine.id
       },

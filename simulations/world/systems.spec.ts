@@ -21,7 +21,9 @@ function rolledOut(flaw?: ImageFlaw): { readonly world: World; readonly story: r
 test('a good image comes to all machines', () => {
   const { world, story } = rolledOut()
   expect(story).toEqual(Array.from({ length: 5 }, () => ['restarts', 'goes down', 'proves itself']).flat())
-  expect(world.machines.map(({ index }) => world.systems.diskOf(index).proven)).toEqual(Array(5).fill(good))
+  expect(world.machines.map(({ index }) => world.systems.diskOf(index).proven.image)).toEqual(
+    Array(5).fill(good),
+  )
 })
 
 test.each<[ImageFlaw, readonly string[]]>([
@@ -31,7 +33,7 @@ test.each<[ImageFlaw, readonly string[]]>([
 ])('an image that %s stays on one machine at most', (flaw, expected) => {
   const { world, story } = rolledOut(flaw)
   expect(story).toEqual(expected)
-  expect(world.machines.every(({ index, isOn }) => isOn && world.systems.diskOf(index).proven === '')).toBe(
-    true,
-  )
+  expect(
+    world.machines.every(({ index, isOn }) => isOn && world.systems.diskOf(index).proven.image === ''),
+  ).toBe(true)
 })

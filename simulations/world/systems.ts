@@ -1,6 +1,12 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Random } from '../../src/core/model/random.ts'
-import type { ReleaseState, ShownCheck, SystemIntent, SystemReport } from '../../src/core/model/rollout.ts'
+import type {
+  ReleaseState,
+  RolloutSettings,
+  ShownCheck,
+  SystemIntent,
+  SystemReport,
+} from '../../src/core/model/rollout.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import type { Core } from './core.ts'
@@ -25,29 +31,56 @@ const startsMax = 3
 /** Pause after a check of the operator that failed. */
 const checkAgainMs = 10_000
 
-/** What goes wrong with an image on a machine. */
+/** The state of two parts is the first of their states in this list. */
+const statesByRank: readonly ReleaseState[] = ['refused', 'unable', 'getting', 'ready', 'done']
+
+/** An image or a configuration. */
+export interface Part {
+  readonly kind: 'image' | 'config'
+  readonly id: string
+}
+
+/** What a rollout consists of. */
+export function partsOf(rollout: Pick<RolloutSettings, 'image' | 'config'>): readonly Part[] {
+  return (['image', 'config'] as const).flatMap((kind) => {
+    const release = rollout[kind]
+    return release === null ? [] : [{ kind, id: release.id }]
+  })
+}
+
+/** Ids by kind; empty: none. */
+type Slots = Readonly<Record<Part['kind'], string>>
+
+function withParts(slots: Slots, parts: readonly Part[]): Slots {
+  return { ...slots, ...Object.fromEntries(parts.map(({ kind, id }) => [kind, id])) }
+}
+
+/** What goes wrong with an image or a configuration on a machine. */
 export type ImageFlaw = 'hangs' | 'breaks k3s' | 'does not fit'
 
-/** What a machine's disk holds of images, by their ids; empty: none. */
+/** What a machine's disk holds of images and configurations. */
 export interface SystemDisk {
   /** The one that proved itself last: the machine falls back to it. */
-  readonly proven: string
+  readonly proven: Slots
   /** It lies complete in the free slot. */
-  readonly ready: string
+  readonly ready: Slots
   /** It starts next, or runs, and has not proved itself yet. */
-  readonly trial: { readonly id: string; readonly starts: number; readonly wasWell: boolean } | undefined
+  readonly trial:
+    | { readonly parts: readonly Part[]; readonly starts: number; readonly wasWell: boolean }
+    | undefined
   /** Those that this machine went back from. */
   readonly refused: readonly string[]
 }
 
-const freshDisk: SystemDisk = { proven: '', ready: '', trial: undefined, refused: [] }
+const empty: Slots = { image: '', config: '' }
+const freshDisk: SystemDisk = { proven: empty, ready: empty, trial: undefined, refused: [] }
 
 /** What a system does about its images. */
 export interface SystemEvent {
   readonly machine: number
   /** `restarts`: nobody stops it any more. `falls back`: by itself, to the image of before. */
   readonly what: 'restarts' | 'goes down' | 'hangs' | 'falls back' | 'proves itself'
-  readonly image: string
+  readonly parts: readonly Part[]
   /** The turn by which it restarts. */
   readonly turn: number | null
 }
@@ -73,8 +106,8 @@ interface Process {
   /** The turn that it acts on, and when its node is drained. */
   turn: number | null
   drainedAt: number
-  /** The image into which it restarts, and nobody stops it any more; empty: none. */
-  restartsInto: string
+  /** The rollout into which it restarts, and nobody stops it any more. */
+  restartsInto: readonly Part[] | undefined
   /** How much longer the image takes to arrive. */
   missingMs: number
   check: ShownCheck | null
@@ -84,8 +117,8 @@ interface Process {
 }
 
 /**
- * The systems below the agents, as far as a roll-out changes them: a model of the port `MachineSystem`, and of images that
- * start on trial and fall back by themselves.
+ * The systems below the agents, as far as a roll-out changes them: a model of the port `MachineSystem`, and of images and
+ * configurations that start on trial, together or alone, and fall back automatically.
  */
 export class Systems {
   readonly #around: SystemSurroundings
@@ -112,23 +145,27 @@ export class Systems {
   }
 
   /** The operator brings an image to this machine, from where the others get it. False: it does not fit. */
-  bring(image: string, machine: number): boolean {
-    if (this.#stateOf(machine, image) === 'unable') return false
-    if (this.#stateOf(machine, image) === 'getting') this.#change(machine, { ready: image })
+  bring(part: Part, machine: number): boolean {
+    const state = this.#stateOf(machine, [part])
+    if (state === 'unable') return false
+    if (state === 'getting') this.#store(machine, [part])
     return true
   }
 
   /** Whether this image can still come to the machine: it fits, was not refused, and some machine has it. */
-  canHave(machine: number, image: string): boolean {
-    const state = this.#stateOf(machine, image)
+  canHave(machine: number, part: Part): boolean {
+    const state = this.#stateOf(machine, [part])
     if (state !== 'getting') return state !== 'refused' && state !== 'unable'
-    return this.#around.machines().some(({ index }) => this.#holds(index, image))
+    return this.#around.machines().some(({ index }) => this.#holds(index, part))
   }
 
   /** Whether the image that runs keeps k3s from working. */
   breaksK3s(machine: number): boolean {
-    const { trial } = this.diskOf(machine)
-    return trial !== undefined && this.#flaws.get(`${trial.id} ${machine}`) === 'breaks k3s'
+    return this.#isFlawed(machine, this.diskOf(machine).trial?.parts ?? [], 'breaks k3s')
+  }
+
+  #isFlawed(machine: number, parts: readonly Part[], flaw: ImageFlaw): boolean {
+    return parts.some(({ id }) => this.#flaws.get(`${id} ${machine}`) === flaw)
   }
 
   /** The machine gets power. Returns for how long it hangs in an image that does not come up; 0: it starts. */
@@ -136,9 +173,9 @@ export class Systems {
     const { index } = machine
     const { trial } = this.diskOf(index)
     if (trial === undefined) return 0
-    const isHanging = this.#flaws.get(`${trial.id} ${index}`) === 'hangs'
+    const isHanging = this.#isFlawed(index, trial.parts, 'hangs')
     if (trial.starts >= (isHanging ? 1 : startsMax)) {
-      this.#fallBack(index, trial.id)
+      this.#fallBack(index, trial.parts)
       return 0
     }
     const starts = trial.starts + 1
@@ -147,7 +184,7 @@ export class Systems {
       this.#judge(machine, starts, this.#around.timeline.now + healthMs, 0)
       return 0
     }
-    this.#tell(index, 'hangs', trial.id)
+    this.#tell(index, 'hangs', trial.parts)
     return this.#around.random.between(...hangMs)
   }
 
@@ -156,7 +193,9 @@ export class Systems {
     const { core, index } = machine
     if (core === undefined) return
     const before = this.#processes.get(index)
-    const isSame = before?.intent.image?.id === intent.image?.id || before?.restartsInto !== ''
+    const isSame =
+      before !== undefined &&
+      (before.restartsInto !== undefined || sameData(partsOf(before.intent), partsOf(intent)))
     const process: Process =
       before?.core === core && isSame
         ? before
@@ -165,7 +204,7 @@ export class Systems {
             intent,
             turn: null,
             drainedAt: 0,
-            restartsInto: '',
+            restartsInto: undefined,
             missingMs: this.#around.random.between(...getMs),
             check: null,
             checkedAt: Number.NEGATIVE_INFINITY,
@@ -187,23 +226,25 @@ export class Systems {
     if (machine.isPaused) return again()
     const { intent, restartsInto } = process
     const { now } = this.#around.timeline
-    const id = intent.image?.id ?? ''
-    if (restartsInto !== '') {
+    const parts = partsOf(intent)
+    if (restartsInto !== undefined) {
       // It looks at nothing any more, and answers what it can.
-      if (restartsInto === id) this.#report(machine, process, 'ready')
+      if (sameData(restartsInto, parts)) this.#report(machine, process, 'ready')
       return again()
     }
-    if (this.#stateOf(machine.index, id) === 'getting' && this.#hasSource(machine.index, intent, id)) {
+    const missing = this.#inState(machine.index, parts, 'getting')
+    const available = missing.filter((part) => this.#hasSource(machine.index, intent, part))
+    if (available.length > 0) {
       process.missingMs -= stepMs
-      if (process.missingMs <= 0) this.#change(machine.index, { ready: id })
+      if (process.missingMs <= 0) this.#store(machine.index, available)
     }
-    const state = this.#stateOf(machine.index, id)
+    const state = this.#stateOf(machine.index, parts)
     if (intent.turn !== process.turn) {
       process.turn = state === 'ready' ? intent.turn : null
       process.drainedAt = now + this.#around.random.between(...drainMs)
     } else if (process.turn !== null && now >= process.drainedAt) {
-      process.restartsInto = id
-      this.#restart(machine, process.turn, id)
+      process.restartsInto = parts
+      this.#restart(machine, process.turn, parts)
       return again()
     }
     this.#runCheck(process)
@@ -225,14 +266,20 @@ export class Systems {
   }
 
   /** The disk says it before anything else happens, so that the next process knows it too. */
-  #restart(machine: Machine, turn: number, id: string): void {
+  #restart(machine: Machine, turn: number, wanted: readonly Part[]): void {
     const { timeline, random, restart, isWell } = this.#around
     const { index } = machine
-    this.#change(index, { ready: '', trial: { id, starts: 0, wasWell: isWell(index) } })
-    this.#tell(index, 'restarts', id, turn)
+    const { proven, ready } = this.diskOf(index)
+    const parts = wanted.filter(({ kind, id }) => proven[kind] !== id)
+    const emptied = parts.map(({ kind }) => ({ kind, id: '' }))
+    this.#change(index, {
+      ready: withParts(ready, emptied),
+      trial: { parts, starts: 0, wasWell: isWell(index) },
+    })
+    this.#tell(index, 'restarts', parts, turn)
     timeline.after(random.between(0, shutdownMs), () => {
       if (this.diskOf(index).trial?.starts !== 0) return
-      this.#tell(index, 'goes down', id, turn)
+      this.#tell(index, 'goes down', parts, turn)
       restart(machine, 'restarts into an image', random.between(...restartMs))
     })
   }
@@ -242,45 +289,58 @@ export class Systems {
     const { timeline, restart, isWell, random } = this.#around
     const { index } = machine
     timeline.after(stepMs, () => {
-      const { trial } = this.diskOf(index)
+      const { proven, trial } = this.diskOf(index)
       if (trial?.starts !== starts || !machine.hasPower) return
       const isAsBefore = isWell(index) || (!trial.wasWell && machine.isOn)
       if (isAsBefore && wellMs >= provenMs) {
-        this.#change(index, { proven: trial.id, trial: undefined })
-        return this.#tell(index, 'proves itself', trial.id)
+        this.#change(index, { proven: withParts(proven, trial.parts), trial: undefined })
+        return this.#tell(index, 'proves itself', trial.parts)
       }
       if (timeline.now < until) return this.#judge(machine, starts, until, isAsBefore ? wellMs + stepMs : 0)
-      this.#fallBack(index, trial.id)
+      this.#fallBack(index, trial.parts)
       restart(machine, 'falls back to the image of before', random.between(...restartMs))
     })
   }
 
-  #fallBack(index: number, id: string): void {
+  #fallBack(index: number, parts: readonly Part[]): void {
     const { refused } = this.diskOf(index)
-    this.#change(index, { trial: undefined, refused: [...refused, id] })
-    this.#tell(index, 'falls back', id)
+    this.#change(index, { trial: undefined, refused: [...refused, ...parts.map(({ id }) => id)] })
+    this.#tell(index, 'falls back', parts)
   }
 
-  #stateOf(machine: number, id: string): ReleaseState {
-    const { proven, ready, trial, refused } = this.diskOf(machine)
+  #stateOf(machine: number, parts: readonly Part[]): ReleaseState {
     // Whatever is asked for: until the trial is over, the machine may restart by itself.
-    if (trial !== undefined) return 'trial'
-    if (id === '' || id === proven) return 'done'
+    if (this.diskOf(machine).trial !== undefined) return 'trial'
+    const states = parts.map((part) => this.#stateOfPart(machine, part))
+    return statesByRank.find((state) => states.includes(state)) ?? 'done'
+  }
+
+  #inState(machine: number, parts: readonly Part[], state: ReleaseState): readonly Part[] {
+    return parts.filter((part) => this.#stateOf(machine, [part]) === state)
+  }
+
+  #store(machine: number, parts: readonly Part[]): void {
+    this.#change(machine, { ready: withParts(this.diskOf(machine).ready, parts) })
+  }
+
+  #stateOfPart(machine: number, { kind, id }: Part): ReleaseState {
+    const { proven, ready, refused } = this.diskOf(machine)
+    if (id === proven[kind]) return 'done'
     if (refused.includes(id)) return 'refused'
     if (this.#flaws.get(`${id} ${machine}`) === 'does not fit') return 'unable'
-    return id === ready ? 'ready' : 'getting'
+    return id === ready[kind] ? 'ready' : 'getting'
   }
 
-  #hasSource(to: number, { sources }: SystemIntent, id: string): boolean {
+  #hasSource(to: number, { sources }: SystemIntent, part: Part): boolean {
     return this.#around.machines().some(({ index, id: node, isOn }) => {
       if (!isOn || !sources.includes(node as NodeId) || !this.#around.reaches(index, to)) return false
-      return this.#holds(index, id)
+      return this.#holds(index, part)
     })
   }
 
-  #holds(machine: number, image: string): boolean {
+  #holds(machine: number, { kind, id }: Part): boolean {
     const { proven, ready, trial } = this.diskOf(machine)
-    return [proven, ready, trial?.id].includes(image)
+    return proven[kind] === id || ready[kind] === id || trial?.parts.some((part) => part.id === id) === true
   }
 
   /** Runs the check that the operator gave with the order; it may fail for a while. */
@@ -298,7 +358,12 @@ export class Systems {
     this.#disks.set(machine, { ...this.diskOf(machine), ...to })
   }
 
-  #tell(machine: number, what: SystemEvent['what'], image: string, turn: number | null = null): void {
-    this.#around.tell({ machine, what, image, turn })
+  #tell(
+    machine: number,
+    what: SystemEvent['what'],
+    parts: readonly Part[],
+    turn: number | null = null,
+  ): void {
+    this.#around.tell({ machine, what, parts, turn })
   }
 }

@@ -4,6 +4,7 @@ import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { SignedStatement, Statement } from '../../src/core/model/statement.ts'
 import type { Plan, Unlike } from '../plan/plan.ts'
+import type { MusterVersion } from '../releases/versions.ts'
 import { networkId } from './hardware.ts'
 import type { Identity } from './identity.ts'
 import { makeIdentity } from './identity.ts'
@@ -64,4 +65,10 @@ export function signedWithout(
 /** An order with the signature of this key. */
 export function signedBy(operator: Identity, statement: Statement): SignedStatement {
   return { statement, signer: operator.id, signature: operator.crypto.sign('muster/order/1', statement) }
+}
+
+/** The version of muster with which a machine starts for the first time. */
+export function releaseOf({ old = [], previous = [] }: Plan, index: number): MusterVersion {
+  if (old.includes(index)) return '0.1.0'
+  return previous.includes(index) ? '0.2.0' : 'current'
 }

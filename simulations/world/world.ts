@@ -7,8 +7,9 @@ import { ClusterNode } from '../../src/core/node.ts'
 import { stream } from '../kernel/streams.ts'
 import { Timeline } from '../kernel/timeline.ts'
 import type { Fault, Plan } from '../plan/plan.ts'
-import { ClusterNode as OldNode } from '../releases/muster-0-1-0.js'
+import { released } from '../releases/versions.ts'
 import type { CoreFactory } from './core.ts'
+import { dateOn } from './dates.ts'
 import { Disk } from './disk.ts'
 import { Driver } from './driver.ts'
 import { hardwareOf } from './hardware.ts'
@@ -31,7 +32,7 @@ import { overlayPasses } from './overlay.ts'
 import { Operator } from './operator.ts'
 import { OperatorKeys } from './operator-keys.ts'
 import { Strangers } from './strangers.ts'
-import { bootstrapOf, unlikenessOf } from './wishes.ts'
+import { bootstrapOf, releaseOf, unlikenessOf } from './wishes.ts'
 
 /** The overlay's device comes up in this time. */
 const overlayMs = 50
@@ -91,8 +92,8 @@ export class World {
       const random = stream(plan.seed, `clock/${index}`)
       const rate = plan.drift === 0 ? 1 : 1 + random.between(-plan.drift, plan.drift)
       const offset = Math.floor(random.unit() * clockOffsetMs)
-      const release = { version: plan.versions?.[index] ?? 1, isOld: plan.old?.includes(index) === true }
-      return new Machine(index, new Disk(plan.crypto === 'real'), { rate, offset }, release, around)
+      const installed = { version: plan.versions?.[index] ?? 1, release: releaseOf(plan, index) }
+      return new Machine(index, new Disk(plan.crypto === 'real'), { rate, offset }, installed, around)
     })
     this.machines = machines
     this.#bootstrap = bootstrapOf(plan)
@@ -166,7 +167,7 @@ export class World {
       machine.heal()
       this.boot(machine)
       if (machine.version !== version) this.#mishaps.upgrade(machine, version, upgradeMs)
-      if (machine.isOld) this.#mishaps.renew(machine, upgradeMs)
+      this.#mishaps.renew(machine, 'current', upgradeMs)
     }
     this.#watch.healed(core)
   }
@@ -174,6 +175,11 @@ export class World {
   /** From now on this machine has this trouble, for good. */
   ail(machine: Machine, trouble: Trouble): void {
     this.#mishaps.spells.begin(trouble, machine.index, Number.POSITIVE_INFINITY)
+  }
+
+  /** The machine is installed again, and comes back as a new node. */
+  reinstall(machine: Machine, downMs: number): void {
+    this.#mishaps.happen(machine, { kind: 'wipe', at: this.timeline.now, forMs: downMs, node: machine.index })
   }
 
   /** The bootstrap setting in the configuration of this machine. */
@@ -207,12 +213,15 @@ export class World {
     if (!this.identities.has(identity.id)) this.identities.set(identity.id, machine.index)
     this.#watch.booting(machine)
     try {
-      const make: CoreFactory = machine.isOld ? (init) => new OldNode(init) : this.#makeCore
+      const { release } = machine
+      const make: CoreFactory =
+        release === 'current' ? this.#makeCore : (init) => new released[release].ClusterNode(init)
       const core = make(
         initOf(machine, document, {
           plan,
           ...(plan.admission === 'voucher' ? { pass: this.gatekeeper.passFor(identity.id) } : {}),
           bootstrap: this.bootstrapOf(machine.index),
+          clock: dateOn(plan, machine.index, this.timeline.now),
           quarantine: decision?.kind === 'quarantine' ? decision.reason : undefined,
         }),
         machine.index,

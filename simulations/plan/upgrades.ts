@@ -1,0 +1,23 @@
+import type { Random } from '../../src/core/model/random.ts'
+import type { Plan } from './plan.ts'
+
+/**
+ * Puts muster 0.2.0 into a site that has machines with 0.1.0: in place of all of them, or as a third release, to which
+ * some of them are upgraded first.
+ */
+export function withPreviousRelease(plan: Plan, random: Random): Plan {
+  const { old = [], nodes } = plan
+  if (random.unit() < 0.5) return { ...plan, old: [], previous: old }
+  const previous = random.sample(
+    Array.from({ length: nodes }, (_, index) => index),
+    1 + random.below(nodes),
+  )
+  return {
+    ...plan,
+    old: old.filter((index, at) => at === 0 || !previous.includes(index)),
+    previous: previous.filter((index) => index !== old[0]).toSorted((a, b) => a - b),
+    faults: plan.faults.map((fault) =>
+      fault.kind === 'renew' && random.unit() < 0.4 ? { ...fault, to: '0.2.0' } : fault,
+    ),
+  }
+}

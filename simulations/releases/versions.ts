@@ -1,0 +1,22 @@
+import type { Message } from '../../src/core/model/message.ts'
+import type { NodeInit } from '../../src/core/node.ts'
+import type { Core } from '../world/core.ts'
+import * as first from './muster-0-1-0.js'
+import * as second from './muster-0-2-0.js'
+
+/** A released core, with its codec. */
+interface ReleasedCore {
+  readonly level: number
+  readonly ClusterNode: new (init: NodeInit) => Core
+  readonly encodeMessage: (message: Message) => Uint8Array
+  readonly decodeMessage: (encoded: Uint8Array) => Message
+}
+
+/** The version of muster on a simulated machine. */
+export type MusterVersion = '0.1.0' | '0.2.0' | 'current'
+
+/** The releases that run beside the current core. */
+export const released: Readonly<Record<Exclude<MusterVersion, 'current'>, ReleasedCore>> = {
+  '0.1.0': { ...first, level: 1 },
+  '0.2.0': { ...second, level: 2 },
+}
