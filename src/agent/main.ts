@@ -4,7 +4,7 @@ import type { Components, LogFormat, Logger } from '../components.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components.ts'
 import { passOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
-import { formatDiagnostic, readConfig, renderTemplate } from '../config/index.ts'
+import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
 import { machineMarks } from '../machine-marks.ts'
 import { watchTrial } from './trial.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
@@ -265,7 +265,11 @@ function aborted(signal: AbortSignal): Promise<void> {
   })
 }
 
-function configOf({ sources }: OwnConfig, { root }: AgentOptions): AgentConfig {
+/** The configuration that the agent runs with. Prints its diagnostics, and throws ERR_CONFIG_INVALID. */
+export function configOf(
+  { sources }: Pick<OwnConfig, 'sources'>,
+  { root }: Pick<AgentOptions, 'root'>,
+): AgentConfig {
   const reader = isMachine(root) ? 'machine' : 'agent'
   const { config, diagnostics } = readConfig(sources, reader, [tokenFileRule(root)])
   for (const diagnostic of diagnostics)
@@ -274,7 +278,11 @@ function configOf({ sources }: OwnConfig, { root }: AgentOptions): AgentConfig {
     const count = diagnostics.filter(({ severity }) => severity === 'error').length
     throw new MusterError('ERR_CONFIG_INVALID', { count })
   }
-  return config
+  // On another system, these files may be left over from an earlier k3s.
+  if (reader === 'agent') return config
+  return withEnvironmentFiles(config, (path) =>
+    existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8') : '',
+  )
 }
 
 /** The configured host name with its template filled in; undefined: the machine's own. */

@@ -12,14 +12,15 @@ export async function checkedConfig(
   { stdin, stderr }: Terminal,
   reader: 'machine' | 'agent' = 'machine',
 ): Promise<string> {
-  const { readConfig, formatDiagnostic } = await import('../config/index.ts')
+  const { flagValuesRule, formatDiagnostic, readConfig } = await import('../config/index.ts')
   const { installRule } = await import('../os/install/install-options.ts')
   const { tokenRule } = await import('../agent/token-config.ts')
   const { loginRule } = await import('../os/image/login-rule.ts')
   const { machineRule } = await import('../os/image/machine-rule.ts')
   const saved = savedText(await readGivenBytes(path, stdin))
   const exposure = path === '-' ? undefined : exposureOf(path)
-  const rules = reader === 'machine' ? [installRule, tokenRule, loginRule, machineRule] : [tokenRule]
+  const rules =
+    reader === 'machine' ? [installRule, tokenRule, loginRule, machineRule] : [tokenRule, flagValuesRule]
   const { diagnostics } = readConfig([{ path, ...saved, exposure }], reader, rules)
   const errors = diagnostics.filter(({ severity }) => severity === 'error')
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)

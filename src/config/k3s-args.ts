@@ -1,3 +1,5 @@
+import type { RootBlock } from './schema/root.ts'
+
 /** One long flag of k3s with its values. */
 export interface K3sFlag {
   /** Without dashes. */
@@ -59,6 +61,41 @@ export function parseK3sArguments(args: readonly string[]): {
   }
   close()
   return { flags: [...flags].map(([name, { index, values }]) => ({ name, index, values })), problems }
+}
+
+/** One value of a k3s flag, and where the configuration sets it. */
+export interface WrittenFlag {
+  readonly path: readonly string[]
+  /** If `path` is the text of a file: the line of that text. */
+  readonly line?: number | undefined
+  readonly name: string
+  readonly value: string
+  /** The nodes that get it. */
+  readonly role: 'server' | 'agent' | 'both'
+}
+
+/** All values in the argument lists of a configuration. */
+export function writtenFlags(root: RootBlock): readonly WrittenFlag[] {
+  const lists = [
+    ['k3s.args', 'server', root.k3s?.args],
+    ['k3s-agent.args', 'agent', root['k3s-agent']?.args],
+    ['muster.k3s.server_args', 'server', root.muster?.k3s?.server_args],
+    ['muster.k3s.agent_args', 'agent', root.muster?.k3s?.agent_args],
+  ] as const
+  return lists.flatMap(([key, role, args = []]) =>
+    parseK3sArguments(args).flags.flatMap(({ name, values, index }) =>
+      values.map((value) => {
+        // `index` is that of the first value of a repeated flag.
+        const own = args.findIndex((argument, at) => at >= index && argument.includes(value))
+        return {
+          path: [...key.split('.'), String(values.length > 1 && own !== -1 ? own : index)],
+          name,
+          value,
+          role,
+        }
+      }),
+    ),
+  )
 }
 
 /** Words of a shell line: quotes group, nothing is expanded. */

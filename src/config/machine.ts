@@ -132,6 +132,8 @@ function warnOfTemplates(value: unknown, path: readonly string[], statements: St
     const message = 'templates work only in host names; this text is used as it is'
     statements.report.warning(statements.keyAt(path), path.join('.'), message)
   } else if (typeof value === 'object' && value !== null) {
+    // k3s renders the templates of containerd itself.
+    if ('path' in value && String(value.path).endsWith('.toml.tmpl')) return
     for (const [key, inner] of Object.entries(value)) warnOfTemplates(inner, [...path, key], statements)
   }
 }

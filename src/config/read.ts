@@ -6,6 +6,8 @@ import { createReport } from './diagnostics.ts'
 import type { Diagnostic, Position, Report } from './diagnostics.ts'
 import { warnOfExposure } from './exposure.ts'
 import { reportIssues, withoutRefused, withWrittenTexts } from './issues.ts'
+import { writtenFlags } from './k3s-args.ts'
+import type { WrittenFlag } from './k3s-args.ts'
 import type { Reader } from './machine.ts'
 import { mergeLocated, originsOf, withoutEmptyTexts } from './merge.ts'
 import { warnOfOddQuotes } from './odd-quotes.ts'
@@ -37,10 +39,23 @@ export interface Fault {
   readonly message: string
   /** What to write instead, or what to do. */
   readonly suggestion?: string | undefined
+  /** If the value is the text of a file: the line of that text, from 1. */
+  readonly line?: number | undefined
 }
 
 /** A check by those who apply a configuration, for example the installer. It only gets the well-formed part. */
-export type Rule = (config: AgentConfig) => readonly Fault[]
+export type Rule = (config: AgentConfig, flags?: readonly WrittenFlag[]) => readonly Fault[]
+
+/** The same rule with warnings in place of errors, for a machine that has the configuration already and must boot. */
+export function asWarnings(rule: Rule): Rule {
+  return (config, flags) => {
+    try {
+      return rule(config, flags).map((fault) => ({ ...fault, severity: 'warning' }))
+    } catch (error) {
+      return [{ path: '', severity: 'warning', message: `its files could not be checked: ${String(error)}` }]
+    }
+  }
+}
 
 /** Keys that set a token. All files together may set only one token. */
 export const tokenKeys: readonly string[] = ['muster.token', 'muster.token_file', 'p2p.network_token']
@@ -77,16 +92,35 @@ export function readConfig(
     const assembled = assemble(block, statements, reader)
     // What seems to be missing may be in a part with an error.
     const isSound = report.finish().every(({ severity }) => severity !== 'error')
-    const faults = rules.flatMap((rule) => rule(assembled)).filter(({ path }) => isSound || path !== '')
-    for (const { path, message, suggestion, severity = 'error' } of faults) {
+    const flags = rules.length === 0 ? [] : writtenFlags(block)
+    const faults = rules
+      .flatMap((rule) => rule(assembled, flags))
+      .filter(({ path }) => isSound || path !== '')
+    for (const { path, message, suggestion, line, severity = 'error' } of faults) {
       const keys = typeof path === 'string' ? path.split('.') : path
-      report[severity](statements.keyAt(keys), keys.join('.'), message, suggestion)
+      const at = line === undefined ? undefined : positionInBlock(sources, locatedAt(root, keys), line)
+      const text = line === undefined || at !== undefined ? message : `line ${line}: ${message}`
+      report[severity](at ?? statements.keyAt(keys), keys.join('.'), text, suggestion)
     }
     return assembled
   })
   const diagnostics = report.finish()
   const failed = diagnostics.some(({ severity }) => severity === 'error')
   return { ...(config === undefined || failed ? {} : { config }), diagnostics, origins: originsOf(root) }
+}
+
+/** Position of a line of a literal block (`|`). Undefined for other values, whose lines are not those of the file. */
+function positionInBlock(
+  sources: readonly ConfigSource[],
+  value: Located | undefined,
+  line: number,
+): Position | undefined {
+  if (value === undefined) return undefined
+  const { at } = value
+  const lines = sources.find(({ path }) => path === at.file)?.text.split('\n') ?? []
+  if (lines[at.line - 1]?.[at.column - 1] !== '|') return undefined
+  const column = Math.max((lines[at.line + line - 1] ?? '').search(/\S/), 0) + 1
+  return { file: at.file, line: at.line + line, column }
 }
 
 function check(

@@ -15,6 +15,21 @@ const timesyncd = 'Set the time servers with `timesyncd: {NTP: …}` in a stage.
 const atBoot = 'Use `runcmd`: it runs at each boot.'
 const kernelWords = 'Put arguments of the kernel into the image: `npm run image -- --kernel-arguments …`.'
 
+const containerd =
+  'k3s reads /etc/rancher/k3s/registries.yaml and /var/lib/rancher/k3s/agent/etc/containerd/config-v3.toml.tmpl.'
+
+/** Directories whose reader skips all other file names. */
+const endings: readonly (readonly [directory: RegExp, reader: string, endings: readonly string[]])[] = [
+  [/^\/etc\/rancher\/k3s\/config\.yaml\.d$/, 'k3s', ['.yaml', '.yml']],
+  [/^\/var\/lib\/rancher\/k3s\/server\/manifests(\/|$)/, 'k3s', ['.yaml', '.yml', '.json', '.skip']],
+  [/\/kubelet\.conf\.d$/, 'the kubelet', ['.conf']],
+  [/^\/etc\/(sysctl|modules-load|tmpfiles|systemd\/.*)\.d$/, 'systemd', ['.conf']],
+  [/^\/etc\/modprobe\.d$/, 'modprobe', ['.conf']],
+  [/^\/etc\/udev\/rules\.d$/, 'udev', ['.rules']],
+  [/^\/etc\/ssh\/sshd_config\.d$/, 'sshd', ['.conf']],
+  [/^\/usr\/local\/share\/ca-certificates(\/|$)/, 'update-ca-certificates', ['.crt']],
+]
+
 const absent: readonly Absent[] = [
   { files: /^\/etc\/NetworkManager\//, program: 'NetworkManager', instead: networkd },
   { files: /^\/(etc|run|lib)\/netplan\//, program: 'netplan', instead: networkd },
@@ -31,6 +46,14 @@ const absent: readonly Absent[] = [
   { files: /^\/(etc\/(cron|anacron)|var\/spool\/cron)/, program: 'cron', instead: timers },
   { files: /^\/etc\/(rc\.local$|init\.d\/|rc\d\.d\/)/, program: 'the init of System V', instead: atBoot },
   { files: /^\/(etc\/(default\/grub|grub\.d\/)|boot\/grub)/, program: 'GRUB', instead: kernelWords },
+  { files: /^\/etc\/sysusers\.d\//, program: 'systemd-sysusers', instead: 'Use `users`.' },
+  {
+    files: /^\/etc\/(pki\/ca-trust|ca-certificates\/trust-source|pki\/trust)\//,
+    program: 'the trust store of Red Hat, SUSE or Arch',
+    instead: 'Write the certificate to /usr/local/share/ca-certificates/NAME.crt.',
+  },
+  { files: /^\/etc\/containerd\//, program: 'a standalone containerd', instead: containerd },
+  { files: /^\/(etc|var\/lib)\/rancher\/rke2\//, program: 'RKE2', instead: 'Write `k3s` in the path.' },
   { files: /^\/etc\/cloud\//, program: 'cloud-init' },
   { files: /^\/etc\/rsyslog/, program: 'rsyslog' },
   { files: /^\/etc\/logrotate/, program: 'logrotate' },
@@ -43,7 +66,7 @@ const absent: readonly Absent[] = [
   },
 ]
 
-/** Warns of files that only an absent program would read, or that networkd passes over because of their names. */
+/** Warns of files that only an absent program would read, or that their reader skips because of their names. */
 export function warnOfUnread(
   files: readonly { readonly path: string }[] | undefined,
   path: readonly string[],
@@ -63,6 +86,16 @@ function faultOf(file: string): { readonly message: string; readonly suggestion?
     const message = `only ${reader.program} reads this file, and the image lacks it, unless you built it in`
     return { message, ...(reader.instead === undefined ? {} : { suggestion: reader.instead }) }
   }
+  const directory = file.slice(0, file.lastIndexOf('/'))
+  const [, program, ends] = endings.find(([pattern]) => pattern.test(directory)) ?? []
+  if (ends?.every((end) => !file.toLowerCase().endsWith(end)) === true)
+    return { message: `${program} ignores this file`, suggestion: `End its name in \`${ends[0]}\`.` }
+  if (directory === '/etc/sudoers.d' && /\.|~$/.test(file.slice(directory.length)))
+    return { message: 'sudo ignores files with a dot in their name, or `~` at its end' }
+  const meant = /^\/etc\/(?:rancher\/k3s|rancher|k3s)\/(config|registr)(?:y|ies)?\.ya?ml$/.exec(file)?.[1]
+  const usual = `/etc/rancher/k3s/${meant === 'config' ? 'config' : 'registries'}.yaml`
+  if (meant !== undefined && file !== usual)
+    return { message: 'k3s does not read this path by default', suggestion: `Did you mean ${usual}?` }
   const name = /^\/etc\/systemd\/network\/([^/]+)$/.exec(file)?.[1]
   if (name === undefined) return undefined
   if (!/\.(network|netdev|link)$/.test(name))

@@ -41,7 +41,9 @@ export function likelyMistake(text: string, line: number, problem: string): Mist
 }
 
 function strayNear(lines: readonly string[], line: number): Mistake | undefined {
-  for (const number of [line, line + 1, line - 1]) {
+  // The parser notices the mistake at the next key, which may follow any number of comments and empty lines.
+  const previous = lines.slice(0, line - 1).findLastIndex((text) => !/^[ \t\r]*(#|$)/.test(text)) + 1
+  for (const number of [line, line + 1, previous, line - 1]) {
     const found = strayIn(lines[number - 1] ?? '')
     if (found === undefined) continue
     const column = lines[number - 1]!.search(stray) + 1

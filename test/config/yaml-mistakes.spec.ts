@@ -134,3 +134,10 @@ it.each([
   expect(others).toEqual([])
   expect([first?.message, first?.suggestion]).toEqual([message, suggestion])
 })
+
+it('names a special blank although comments follow its line', () => {
+  const text = '#cloud-config\nhostname:\u00A0till-7\n\n# The cluster.\nmuster:\n  zone: a\n'
+  expect(readConfig([{ path: 'site.yaml', text }]).diagnostics).toMatchObject([
+    { line: 2, column: 10, message: expect.stringContaining('U+00A0') },
+  ])
+})

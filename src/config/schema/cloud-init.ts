@@ -5,6 +5,7 @@ import { growPartSchema, runCommandsSchema } from './system.ts'
 // Keys of cloud-init, so that a file that was written for it can be used as it is.
 
 const files = 'Write the file by `write_files`.'
+const certificates = 'Write each certificate to `/usr/local/share/ca-certificates/NAME.crt` by `write_files`.'
 const image = 'Put them into the image: `npm run image -- --packages NAME`.'
 
 /** Keys that a machine of muster has no use for, and what to use instead; empty: nothing is missing. */
@@ -22,8 +23,8 @@ export const idleKeys: Readonly<Record<string, string>> = {
       .split(/\s+/)
       .map((key) => [key, '']),
   ),
-  ca_certs: files,
-  'ca-certs': files,
+  ca_certs: certificates,
+  'ca-certs': certificates,
   disk_setup: 'Use `install.extra-partitions`.',
   fs_setup: 'Use `install.extra-partitions`.',
   mounts: 'Add the line to `/etc/fstab` by `write_files`, with `append: true`.',

@@ -9,7 +9,7 @@ import {
   openSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { systemPaths } from '../model/layout.ts'
 import { parse } from './accounts.ts'
 import type { Action, Owner } from './actions.ts'
@@ -36,12 +36,14 @@ export async function carryOut(
   switch (action.kind) {
     case 'file': {
       const ids = idsOf(root, action.owner)
+      makeParentsInHome(root, action.path, ids)
       if (action.append === true && exists(root, action.path)) {
         append(under(root, action.path), action.content, { mode: action.mode, ids })
       } else writeWhole(root, action.path, action.content, { mode: action.mode ?? 0o644, ids })
       return
     }
     case 'directory':
+      makeParentsInHome(root, action.path, idsOf(root, action.owner))
       makeDirectory(root, action.path, { mode: action.mode, ids: idsOf(root, action.owner) })
       return
     case 'hostname':
@@ -64,9 +66,26 @@ export async function carryOut(
       return
     case 'fetch': {
       const content = await machine.fetch(action.url, action.timeoutMs)
+      makeParentsInHome(root, action.path, idsOf(root, action.owner))
       writeWhole(root, action.path, content, { mode: action.mode, ids: idsOf(root, action.owner) })
     }
   }
+}
+
+/** Creates the missing directories between a user's home and a path of that user, and gives them to the user. */
+function makeParentsInHome(root: string, path: string, ids: Ids | undefined): void {
+  if (ids === undefined || ids.uid === 0) return
+  const users = [...parse(readIfThere(root, '/etc/passwd') ?? '').values()]
+  const home = users.find((fields) => Number(fields[2]) === ids.uid)?.[5] ?? ''
+  if (home === '') return
+  const missing: string[] = []
+  for (
+    let each = dirname(resolve(path));
+    each.startsWith(`${home}/`) && !exists(root, each);
+    each = dirname(each)
+  )
+    missing.unshift(each)
+  for (const directory of missing) makeDirectory(root, directory, { mode: 0o755, ids })
 }
 
 /** Appends to a file, but follows no link: in a user's directory, it may lead to a file of somebody else. */

@@ -1,12 +1,13 @@
 import { chmodSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { configPaths, imageFiles, kernelParameters, systemPaths } from '../model/layout.ts'
-import type { AgentConfig, ConfigSource, Diagnostic } from '../../config/index.ts'
-import { readConfig, withSiteFile } from '../../config/index.ts'
+import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/index.ts'
+import { asWarnings, readConfig, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../../components/site-config.ts'
 import { placesOfErrors, siteConfigOfMachine } from '../../components/site-config.ts'
 import { errorText } from '../../errors.ts'
 import { savedText } from '../../saved-text.ts'
+import { siteFilesRule } from './checks/site-files-rule.ts'
 import type { Machine, MachineMode } from './machine.ts'
 import { readBoot } from './machine.ts'
 import {
@@ -21,6 +22,9 @@ import {
 
 /** Directory with the configuration of this boot, for the agent and all others. */
 const gatheredDirectory = '/etc/muster'
+
+/** What `muster config validate` refuses in a file is only reported at boot: the rest of the configuration applies. */
+const bootRules: readonly Rule[] = [asWarnings(siteFilesRule)]
 
 /** Prefix of the image's own files among the gathered ones. The installer leaves them out. */
 export const imageConfigPrefix = '10_image_'
@@ -60,7 +64,7 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
   const found = hasDisk(mode) ? installedSources(machine.root) : await liveSources(machine)
   const { sources } = found
   const notes = [...(trial?.notes ?? []), ...found.notes]
-  const first = readConfig(sources, 'machine')
+  const first = readConfig(sources, 'machine', bootRules)
   if (first.config !== undefined) {
     const failure = mode === 'installed' ? keepGood(machine.root, sources) : undefined
     const all = failure === undefined ? notes : [...notes, failure]
@@ -93,7 +97,7 @@ async function gatherTrial({ root }: Machine): Promise<Gathered> {
     const notes = note === '' ? [] : [note]
     if (tried === undefined) return { ...nothing, notes }
     const found = installedSources(root, { ...tried, path: tried.path.slice(root.length) })
-    const { config, diagnostics } = readConfig(found.sources, 'machine')
+    const { config, diagnostics } = readConfig(found.sources, 'machine', bootRules)
     if (config !== undefined) return { ...found, notes: [...notes, ...found.notes], config, diagnostics }
     const reason = placesOfErrors(diagnostics)
     await site.refuse(reason)

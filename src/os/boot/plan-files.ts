@@ -1,5 +1,6 @@
 import { gunzipSync } from 'node:zlib'
 import type { MachineConfig, StageStep, StepFile, WriteFile } from '../../config/index.ts'
+import { k3sEnvironmentFiles } from '../../config/index.ts'
 import type { Action, Owner } from './actions.ts'
 import { problem } from './actions.ts'
 
@@ -7,7 +8,7 @@ import { problem } from './actions.ts'
 const contentBytesMax = 64 * 1_024 * 1_024
 
 /** Decodes the content of a file. Throws if it does not match its encoding. */
-function decodeContent(content: string, encoding: string | undefined): Uint8Array | string {
+export function decodeContent(content: string, encoding: string | undefined): Uint8Array | string {
   switch (encoding) {
     case undefined:
     case '':
@@ -41,10 +42,26 @@ const decimalModes: ReadonlySet<string | number> = new Set([
   0o777,
 ])
 
+/** Whether the owner can read, the group may do no more than the owner, and others no more than the group. */
+function isUsualMode(mode: number): boolean {
+  const [owner, group, others] = [(mode >> 6) & 7, (mode >> 3) & 7, mode & 7]
+  return mode <= 0o7777 && owner >= 4 && (group & ~owner) === 0 && (others & ~group) === 0
+}
+
+/** Whether a number makes sense as a mode in decimal, and not as octal digits: 320 is 0500, but 500 is 0500 too. */
+function isDecimalMode(permissions: string | number): boolean {
+  if (decimalModes.has(permissions)) return true
+  if (typeof permissions !== 'number' || !Number.isInteger(permissions) || permissions < 0) return false
+  const isOctal = /^[0-7]+$/.test(String(permissions))
+  // Larger numbers are more likely typing errors, except for the mode of /tmp.
+  if (!isUsualMode(permissions) || (permissions > 0o777 && permissions !== 0o1777)) return false
+  return !isOctal || !isUsualMode(Number.parseInt(String(permissions), 8))
+}
+
 /** Reads permissions: `"0644"`, `0644`, `644` and the number 420 are the same mode. Undefined if it is no mode. */
-function modeOf(permissions: string | number | undefined, otherwise: number): number | undefined {
+export function modeOf(permissions: string | number | undefined, otherwise: number): number | undefined {
   if (permissions === undefined || permissions === '') return otherwise
-  if (decimalModes.has(permissions)) return Number(permissions)
+  if (isDecimalMode(permissions)) return Number(permissions)
   const digits = String(permissions).replace(/^0o/, '')
   if (!/^[0-7]{1,5}$/.test(digits)) return undefined
   const mode = Number.parseInt(digits, 8)
@@ -90,7 +107,7 @@ export function planDirectories(step: StageStep, where: string): readonly Action
     const mode = modeOf(directory.permissions, 0o755)
     if (mode === undefined) return noMode(reason, directory.permissions)
     if (!directory.path.startsWith('/')) return notAbsolute(reason, directory.path)
-    return { kind: 'directory', reason, path: directory.path, mode, ...ownerIn(directory) }
+    return { kind: 'directory', reason, path: directory.path, ...accessTo(directory, mode, 0o050) }
   })
 }
 
@@ -113,9 +130,8 @@ export function planDownloads(step: StageStep, where: string): readonly Action[]
       reason,
       url: download.url,
       path,
-      mode,
       timeoutMs,
-      ...ownerIn(download),
+      ...accessTo({ ...download, path }, mode),
     }
   })
 }
@@ -126,21 +142,42 @@ function fileAction(reason: string, file: WriteFile | StepFile, append: boolean)
   if (!file.path.startsWith('/')) return [notAbsolute(reason, file.path)]
   try {
     const content = decodeContent(file.content ?? '', file.encoding)
-    const given = append && file.permissions === undefined ? undefined : mode
-    return [{ kind: 'file', reason, path: file.path, content, mode: given, append, ...ownerIn(file) }]
+    const access =
+      append && file.permissions === undefined ? { mode: undefined, ...ownerIn(file) } : accessTo(file, mode)
+    return [{ kind: 'file', reason, path: file.path, content, append, ...access }]
   } catch (error) {
     const detail = error instanceof Error ? error.message : String(error)
     return [problem(reason, `${file.path}: the content is not \`${file.encoding}\`: ${detail}`)]
   }
 }
 
+/** Files whose reader does not run as root, and its group. */
+const readerGroups: readonly (readonly [RegExp, string])[] = [
+  [/^\/(etc|run)\/systemd\/network(\/|$|d\.conf)/, 'systemd-network'],
+  [/^\/etc\/systemd\/resolved\.conf/, 'systemd-resolve'],
+  [/^\/etc\/systemd\/timesyncd\.conf/, 'systemd-timesync'],
+]
+
+/** Mode and owner as written. A private file gets the group of its reader: it may hold a key, and stays private. */
+function accessTo(
+  file: Omit<StepFile, 'content' | 'encoding'>,
+  mode: number,
+  groupBits = 0o040,
+): { mode: number; owner?: Owner } {
+  const written = ownerIn(file)
+  const group = readerGroups.find(([paths]) => paths.test(file.path))?.[1]
+  const isPublic = (mode & (groupBits >> 3)) === groupBits >> 3
+  if (group === undefined || isPublic) return { mode, ...written }
+  return { mode: mode | groupBits, owner: { ...written.owner, group } }
+}
+
 /** Only root reads these files, and `registries.yaml` and others hold passwords. */
 function isForK3s(path: string): boolean {
-  return path.startsWith('/etc/rancher/')
+  return path.startsWith('/etc/rancher/') || Object.values(k3sEnvironmentFiles).flat().includes(path)
 }
 
 /** The owner of a file, by number or name. The fields for text have precedence. */
-function ownerIn(file: Pick<StepFile, 'owner' | 'group' | 'owner_string' | 'ownerstring'>): {
+export function ownerIn(file: Pick<StepFile, 'owner' | 'group' | 'owner_string' | 'ownerstring'>): {
   owner?: Owner
 } {
   const said = file.owner_string ?? file.ownerstring ?? file.owner

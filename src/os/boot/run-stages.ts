@@ -6,6 +6,8 @@ import type { Action } from './actions.ts'
 import { problem } from './actions.ts'
 import { carryOut, earlySearchPath, judgeCondition, runShared } from './carry-out.ts'
 import { changeEntity } from './entities.ts'
+import { followUps } from './follow-ups.ts'
+import { isBelowLocalMount } from './fstab.ts'
 import { fetchKeys, keptKeys, rememberKeys, rememberedKeys } from './kept-keys.ts'
 import type { Machine, MachineFacts } from './machine.ts'
 import { readFacts } from './machine.ts'
@@ -34,70 +36,6 @@ import { passedOver, stepsOf } from './steps.ts'
 
 /** What the configuration says about the machine, with its host name. */
 export type Wishes = MachineConfig & { readonly hostname: string | undefined }
-
-/** `networkctl reload` needs D-Bus, which does not run yet in the early part of a boot. */
-const restartNetwork: readonly string[] = [
-  'systemctl',
-  'try-restart',
-  '--no-block',
-  'systemd-networkd.service',
-]
-
-const k3sServer = '/var/lib/rancher/k3s/server'
-
-const reloadUnits: readonly string[] = ['systemctl', 'daemon-reload']
-
-/**
- * Starts the mount and swap units that systemd has generated from /etc/fstab, and waits for them. It does not start
- * local-fs.target: one line that fails would stop the whole boot. Network file systems come with remote-fs.target.
- *
- * Of a path that persists, such as /var/lib/longhorn, systemd thinks that it is mounted already. The line is mounted over
- * it.
- */
-const mountLocal = `names() { ls "/run/systemd/generator/$1" 2>/dev/null; }
-begin() { limit=$1; shift; [ $# = 0 ] || timeout "$limit" /usr/bin/systemctl start "$@"; }
-# Lines with nofail, whose disks may be absent: systemd goes on waiting for them, the boot does not.
-begin 15 $(names local-fs.target.wants) || true
-begin 90 $(names local-fs.target.requires) $(names swap.target.requires) || failed=1
-persist=$(findmnt -no SOURCE /persist)
-top() { findmnt -no SOURCE --mountpoint "$1" | tail -n 1; }
-for path in $(findmnt --fstab -no TARGET -O no_netdev,nonoauto -t nonfs,nonfs4,nocifs); do
-  bound=$(top "$path")
-  case "$bound" in "$persist[$path]"|"$persist[/binds$path]") ;; *) continue ;; esac
-  # With nofail, mount says nothing of a disk that is not there yet.
-  for second in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do
-    mount "$path"
-    [ "$(top "$path")" = "$bound" ] || continue 2
-    sleep 1
-  done
-  echo "$path: the disk that /etc/fstab names for it is missing" >&2
-  findmnt --fstab -no OPTIONS "$path" | grep -qw nofail || failed=1
-done
-[ -z "$failed" ]`
-
-/** Commands that follow when files have changed, because their readers have already read the old ones. */
-const followUps: readonly { readonly below: string; readonly argv: readonly string[] }[] = [
-  { below: '/etc/systemd/system/', argv: reloadUnits },
-  { below: '/etc/fstab', argv: reloadUnits },
-  { below: '/etc/fstab', argv: ['/bin/sh', '-c', mountLocal] },
-  { below: '/etc/fstab', argv: ['systemctl', 'start', '--no-block', 'remote-fs.target'] },
-  // Manifests may contain secrets. k3s creates this directory for root only, but leaves an existing one as it is.
-  { below: `${k3sServer}/`, argv: ['chmod', '0700', k3sServer] },
-  { below: '/etc/modules-load.d/', argv: ['/lib/systemd/systemd-modules-load'] },
-  { below: '/etc/sysctl.', argv: ['/lib/systemd/systemd-sysctl'] },
-  {
-    below: '/etc/systemd/resolved.conf',
-    argv: ['systemctl', 'try-restart', '--no-block', 'systemd-resolved.service'],
-  },
-  { below: '/etc/systemd/network/', argv: restartNetwork },
-  { below: '/run/systemd/network/', argv: restartNetwork },
-  // networkd requests its address with the host name.
-  { below: '/etc/hostname', argv: restartNetwork },
-  {
-    below: '/etc/systemd/timesyncd.conf.d/',
-    argv: ['systemctl', 'try-restart', '--no-block', 'systemd-timesyncd.service'],
-  },
-]
 
 /** Stages that have a unit of their own. They run when there is a network. */
 const laterStages: readonly string[] = ['network', 'reconcile']
@@ -134,14 +72,27 @@ export class StageRunner {
       await this.#do('users', () => planUsers(wishes.users, this.#accounts()))
       await this.#giveKeys(topKeys(wishes), 'ssh_authorized_keys')
       await this.#do('ssh_pwauth', () => planSshPasswords(wishes.sshPasswords))
-      await this.#do('write_files', () => planWriteFiles(wishes.writeFiles, false))
-      // The stages may write to a file system that has to be mounted first.
-      await this.#followUp()
+      await this.#writeFiles()
       for (const stage of ['initramfs', 'fs', 'boot']) await this.#runSteps(stage)
       await this.#do('write_files', () => planWriteFiles(wishes.writeFiles, true))
       await this.#followUp()
       await this.#runTogether(wishes.runCommands)
     })
+  }
+
+  /** `write_files` without `defer`. Files below a mount point of their /etc/fstab are written once it is mounted. */
+  async #writeFiles(): Promise<void> {
+    const actions = planWriteFiles(this.#wishes.writeFiles, false)
+    const fstab = actions
+      .map((each) =>
+        each.kind === 'file' && each.path === '/etc/fstab' ? Buffer.from(each.content).toString() : '',
+      )
+      .join('\n')
+    const waits = (action: Action): boolean => action.kind === 'file' && isBelowLocalMount(fstab, action.path)
+    for (const part of [actions.filter((each) => !waits(each)), actions.filter(waits)]) {
+      await this.#do('write_files', () => part)
+      await this.#followUp()
+    }
   }
 
   /** The commands of `runcmd`. */

@@ -52,6 +52,8 @@ ForwardToSyslog=no
     text: `# sshd notes each failed login there, and nothing would ever cut the file, which lies in memory.
 # The first word about a path counts: this file comes before Debian's var.conf in the alphabet.
 L+ /var/log/btmp - - - - /dev/null
+# Debian empties /tmp at boot, possibly after the configuration has written to it. It starts empty anyway.
+d /tmp 1777 root root -
 `,
   },
   {
@@ -98,7 +100,8 @@ DefaultDeviceTimeoutSec=5min
   },
   {
     path: '/usr/lib/sysctl.d/60-muster.conf',
-    text: `kernel.panic = 5
+    text: `# With protect-kernel-defaults, the kubelet exits unless the next three have these values.
+kernel.panic = 10
 kernel.panic_on_oops = 1
 vm.overcommit_memory = 1
 fs.inotify.max_user_instances = 8192

@@ -2,6 +2,7 @@ import type { AgentConfig, Fault, MachineConfig, Rule, StageStep, User } from '.
 import type { AccountFiles } from '../boot/accounts.ts'
 import { parse, planAccounts } from '../boot/accounts.ts'
 import type { Action } from '../boot/actions.ts'
+import { siteFilesRule } from '../boot/checks/site-files-rule.ts'
 import { changeEntity } from '../boot/entities.ts'
 import {
   planDirectories,
@@ -40,7 +41,10 @@ const stages: readonly string[] = [
 ]
 
 /** Reports what a machine would refuse or leave out: makes its plans, with an image in place of the machine. */
-export const machineRule: Rule = (config) => new Rehearsal(config).faults
+export const machineRule: Rule = (config, flags) => [
+  ...new Rehearsal(config).faults,
+  ...siteFilesRule(config, flags),
+]
 
 /** What a machine is compared with that nobody has seen yet. */
 const facts = {

@@ -1,0 +1,166 @@
+import type { Fault, WrittenFlag } from '../../../config/index.ts'
+import { isK3sFile, k3sEnvironmentFiles, parseEnvironment } from '../../../config/index.ts'
+import { ownedPaths } from '../../../core/k3s/files.ts'
+import { checkRegistries, isNeverWritten } from './registries.ts'
+import { errorIn, phases, warningIn } from './site.ts'
+import type { Site, SiteFile } from './site.ts'
+import { isRecord, readYaml } from './yaml-file.ts'
+
+// The files that k3s, its kubelet and its containerd read, apart from config.yaml.
+
+const manifests = '/var/lib/rancher/k3s/server/manifests'
+const agentSettings = '/var/lib/rancher/k3s/agent/etc'
+const environmentFiles = Object.values(k3sEnvironmentFiles).flat()
+
+/** Whether k3s applies this file to the cluster. */
+export function isManifest(path: string): boolean {
+  return path.startsWith(`${manifests}/`) && /\.(ya?ml|json)$/i.test(path)
+}
+
+/** Checks the files for k3s, and that those which its flags name are written. */
+export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readonly Fault[] {
+  const named = flags.flatMap((flag) => {
+    const file = fileNamedBy(flag)
+    return file === undefined ? [] : [{ ...flag, file }]
+  })
+  const filesOf = (name: string): readonly string[] =>
+    named.filter((flag) => flag.name === name).map(({ file }) => file)
+  const registries = new Set(['/etc/rancher/k3s/registries.yaml', ...filesOf('private-registry')])
+  const kubelet = named
+    .filter(({ name, value }) => name === 'kubelet-arg' && /^-*config=/.test(value))
+    .map(({ file }) => file)
+  const faults = site.files.flatMap((file): readonly Fault[] => {
+    const { path } = file
+    const replaced = overwrittenFault(file)
+    if (replaced !== undefined) return [replaced]
+    if (isManifest(path)) return checkManifest(file)
+    if (registries.has(path)) return [...checkRegistries(file, site), ...tooLate(file)]
+    if (
+      kubelet.includes(path) ||
+      (path.startsWith(`${agentSettings}/kubelet.conf.d/`) && path.endsWith('.conf'))
+    )
+      return [...checkKubeletConfig(file), ...tooLate(file)]
+    if (/\/containerd\/config(-v3)?\.toml\.tmpl$/.test(path))
+      return [...checkTemplate(file), ...tooLate(file)]
+    if (environmentFiles.includes(path)) return [...checkEnvironment(file), ...tooLate(file)]
+    return isK3sFile(path) || named.some((flag) => flag.file === path) ? tooLate(file) : []
+  })
+  // Without an installation, the file may be for a system that has files of its own.
+  const missing =
+    site.config.machine.install === undefined ? [] : named.filter(({ file }) => isNeverWritten(site, file))
+  return [
+    ...faults,
+    ...missing.map(({ path, line, file }): Fault => ({
+      path,
+      line,
+      severity: 'warning',
+      message: `the configuration does not write ${file}, which k3s needs when it starts`,
+      suggestion: 'Add it to `write_files`, unless the image has it.',
+    })),
+  ]
+}
+
+function fileNamedBy({ name, value }: WrittenFlag): string | undefined {
+  if (/^(private-registry|resolv-conf|flannel(-cni)?-conf|vpn-auth-file|etcd-s3-endpoint-ca)$/.test(name))
+    return value
+  return name.endsWith('-arg')
+    ? /^-*(?:config|[a-z-]*-config|[a-z-]*(?:config|policy|ca)-file)=(\/.*)$/.exec(value)?.[1]
+    : undefined
+}
+
+function tooLate(file: SiteFile): readonly Fault[] {
+  if (file.phase < phases.indexOf('network')) return []
+  const message = `k3s reads this file when it starts, and does not wait for the stage \`${phases[file.phase]}\``
+  return [warningIn(file, undefined, message, 'Write it in `write_files` or in the stage `boot`.')]
+}
+
+function overwrittenFault(file: SiteFile): Fault | undefined {
+  const { path } = file
+  const overwritten = (by: string, suggestion: string): Fault =>
+    warningIn(file, undefined, `${by} overwrites this file at each start`, suggestion)
+  if (/^\/etc\/systemd\/system\/k3s(-agent)?\.service$/.test(path))
+    return errorIn(
+      file,
+      undefined,
+      "this unit would hide muster's own, and k3s would not be started",
+      `Write a drop-in, such as ${path}.d/60-site.conf.`,
+    )
+  if (ownedPaths.includes(path))
+    return overwritten('muster', 'Use /etc/rancher/k3s/config.yaml.d/60-site.yaml.')
+  if (path === `${agentSettings}/containerd/config.toml`)
+    return overwritten(
+      'k3s',
+      'Write config-v3.toml.tmpl beside it, beginning with `{{ template "base" . }}`.',
+    )
+  if (path === `${agentSettings}/kubelet.conf.d/00-k3s-defaults.conf`)
+    return overwritten('k3s', 'Use another name, such as 90-site.conf.')
+  const packaged = ['ccm', 'coredns', 'local-storage', 'rolebindings', 'runtimes', 'traefik']
+  if (!packaged.some((name) => path === `${manifests}/${name}.yaml`)) return undefined
+  const message =
+    'k3s has a manifest of this name: it overwrites the file at each start, or deletes it if the component is disabled'
+  return warningIn(file, undefined, message, 'Use another file name.')
+}
+
+function checkManifest(file: SiteFile): readonly Fault[] {
+  const consequence = 'k3s would apply nothing of this file'
+  const { documents, faults } = readYaml(file, consequence)
+  return [
+    ...faults,
+    ...documents.flatMap(({ value, lineOf }) => {
+      const missing = ['apiVersion', 'kind'].find((key) => !isRecord(value) || typeof value[key] !== 'string')
+      return missing === undefined
+        ? []
+        : [errorIn(file, lineOf(), `this object has no \`${missing}\`: ${consequence}`)]
+    }),
+  ]
+}
+
+function checkKubeletConfig(file: SiteFile): readonly Fault[] {
+  if (file.text === undefined || file.appends) return []
+  const {
+    documents: [document],
+    faults,
+  } = readYaml(file, 'the kubelet would exit')
+  const value = isRecord(document?.value) ? document.value : {}
+  const [apiVersion, kind] = ['kubelet.config.k8s.io/v1beta1', 'KubeletConfiguration']
+  if (faults.length > 0 || (value['apiVersion'] === apiVersion && value['kind'] === kind)) return faults
+  return [
+    errorIn(
+      file,
+      1,
+      `the kubelet exits unless the file has \`apiVersion: ${apiVersion}\` and \`kind: ${kind}\``,
+    ),
+  ]
+}
+
+/** A template of Go, which k3s renders to containerd's TOML. */
+function checkTemplate(file: SiteFile): readonly Fault[] {
+  const { text = '' } = file
+  const lineAt = (offset: number): number => text.slice(0, offset).split('\n').length
+  const open: number[] = []
+  for (const { 1: action = '', 2: end, index } of text.matchAll(/\{\{-?\s*(.*?)(\}\}|(?=\{\{)|$)/gs)) {
+    if (end !== '}}') return [errorIn(file, lineAt(index), '`{{` is not closed: k3s would exit')]
+    if (/^(if|range|with|define|block)\b/.test(action)) open.push(index)
+    else if (/^end\b/.test(action) && open.pop() === undefined)
+      return [errorIn(file, lineAt(index), '`{{ end }}` ends nothing: k3s would exit')]
+  }
+  if (open[0] !== undefined)
+    return [errorIn(file, lineAt(open[0]), 'this block has no `{{ end }}`: k3s would exit')]
+  if (text === '' || file.appends || text.includes('{{') || /^\s*(root|state)\s*=/m.test(text)) return []
+  const message =
+    "this template replaces k3s' whole configuration of containerd, including its paths, CNI and registries"
+  return [warningIn(file, 1, message, 'To extend it, begin with `{{ template "base" . }}`.')]
+}
+
+function checkEnvironment(file: SiteFile): readonly Fault[] {
+  return parseEnvironment(file.text ?? '')
+    .filter(({ name }) => name.startsWith('K3S_'))
+    .map(({ name, line }) =>
+      warningIn(
+        file,
+        line,
+        `${name} is ignored: muster passes no \`K3S_\` variable to k3s`,
+        'Use `muster.k3s.server_args` or `agent_args` for flags that muster does not set itself.',
+      ),
+    )
+}

@@ -1,0 +1,99 @@
+import type { Fault } from '../../../config/index.ts'
+import { closest } from '../../../config/index.ts'
+import { errorIn, mentions, warningIn } from './site.ts'
+import type { Site, SiteFile } from './site.ts'
+import { isRecord, readYaml } from './yaml-file.ts'
+
+/** The type of a value in registries.yaml. In a map, `*` stands for any key. */
+type Shape = 'text' | 'a path' | 'true or false' | 'a list' | { readonly [key: string]: Shape }
+
+const auth: Shape = { username: 'text', password: 'text', auth: 'text', identity_token: 'text' }
+const tls: Shape = {
+  ca_file: 'a path',
+  cert_file: 'a path',
+  key_file: 'a path',
+  insecure_skip_verify: 'true or false',
+}
+
+/** k3s exits at a value of another type, and ignores other keys (rancher/wharfie, pkg/registries). */
+const registries: Shape = {
+  mirrors: { '*': { endpoint: 'a list', rewrite: { '*': 'text' } } },
+  configs: { '*': { auth, tls } },
+  auths: { '*': auth },
+}
+
+/** Checks a registries.yaml. */
+export function checkRegistries(file: SiteFile, site: Site): readonly Fault[] {
+  const {
+    documents: [document],
+    faults,
+  } = readYaml(file, 'k3s would not start')
+  if (document === undefined) return faults
+  const check = (value: unknown, shape: Shape, path: readonly string[]): readonly Fault[] => {
+    if (value === null) return []
+    const line = document.lineOf(...path)
+    if (!fits(value, shape)) {
+      const subject = path.length === 0 ? 'the file' : `\`${path.at(-1)}\``
+      return [
+        errorIn(
+          file,
+          line,
+          `${subject} must be ${typeof shape === 'string' ? shape : 'a map'}: k3s would not start`,
+        ),
+      ]
+    }
+    if (shape === 'a path' && isNeverWritten(site, String(value)))
+      return [
+        warningIn(
+          file,
+          line,
+          `the configuration does not write ${String(value)}: without it, pulls from this registry fail`,
+        ),
+      ]
+    if (typeof shape === 'string' || !isRecord(value)) return []
+    return Object.entries(value).flatMap(([key, inner]) => {
+      const expected = Object.hasOwn(shape, key) ? shape[key] : shape['*']
+      const at = document.lineOf(...path, key)
+      if (path.length === 1 && /^https?:\/\//.test(key))
+        return [
+          warningIn(
+            file,
+            at,
+            'a registry is named by host and port: with a scheme, the entry matches no image',
+          ),
+        ]
+      if (expected !== undefined) return check(inner, expected, [...path, key])
+      const meant = closest(key, Object.keys(shape))
+      const suggestion =
+        meant === undefined
+          ? `The keys here are ${Object.keys(shape).join(', ')}.`
+          : `Did you mean \`${meant}\`?`
+      return [warningIn(file, at, 'k3s ignores this key', suggestion)]
+    })
+  }
+  return check(document.value, registries, [])
+}
+
+function fits(value: unknown, shape: Shape): boolean {
+  if (shape === 'a list') return Array.isArray(value) && value.every((item) => fits(item, 'text'))
+  if (shape === 'true or false') return typeof value === 'boolean'
+  return typeof shape === 'string' ? !isRecord(value) && !Array.isArray(value) : isRecord(value)
+}
+
+/** Whether a file would be missing on a machine, unless its image was built with it. */
+export function isNeverWritten(site: Site, path: string): boolean {
+  const isOfSystem =
+    /^\/(usr|run|proc|dev|config|persist|etc\/ssl\/certs|var\/lib\/rancher\/k3s\/(agent|server\/(tls|cred)))\/|^\/etc\/resolv\.conf$/.test(
+      path,
+    )
+  const isWritten = site.files.some(
+    (file) => file.path === path || (file.path.endsWith('/') && path.startsWith(file.path)),
+  )
+  return (
+    path.startsWith('/') &&
+    !isOfSystem &&
+    !isWritten &&
+    !site.steps.some(({ dns }) => dns?.path === path) &&
+    !mentions(site, path)
+  )
+}

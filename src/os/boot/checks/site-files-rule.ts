@@ -1,0 +1,34 @@
+import type { Rule } from '../../../config/index.ts'
+import { flagValuesRule } from '../../../config/index.ts'
+import { checkBothRoles } from './both-roles.ts'
+import { readK3sConfig } from './k3s-config.ts'
+import { checkK3sFiles } from './k3s-files.ts'
+import { checkKernelFile } from './kernel-files.ts'
+import { checkLoginFile } from './login-files.ts'
+import { checkNetworkdFile } from './networkd-files.ts'
+import { siteOf } from './site.ts'
+import { checkStorage } from './storage.ts'
+import { checkSystemdFiles } from './systemd-files.ts'
+
+/**
+ * Checks the files and flags of a configuration as the programs that read them would. An error is certain to fail; a
+ * warning is ignored by its reader, or depends on the image or on another file.
+ */
+export const siteFilesRule: Rule = (config, written = []) => {
+  const site = siteOf(config)
+  const inFiles = readK3sConfig(site)
+  const flags = [...written, ...inFiles.flags]
+  return [
+    ...inFiles.faults,
+    ...flagValuesRule(config, flags),
+    ...checkK3sFiles(site, flags),
+    ...checkBothRoles(site, flags),
+    ...checkStorage(site, flags),
+    ...checkSystemdFiles(site),
+    ...site.files.flatMap((file) => [
+      ...checkNetworkdFile(file),
+      ...checkLoginFile(file, site),
+      ...checkKernelFile(file),
+    ]),
+  ]
+}

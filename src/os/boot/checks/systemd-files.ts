@@ -1,0 +1,234 @@
+import type { Fault } from '../../../config/index.ts'
+import { closest } from '../../../config/index.ts'
+import { errorIn, linesOf, mentions, warningIn } from './site.ts'
+import type { Site, SiteFile } from './site.ts'
+
+// Units and other files in systemd's syntax (systemd.syntax(7)). systemd skips what it cannot read, and only logs it.
+
+/** One `Key=value` line. */
+export interface Assignment {
+  readonly line: number
+  readonly section: string
+  readonly key: string
+  readonly value: string
+}
+
+/**
+ * Reads a file in systemd's syntax.
+ * @param sections known names, for finding misspelled ones
+ */
+export function readIni(
+  file: SiteFile,
+  sections: readonly string[],
+): { readonly assignments: readonly Assignment[]; readonly faults: readonly Fault[] } {
+  const assignments: Assignment[] = []
+  const faults: Fault[] = []
+  let section = file.appends ? '' : undefined
+  for (const { line, text } of linesOf(file)) {
+    if (text.startsWith('[')) {
+      section = /^\[(.*)\]$/.exec(text)?.[1]
+      if (section === undefined)
+        return {
+          assignments: [],
+          faults: [errorIn(file, line, 'a section header must end in `]`: systemd would refuse the file')],
+        }
+      const meant = sections.includes(section) ? undefined : closest(section, sections)
+      if (meant !== undefined)
+        faults.push(
+          errorIn(file, line, `systemd would ignore the section [${section}]`, `Did you mean [${meant}]?`),
+        )
+      continue
+    }
+    const [, key, value = ''] = /^([^=\s]+)\s*=\s*(.*)$/.exec(text) ?? []
+    if (key === undefined)
+      faults.push(
+        warningIn(
+          file,
+          line,
+          'systemd ignores this line',
+          'Write `Key=value`. A line that continues on the next ends in a backslash.',
+        ),
+      )
+    else if (section !== undefined) assignments.push({ line, section, key, value })
+    else
+      return {
+        assignments: [],
+        faults: [
+          errorIn(
+            file,
+            line,
+            'systemd ignores settings outside a section',
+            `Begin with a section header, such as [${sections[0]}].`,
+          ),
+        ],
+      }
+  }
+  return { assignments, faults }
+}
+
+const unitSections = [
+  'Service',
+  'Unit',
+  'Install',
+  'Timer',
+  'Socket',
+  'Mount',
+  'Automount',
+  'Swap',
+  'Path',
+  'Slice',
+]
+
+const daemonSections: Readonly<Record<string, string>> = {
+  journald: 'Journal',
+  logind: 'Login',
+  resolved: 'Resolve',
+  system: 'Manager',
+  timesyncd: 'Time',
+}
+
+/** Checks units, their drop-ins, and the settings of systemd's daemons. */
+export function checkSystemdFiles(site: Site): readonly Fault[] {
+  const faults = site.files.flatMap((file) => {
+    const daemon = /^\/etc\/systemd\/(journald|logind|resolved|system|timesyncd)\.conf(\.d\/.*\.conf)?$/.exec(
+      file.path,
+    )?.[1]
+    if (daemon !== undefined) return readIni(file, [daemonSections[daemon]!]).faults
+    const [, unit, dropIn] =
+      /^\/etc\/systemd\/system\/([^/]+\.(?:service|timer|socket|mount|automount|swap|path|slice|target))(\.d\/.*\.conf)?$/.exec(
+        file.path,
+      ) ?? []
+    if (unit === undefined) return []
+    const { assignments, faults: syntax } = readIni(file, unitSections)
+    if (syntax.length > 0) return syntax
+    const programs = assignments
+      .filter(({ key }) => key.startsWith('Exec'))
+      .flatMap(({ line, value }) => {
+        const message = notExecutable(site, value.replace(/^[-@+!:]+/, ''))
+        return message === undefined ? [] : [warningIn(file, line, message, executableMode)]
+      })
+    return [
+      ...programs,
+      ...(dropIn === undefined
+        ? checkUnit(site, file, unit, assignments)
+        : checkDropIn(file, unit, assignments)),
+    ]
+  })
+  return [...faults, ...checkCommands(site)]
+}
+
+function checkUnit(
+  site: Site,
+  file: SiteFile,
+  unit: string,
+  assignments: readonly Assignment[],
+): readonly Fault[] {
+  const valueOf = (name: string): Assignment | undefined => assignments.findLast(({ key }) => key === name)
+  // An empty file masks the unit.
+  if (assignments.length === 0 || file.appends) return []
+  if (unit.endsWith('.service') && !['ExecStart', 'ExecStop', 'SuccessAction'].some((key) => valueOf(key)))
+    return [
+      errorIn(
+        file,
+        undefined,
+        'systemd refuses a service without `ExecStart=`',
+        `To change an existing service, write ${file.path}.d/60-site.conf.`,
+      ),
+    ]
+  const where = unit.endsWith('.mount') ? valueOf('Where') : undefined
+  const name =
+    where &&
+    `${where.value
+      .replaceAll(/^\/|\/$/g, '')
+      .replaceAll('-', String.raw`\x2d`)
+      .replaceAll('/', '-')}.mount`
+  if (where !== undefined && /^[\w/-]+$/.test(where.value) && name !== unit)
+    return [
+      errorIn(
+        file,
+        where.line,
+        'systemd refuses a mount unit that is not named after its mount point',
+        `Name the file ${name}.`,
+      ),
+    ]
+  if (valueOf('WantedBy') === undefined || /^k3s(-agent)?\./.test(unit) || mayBeStarted(site, file, unit))
+    return []
+  return [
+    warningIn(
+      file,
+      undefined,
+      'nothing enables or starts this unit',
+      `Add \`systemctl: {enable: [${unit}]}\` to a step of \`stages.boot\`.`,
+    ),
+  ]
+}
+
+/** Whether a step, a command or another unit names this one, or a timer or socket has its name. */
+function mayBeStarted({ steps, commands, files }: Site, file: SiteFile, unit: string): boolean {
+  const stem = unit.replace(/@?\.\w+$/, '')
+  const others = files.filter((other) => other !== file)
+  const inSteps = steps.flatMap(({ systemctl }) => [
+    ...(systemctl?.enable ?? []),
+    ...(systemctl?.start ?? []),
+  ])
+  return (
+    inSteps.some((name) => name.startsWith(stem)) ||
+    others.some(
+      ({ path }) =>
+        path !== file.path && path.startsWith(`/etc/systemd/system/${stem}.`) && !path.includes('.d/'),
+    ) ||
+    [...commands, ...others].some(
+      ({ text = '' }) => text.includes(unit) || (text.includes('systemctl') && text.includes(stem)),
+    )
+  )
+}
+
+function checkDropIn(file: SiteFile, unit: string, assignments: readonly Assignment[]): readonly Fault[] {
+  const start = assignments.find(({ key }) => key === 'ExecStart')
+  if (start === undefined || !/^k3s(-agent)?\.service$/.test(unit)) return []
+  const suggestion = 'Use `muster.k3s.server_args` or `agent_args`.'
+  return start.value === ''
+    ? [
+        warningIn(
+          file,
+          start.line,
+          "this replaces muster's command line for k3s, which names the token files",
+          suggestion,
+        ),
+      ]
+    : [errorIn(file, start.line, 'systemd refuses a second `ExecStart=`: k3s would not start', suggestion)]
+}
+
+const executableMode = 'Add `permissions: "0755"` to the file.'
+
+function notExecutable(site: Site, command: string): string | undefined {
+  const program = command.trim().split(/[\s;]/)[0] ?? ''
+  const file = site.files.findLast(({ path }) => path === program)
+  return file === undefined || (file.mode & 0o111) !== 0 || mentions(site, 'chmod')
+    ? undefined
+    : `${program} is not executable`
+}
+
+function checkCommands(site: Site): readonly Fault[] {
+  const starts = [
+    ...site.commands.flatMap(
+      ({ text }) => text.match(/\bsystemctl\b[^\n;&|]*(\b(re)?start\b|--now)[^\n;&|]*/g) ?? [],
+    ),
+    ...site.steps.flatMap(({ systemctl }) => [...(systemctl?.enable ?? []), ...(systemctl?.start ?? [])]),
+  ].join(' ')
+  return site.commands.flatMap(({ key: path, text }): readonly Fault[] => {
+    const message = notExecutable(site, text)
+    if (message !== undefined) return [{ path, message, suggestion: executableMode, severity: 'warning' }]
+    const unit = /\bsystemctl +enable +([\w@.-]+)/.exec(text)?.[1]
+    if (unit === undefined || unit.startsWith('-') || starts.includes(unit.replace(/\.service$/, '')))
+      return []
+    return [
+      {
+        path,
+        message: `this does not start ${unit}, now or after a reboot: /etc is new at each boot`,
+        suggestion: 'Write `systemctl enable --now`.',
+        severity: 'warning',
+      },
+    ]
+  })
+}
