@@ -86,6 +86,8 @@ export const coverageNames = [
   'former secret ended',
   'operator key replaced',
   'guest refused a plan',
+  'used up voucher refused',
+  'expired voucher refused',
   'false plan refused',
   'banned node out of the plan',
   'banned server replaced without a spare',

@@ -1,6 +1,7 @@
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { CertifiedPlan } from '../../src/core/model/plan.ts'
+import type { OverlayIntent } from '../../src/core/overlay/intent.ts'
 import type { Write } from '../../src/core/ports.ts'
 import type { Machine } from '../world/machine.ts'
 import type { Watcher } from '../world/watcher.ts'
@@ -12,7 +13,7 @@ import type { Violations } from './violations.ts'
 const everyTurns = 16
 
 /** What a machine may say to one that nobody let in. */
-const forGuests: ReadonlySet<Message['kind']> = new Set<Message['kind']>([
+export const forGuests: ReadonlySet<Message['kind']> = new Set<Message['kind']>([
   'hello',
   'ack',
   'refuse',
@@ -31,12 +32,15 @@ interface Heard {
 
 /**
  * S19 to S22: what machines do with those that do not belong to the cluster. Strangers learn nothing and count for
- * nothing. Who has heard of a ban, from whomever and in whichever start, says nothing to the banned node. A secret that
- * the operator did not give out is not taken, and the plan gets a new one only from a machine that has it.
+ * nothing. Who has heard of a ban, from whomever and in whichever start, says nothing to the banned node, and has no
+ * route to it. A secret that the operator did not give out is not taken, and the plan gets a new one only from a machine
+ * that has it.
  */
 export function outsiderChecker(world: () => World, violations: Violations): Watcher {
-  /** By node: whom it knows to be banned. Its disk remembers that, unless somebody changes the disk. */
-  const known = new Map<NodeId, Set<NodeId>>()
+  /** By `diskOf`: whom a node knows to be banned. Its disk remembers that, unless somebody changes the disk. */
+  const known = new Map<string, Set<NodeId>>()
+  /** By machine: the peers that its core last asked of the overlay. */
+  const overlays = new Map<number, OverlayIntent['peers']>()
   const heard = new Map<number, Heard[]>()
   /** Secrets that plans have named in a proposal, or in a certificate. */
   const named = new Set<Hash>()
@@ -48,7 +52,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     (disk.document?.values.plan as CertifiedPlan | undefined)?.plan
 
   const isBanned = (machine: Machine, id: NodeId | undefined): boolean =>
-    id !== undefined && known.get(machine.identity?.id ?? '')?.has(id) === true
+    id !== undefined && known.get(diskOf(machine))?.has(id) === true
 
   /** Takes note of the bans that a machine has handled by now: by its plan, or by the order itself. */
   const learn = (machine: Machine): void => {
@@ -64,8 +68,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         one.clusterId === plan.header.clusterId &&
         operatorsOf(plan).includes(one.signer),
     )
-    const all = known.get(machine.identity.id) ?? new Set()
-    known.set(machine.identity.id, all)
+    const all = known.get(diskOf(machine)) ?? new Set()
+    known.set(diskOf(machine), all)
     for (const id of [...bannedIn(plan), ...taken.flatMap(({ subjects }) => subjects)]) all.add(id)
   }
 
@@ -99,8 +103,9 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
   }
 
   return {
-    booting: ({ disk, identity }) => {
-      if (disk.wasPutBack && identity !== undefined) known.delete(identity.id)
+    booting: (machine) => {
+      overlays.delete(machine.index)
+      if (machine.disk.wasPutBack) known.delete(diskOf(machine))
     },
     delivered: (_serial, _from, to, message) => {
       if (message.kind !== 'statement' || message.signed.statement.kind !== 'ban') return
@@ -124,12 +129,15 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       for (const write of writes) checkWrite(machine, write)
     },
     effect: (machine, effect) => {
+      if (effect.kind === 'overlay' && machine.release === 'current') overlays.set(machine.index, effect.intent.peers)
       if (effect.kind === 'secrets') checkSecrets(machine, effect.secrets)
       if (effect.kind === 'send') checkProposal(machine, effect.message)
     },
     settled: (machine) => {
       learn(machine)
       const { strangers, gatekeeper } = world()
+      if (gatekeeper.ordered.size > 0 && overlays.get(machine.index)?.some(({ id }) => isBanned(machine, id)) === true)
+        broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
       if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + gatekeeper.ordered.size === 0)
         return
       const members = machine.core?.glance().membership.members ?? []
@@ -139,4 +147,9 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         broken('S19', machine, 'counts a machine that nobody let in')
     },
   }
+}
+
+/** Names a node on one machine: a copy of its disk does not learn what the original hears. */
+function diskOf({ index, identity }: Machine): string {
+  return `${index} ${identity?.id}`
 }

@@ -1,5 +1,6 @@
 import type { Plan } from '../plan/plan.ts'
 import { thenBears } from './afterwards.ts'
+import { foundOn } from './found-sites.ts'
 import type { Edit, Exposure, Mutant } from './mutant.ts'
 
 type Stranger = NonNullable<Plan['strangers']>[number]
@@ -67,6 +68,25 @@ const leaverThatReturns = besieged(
   },
 )
 
+/** The last machine comes when the others have bootstrapped the cluster. */
+function latecomer(fixed: Partial<Plan>): Exposure {
+  const boots = [0, 0, 0, 0, 40_000]
+  return besieged({}, { strangers: [], bootstrap: { mode: 'expect', expect: 4 }, boots, ...fixed })
+}
+
+/** All clocks are a day behind. The voucher expires, the operator admits a node by hand, and another one has the voucher. */
+const slowClocks = latecomer({
+  bootstrap: { mode: 'expect', expect: 3 },
+  boots: [0, 0, 0, 35_000, 80_000],
+  voucherEndsAt: 20_000,
+  dateErrors: Array.from({ length: 5 }, () => -86_400),
+  faults: [
+    { kind: 'admission', at: 25_000, node: 0, admission: 'approve' },
+    { kind: 'admission', at: 65_000, node: 0, admission: 'voucher' },
+  ],
+  horizonMs: 90_000,
+})
+
 /** Nobody who asks a stranger is told to wait for machines that the operator let in. */
 const everybodyCounts: Edit = {
   file: 'src/core/node.ts',
@@ -122,6 +142,75 @@ export const accessMutants: readonly Mutant[] = [
     breaks: ['S19'],
     exposure: besieged({}, { vouched: 4, bootstrap: { mode: 'expect', expect: 4 }, strangers: [] }),
     seedsMax: 10,
+  },
+  {
+    name: 'voucher-never-expires',
+    bug: 'a voucher admits nodes after its date',
+    file: 'src/core/planner/access.ts',
+    find: "if (clock > voucher.until) return 'voucher-over'",
+    replace: '',
+    breaks: ['S19'],
+    exposure: latecomer({ voucherEndsAt: 20_000 }),
+    seedsMax: 5,
+  },
+  {
+    name: 'slow-clock-is-believed',
+    bug: 'a slow clock makes a voucher valid that had expired when the newest pass of the plan was signed',
+    file: 'src/core/planner/access.ts',
+    find: 'return Math.max(clock, Math.floor(newestPass / 1_000))',
+    replace: 'return clock',
+    breaks: ['S19'],
+    exposure: slowClocks,
+    seedsMax: 5,
+  },
+  {
+    name: 'used-up-voucher-is-inside',
+    bug: 'a node with a used-up voucher gets no place, but the plan and all records',
+    file: 'src/core/node/door.ts',
+    find: 'return assigned.has(id) || this.#faultOf(record) === undefined',
+    replace: "return assigned.has(id) || this.#faultOf(record) !== 'no-pass'",
+    breaks: ['S19'],
+    exposure: latecomer({ vouched: 4 }),
+    seedsMax: 5,
+  },
+  {
+    name: 'surplus-blocks-the-charter',
+    bug: 'no charter is drafted while one more node has promised than the voucher is for',
+    file: 'src/core/planner/charter.ts',
+    find: 'admitted.length < (input.quorum ?? promisers.length)',
+    replace: 'admitted.length < promisers.length',
+    breaks: ['L1'],
+    exposure: foundOn('more-nodes-than-the-voucher-779001902'),
+    seedsMax: 1,
+  },
+  {
+    name: 'banned-node-stays-in-the-overlay',
+    bug: 'a banned node keeps its routes until a plan retires it',
+    file: 'src/core/overlay/build-intent.ts',
+    find: ' || banned.includes(nodeId)) continue',
+    replace: ') continue',
+    breaks: ['S20'],
+    exposure: { ...thenBears('ban', { core: [0, 1, 2] }), nodes: 3 },
+    seedsMax: 5,
+  },
+  {
+    name: 'banned-record-stops-the-rollout',
+    bug: 'a newer plan that the record of a banned node claims keeps all nodes from restarting',
+    file: 'src/core/planner/newest.ts',
+    find: `liveness !== 'left' &&
+      assignmentOf(body, nodeId) !== undefined`,
+    replace: 'true',
+    breaks: ['L8'],
+    exposure: ordered(
+      [
+        { kind: 'order', at: 50_000, node: 0, controlPlane: 3, serial: 1, flags: true },
+        { kind: 'ban', at: 80_000, node: 0, whom: [4] },
+        { kind: 'roll-out', at: 95_000, node: 0, how: 'config' },
+      ],
+      'false-plan',
+      [4],
+    ),
+    seedsMax: 5,
   },
   {
     name: 'guest-is-heard',

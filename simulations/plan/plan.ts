@@ -33,6 +33,7 @@ const lie = z.enum([
   'false-secret',
   'old-key',
   'conspire',
+  'false-plan',
 ])
 
 /** One fault. `at` is virtual time in milliseconds; `forMs` how long it lasts. */
@@ -147,7 +148,8 @@ export const faultSchema = z.discriminatedUnion('kind', [
    * messages, adds a field that this version does not know (`newer`), or sends so much that no room is left for others
    * (`smother`). It invents machines and lets them in with the voucher of the site (`overdraw`), hands out a secret of its
    * own (`false-secret`), gives orders with an operator key that was replaced (`old-key`), or certifies with its like, who
-   * must be a majority of the voters, what no operator has ordered (`conspire`).
+   * must be a majority of the voters, what no operator has ordered (`conspire`). Its record claims a plan that does not
+   * exist (`false-plan`).
    */
   z.object({ kind: z.literal('lie'), at: ms, forMs: ms, node, how: lie }),
   /**

@@ -23,6 +23,7 @@ import { stallChecker } from '../checkers/stalls.ts'
 import { successionChecker } from '../checkers/succession.ts'
 import { trafficChecker } from '../checkers/traffic.ts'
 import { voteChecker } from '../checkers/votes.ts'
+import { voucherChecker } from '../checkers/vouchers.ts'
 import type { Plan } from '../plan/plan.ts'
 import { stream } from '../kernel/streams.ts'
 import { rollOutEnds } from '../trials/roll-out.ts'
@@ -81,6 +82,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     stallChecker(getWorld, violations),
     namingChecker(getWorld, violations),
     outsiderChecker(getWorld, violations),
+    voucherChecker(getWorld, violations, coverage),
     speechChecker(getWorld, violations),
     releasesChecker(getWorld, violations, coverage),
     memberListChecker(getWorld, violations),

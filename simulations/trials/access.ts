@@ -7,7 +7,7 @@ import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
 import type { TrialSite } from './site.ts'
 
-/** L7: a banned node has no link after this. */
+/** L7: a banned node has no link and no route in the overlay after this. */
 const cutOffWithinMs = 5_000
 /** So long most voters are off, in half of the trials. */
 const absentMs = 20_000
@@ -38,9 +38,9 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   if (!waitUntil(time, cutOffWithinMs, () => world.gatekeeper.banned.has(id))) return notMade
   const others = site.machines.filter((machine) => machine !== victim && machine.isOn)
   const isCutOff = (): boolean =>
-    others.every(({ index }) => !world.network.linksOf(index).includes(victim.index))
+    others.every(({ index, overlay }) => !world.network.linksOf(index).includes(victim.index) && overlay?.peers.some((peer) => peer.id === id) !== true)
   if (!waitUntil(time, cutOffWithinMs, isCutOff))
-    return broken(`a banned node still has a link ${cutOffWithinMs / 1_000} s later`)
+    return broken(`a banned node still has a link or a route ${cutOffWithinMs / 1_000} s later`)
   if (lacksSpare) return serverIsReinstalled(site, time, victim, id)
   const isOut = (): boolean => {
     const { plan, etcd } = site

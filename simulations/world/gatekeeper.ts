@@ -112,8 +112,8 @@ export class Gatekeeper {
     return this.#keys.all[0]
   }
 
-  /** The public key of the site's voucher, and how many machines it lets in. */
-  get voucher(): Pick<Voucher, 'key' | 'machines'> {
+  /** The public key of the site's voucher, how many machines it lets in, and until when. */
+  get voucher(): Pick<Voucher, 'key' | 'machines' | 'until'> {
     return this.#voucher
   }
 
@@ -327,7 +327,8 @@ export class Gatekeeper {
   get #isApprovalNeeded(): boolean {
     const { plan, machines } = this.#site
     if (plan.admission !== 'voucher') return plan.admission === 'approve'
-    return machines.some(({ core }) => core?.view().clusterObstacle?.reason === 'NotLetIn')
+    const isSpent = (plan.vouched ?? plan.nodes) < plan.nodes || plan.voucherEndsAt !== undefined
+    return isSpent && machines.some(({ core }) => core?.view().clusterObstacle?.reason === 'NotLetIn')
   }
 
   #letIn(subject: NodeId, on: Machine): void {

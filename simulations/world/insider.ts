@@ -48,6 +48,7 @@ export class Insider {
   /** What it says besides this message. */
   words(how: Lie, message: Message): readonly Message[] {
     if (message.kind === 'hello' && this.#invented.length === 0) this.#invent(message.record.record)
+    if (how === 'false-plan') return this.#claimed(message)
     if (message.kind !== 'ping' || this.#spoils.random.unit() >= triesShare) return []
     switch (how) {
       case 'overdraw':
@@ -73,6 +74,16 @@ export class Insider {
       const record = { ...own, nodeId: id, facts, specKeys, endpoints: [], bootNonce: id.slice(-16) }
       return { record, signature: crypto.sign('muster/record/1', record) }
     })
+  }
+
+  /** A newer version of its own record, which claims a plan far ahead of the cluster's. */
+  #claimed(message: Message): readonly Message[] {
+    const { self } = this.#spoils
+    const records = message.kind === 'gossip' ? message.records : message.kind === 'hello' ? [message.record] : []
+    const own = records.find(({ record }) => record.nodeId === self.id)?.record
+    if (own === undefined || own.plan.generation < 0) return []
+    const record = { ...own, sequence: own.sequence + 1, plan: { ...own.plan, generation: own.plan.generation + 1_000 } }
+    return [{ kind: 'gossip', records: [{ record, signature: self.crypto.sign('muster/record/1', record) }], claims: [] }]
   }
 
   /** Opens the door with the key that the operator has replaced. */

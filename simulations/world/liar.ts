@@ -104,6 +104,7 @@ export class Liar {
       case 'overdraw':
       case 'false-secret':
       case 'old-key':
+      case 'false-plan':
       case 'conspire':
         return [message, ...(this.#kit.insider?.words(this.how, message) ?? [])]
     }

@@ -85,6 +85,8 @@ export class Machine {
   overlay: OverlayIntent | undefined
   identity: Identity | undefined
   core: Core | undefined
+  /** Its own time at its last turn. */
+  turnedAt = 0
   #turns: Turns | undefined
   /** Effects of a turn are being carried out, or wait for the disk. */
   #busy = false
@@ -147,6 +149,7 @@ export class Machine {
     this.identity = identity
     this.core = core
     this.#turns = new Turns(core)
+    this.turnedAt = this.localNow()
     this.#busy = false
     this.#wakeAt = Number.POSITIVE_INFINITY
     this.#carryOut(this.#turns.begin(), 0)
@@ -227,6 +230,7 @@ export class Machine {
       return this.#wake(Math.max(this.#worldTime(turns.nextDeadline()), timeline.now + roundingMs))
     }
     if (turns.idle) this.#countIdle()
+    this.turnedAt = local
     try {
       this.#carryOut(turns.take(local), 0)
     } catch (error) {
