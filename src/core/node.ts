@@ -408,7 +408,7 @@ export class ClusterNode {
       isQuiet &&= output.kind === 'send' || output.kind === 'changed'
       switch (output.kind) {
         case 'send':
-          this.#outbox.send(output.to, output.message)
+          if (!this.#door.isShutOut(output.to)) this.#outbox.send(output.to, output.message)
           break
         case 'changed': {
           const { record } = output.current

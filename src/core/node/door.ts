@@ -159,6 +159,11 @@ export class Door {
     )
   }
 
+  /** Whether a node is outside although its record is known: its pass has ended since. It gets no probes and no gossip. */
+  isShutOut(id: NodeId): boolean {
+    return this.isClosed && this.#sources.record(id) !== undefined && !this.isInside(id)
+  }
+
   isGuest(id: NodeId): boolean {
     return this.#guests.has(id)
   }
