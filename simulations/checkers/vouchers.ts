@@ -1,3 +1,4 @@
+import type { Message } from '../../src/core/model/message.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { dateOn } from '../world/dates.ts'
 import type { Machine } from '../world/machine.ts'
@@ -25,9 +26,11 @@ export function voucherChecker(world: () => World, violations: Violations, cover
   const known = new Map<number, Knowledge>()
   /** Plans that were proposed: any later proposer may have to complete them, whatever the date. */
   const proposed = new Set<string>()
-  const broken = ({ index }: Machine, text: string): void => violations.add('S19', world().timeline.now, index, text)
+  const broken = ({ index }: Machine, text: string): void =>
+    violations.add('S19', world().timeline.now, index, text)
 
-  const isChecked = ({ index, release }: Machine): boolean => release === 'current' && !world().liars.includes(index)
+  const isChecked = ({ index, release }: Machine): boolean =>
+    release === 'current' && !world().liars.includes(index)
 
   const hasVoucherOnly = (id: string): boolean => {
     const { leaves, voucher } = world().gatekeeper
@@ -39,7 +42,23 @@ export function voucherChecker(world: () => World, violations: Violations, cover
     proposed.add(header.bodyHash)
     const isExpired = Number.isFinite(known.get(machine.index)?.expiredAt)
     const isUsed = body.passes?.some(({ signer }) => signer === world().gatekeeper.voucher.key) === true
-    if (isExpired && isUsed && isChecked(machine)) broken(machine, 'admits a node by a voucher that has expired')
+    if (isExpired && isUsed && isChecked(machine))
+      broken(machine, 'admits a node by a voucher that has expired')
+  }
+
+  const checkReceiver = (from: Machine, id: string, message: Message): void => {
+    const { plan, expiredAt = 0 } = known.get(from.index) ?? {}
+    if (plan === undefined || !isChecked(from)) return
+    if (!isOutside(plan, id) || !isOutside(planOf(from) ?? plan, id) || !hasVoucherOnly(id)) return
+    const isUsedUp = plan.body.access?.vouchers.some(({ voucher, used }) => used >= voucher.machines) === true
+    // A node that connected in time is shown out with the next change.
+    const holder = world().machines.find((machine) => machine.id === id)
+    const isLate = (known.get(holder?.index ?? -1)?.bootedAt ?? 0) > expiredAt
+    if (!isUsedUp && !isLate) return
+    const state = isUsedUp ? 'used up' : 'expired'
+    if (message.kind === 'refuse') coverage.count(`${state} voucher refused`)
+    if (!forGuests.has(message.kind))
+      broken(from, `sends ${message.kind} to a node whose voucher is ${state}`)
   }
 
   return {
@@ -47,7 +66,12 @@ export function voucherChecker(world: () => World, violations: Violations, cover
       const { plan, timeline } = world()
       if (plan.admission !== 'voucher') return
       const dateOffset = dateOn(plan, machine.index, timeline.now) - machine.localNow() / 1_000
-      known.set(machine.index, { dateOffset, bootedAt: timeline.now, plan: undefined, expiredAt: Number.POSITIVE_INFINITY })
+      known.set(machine.index, {
+        dateOffset,
+        bootedAt: timeline.now,
+        plan: undefined,
+        expiredAt: Number.POSITIVE_INFINITY,
+      })
     },
     settled: (machine) => {
       const knowledge = known.get(machine.index)
@@ -59,21 +83,9 @@ export function voucherChecker(world: () => World, violations: Violations, cover
       if (date > gatekeeper.voucher.until) knowledge.expiredAt = Math.min(knowledge.expiredAt, timeline.now)
     },
     effect: (machine, effect) => {
-      if (known.size > 0 && effect.kind === 'send' && effect.message.kind === 'propose')
-        checkProposal(machine, effect.message.plan)
-    },
-    sent: (serial, from, to, message) => {
-      const { plan, expiredAt = 0 } = known.get(from.index) ?? {}
-      const id = to.identity?.id ?? ''
-      if (plan === undefined || serial === world().network.lastEcho || !isChecked(from)) return
-      if (!isOutside(plan, id) || !isOutside(planOf(from) ?? plan, id) || !hasVoucherOnly(id)) return
-      const isUsedUp = plan.body.access?.vouchers.some(({ voucher, used }) => used >= voucher.machines) === true
-      // A node that connected in time is shown out with the next change.
-      const isLate = (known.get(to.index)?.bootedAt ?? 0) > expiredAt
-      if (!isUsedUp && !isLate) return
-      const state = isUsedUp ? 'used up' : 'expired'
-      if (message.kind === 'refuse') coverage.count(`${state} voucher refused`)
-      if (!forGuests.has(message.kind)) broken(from, `sends ${message.kind} to a node whose voucher is ${state}`)
+      if (known.size === 0 || effect.kind !== 'send') return
+      if (effect.message.kind === 'propose') checkProposal(machine, effect.message.plan)
+      checkReceiver(machine, effect.to, effect.message)
     },
   }
 }

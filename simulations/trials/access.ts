@@ -38,7 +38,11 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   if (!waitUntil(time, cutOffWithinMs, () => world.gatekeeper.banned.has(id))) return notMade
   const others = site.machines.filter((machine) => machine !== victim && machine.isOn)
   const isCutOff = (): boolean =>
-    others.every(({ index, overlay }) => !world.network.linksOf(index).includes(victim.index) && overlay?.peers.some((peer) => peer.id === id) !== true)
+    others.every(
+      ({ index, overlay }) =>
+        !world.network.linksOf(index).includes(victim.index) &&
+        overlay?.peers.some((peer) => peer.id === id) !== true,
+    )
   if (!waitUntil(time, cutOffWithinMs, isCutOff))
     return broken(`a banned node still has a link or a route ${cutOffWithinMs / 1_000} s later`)
   if (lacksSpare) return serverIsReinstalled(site, time, victim, id)
@@ -97,7 +101,7 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   world.boot(absent)
   const secret = world.gatekeeper.secrets.get(accessOf(site.plan!.body).secret)
   const hasIt = ({ core }: Machine): boolean => core?.view().secrets.join() === secret
-  const members = site.machines.filter(({ isOn }) => isOn)
+  const members = site.machines.filter(({ id }) => id !== undefined && !world.gatekeeper.banned.has(id))
   if (waitUntil(time, handedOutWithinMs, () => members.every(hasIt)))
     return { kind: 'well', seen: 'new secret everywhere' }
   return broken(
