@@ -16,7 +16,7 @@ const configure = (name: string, text: string): void => machine.file(`/config/cl
 const commands = (): string[] => machine.ran.map(([, , command]) => command!)
 
 it('users and steps of both files count', async () => {
-  const network = '{path: /etc/systemd/network/10-lan.network, content: '# x'}'
+  const network = '{path: /etc/systemd/network/10-lan.network, content: "# x"}'
   configure(
     '90_custom.yaml',
     `users: [{name: admin, no_create_home: true}]\nstages: {initramfs: [{files: [${network}]}]}\n`,
