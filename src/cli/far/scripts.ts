@@ -1,3 +1,5 @@
+import { shellWord } from './shell-word.ts'
+
 // What runs on the other machine. It is sent along, so that it works with every version of muster there, and nothing
 // stays behind. muster may be installed, or be a checkout in /opt/muster (docs/operating.md).
 
@@ -74,11 +76,14 @@ export function rootCommand(script: string, words: readonly string[]): string {
   return shellCommand(`${becomeRoot('sudo -n')}\nexec $root sh -c "$0" sh "$@"`, words, script)
 }
 
+/**
+ * sshd hands the command line to the login shell, which may be fish or tcsh, and no quoting of a line break suits them
+ * all. So the login shell only passes one line of ASCII on to `sh`, which decodes it.
+ */
 function shellCommand(script: string, words: readonly string[], name = 'sh'): string {
-  return ['exec', 'sh', '-c', script, name, ...words].map(quoted).join(' ')
-}
-
-/** For the login shell there, which passes quoted text on unchanged, whichever it is. */
-function quoted(word: string): string {
-  return /^[\w./:=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
+  const line = ['exec', 'sh', '-c', script, name, ...words].map((word) => shellWord(word)).join(' ')
+  const escaped = line.replaceAll(/[^ -~]+|[\\'!]/g, (text) =>
+    [...Buffer.from(text)].map((byte) => `\\0${byte.toString(8).padStart(3, '0')}`).join(''),
+  )
+  return `exec sh -c 'eval "$(printf %b "$1")"' sh ${shellWord(escaped)}`
 }

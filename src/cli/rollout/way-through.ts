@@ -2,6 +2,7 @@ import { userInfo } from 'node:os'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { Invocation } from '../command.ts'
 import type { Destination } from '../far/destination.ts'
+import { shellWord } from '../far/shell-word.ts'
 
 /** Another machine of the cluster, as the plan knows it. */
 export interface ClusterMachine {
@@ -24,7 +25,7 @@ export function wayThrough(
     // Only the machine with this identity has this address in the overlay, so its first key is the right one.
     ['StrictHostKeyChecking', 'accept-new'],
     ['HostKeyAlias', `muster-${nodeId}`],
-    ...(key === undefined ? [] : [['IdentityFile', key]]),
+    ...(key === undefined ? [] : [['IdentityFile', optionValue(key)]]),
     ...(farAgent === undefined
       ? []
       : [
@@ -43,5 +44,10 @@ export function wayThrough(
 
 /** For the shell that runs the command, after ssh has replaced what begins with a percent sign. */
 function quoted(word: string): string {
-  return `'${word.replaceAll("'", String.raw`'\''`).replaceAll('%', '%%')}'`
+  return shellWord(word).replaceAll('%', '%%')
+}
+
+/** ssh reads the value of `-o` like a line of its configuration: it splits at spaces, and expands `%`. */
+function optionValue(text: string): string {
+  return `"${text.replaceAll(/["\\]/g, String.raw`\$&`).replaceAll('%', '%%')}"`
 }

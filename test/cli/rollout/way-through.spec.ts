@@ -1,7 +1,7 @@
 // Proves with real sshds how an operator's computer reaches a machine of which it knows only another one: through that one,
 // as the same user. And how that other machine itself reaches it.
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -80,9 +80,9 @@ describe.skipIf(!isAble)('a machine of the overlay (skipped without root, ip and
 
   it('is reached from a machine of the cluster with a key that is named, and says why it lets nobody in', async () => {
     const here = network.host(1)
-    expect(await run(here, '', 'here', '10.144.0.2', join(directory, 'login'), script)).toEqual(
-      answer('10.144.0.1'),
-    )
+    const key = join(directory, 'my "key" 100%')
+    copyFileSync(join(directory, 'login'), key)
+    expect(await run(here, '', 'here', '10.144.0.2', key, script)).toEqual(answer('10.144.0.1'))
     expect(await run(here, '', 'here', '10.144.0.2', join(directory, 'other'), script)).toEqual({
       error: expect.stringMatching(/^m2 cannot be reached through ssh: .*Permission denied/),
     })
