@@ -1,5 +1,5 @@
 import { styleText } from 'node:util'
-import { withoutSecretsInLine } from './secrets.ts'
+import { withoutCredentials, withoutSecretsInLine } from './secrets.ts'
 
 /** A place in a configuration file. Lines and columns count from 1. */
 export interface Position {
@@ -83,7 +83,8 @@ export function createReport(texts: ReadonlyMap<string, string>): Report {
           severity,
           ...position,
           path,
-          message,
+          // A message may quote a value.
+          message: withoutCredentials(message),
           ...(suggestion === undefined ? {} : { suggestion }),
           excerpt: excerptOf(position),
         })),

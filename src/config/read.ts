@@ -15,7 +15,7 @@ import { locate, locatedAt, toPlain } from './positions.ts'
 import type { ConfigSource, Located, LocatedMap } from './positions.ts'
 import { rootSchema } from './schema/root.ts'
 import type { RootBlock } from './schema/root.ts'
-import { isSecretName } from './secrets.ts'
+import { isSecretFlag, isSecretName } from './secrets.ts'
 import { createStatements } from './statements.ts'
 import type { Statements } from './statements.ts'
 
@@ -182,8 +182,8 @@ function hideSecrets(value: Located, report: Report): void {
       hideSecrets(item, report)
       // `--agent-token` in one item, and its value in the next.
       const before = value.items[index - 1]
-      const flag = before?.kind === 'scalar' ? /^--([\w-]+)$/.exec(String(before.value))?.[1] : undefined
-      if (flag !== undefined && isSecretName(flag) && item.kind === 'scalar') report.hide(item.text)
+      if (before?.kind === 'scalar' && isSecretFlag(before.value) && item.kind === 'scalar')
+        report.hide(item.text)
     }
   }
   if (value.kind !== 'map') return

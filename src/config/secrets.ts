@@ -3,10 +3,10 @@ import { closest } from './suggest.ts'
 // Hides secrets: excerpts of files with errors, and whole configurations, end up in logs and bug reports.
 
 /** Names of keys, variables and flags whose values are secrets: all that contain one of these words. */
-const secretWord = String.raw`[\w-]*(?:token|voucher|secret|passwd|password|passphrase|access[-_]?key)[\w-]*`
+const secretWord = String.raw`[\w-]*(?:token|voucher|secret|passwd|password|passphrase|credentials?(?![\w-])|authorization(?![\w-])|(?:access|api|auth|client|join|license|preshared|private|setup)[-_]?key|(?<![a-z])(?:psk|pass|pwd|auth)(?![\w-]))[\w-]*`
 
 /** Names that contain such a word although their values are not secret. */
-const harmless = String.raw`(?:[\w-]*[-_]?file|lock_passwd|secrets-encryption)(?![\w-])`
+const harmless = String.raw`(?:[\w-]*[-_]?file|lock_passwd|secrets-encryption|anonymous-auth|authkey_hash)(?![\w-])`
 
 const secretName = new RegExp(`^(?!${harmless})${secretWord}$`, 'i')
 
@@ -15,7 +15,23 @@ export const operatorKeyPattern: RegExp = /muster-operator[a-z-]*\d*-\w{16,}/i
 
 const value = String.raw`(?:"[^"]*"|'[^']*'|[^\s"',\]}]+)`
 
+/** Secrets that are known by their form: tokens of k3s, Tailscale, GitHub and GitLab, JWTs, and hashes of passwords. */
+const knownForms =
+  /(\bK10[\da-f]*::(?:server:|node:)?|\btskey-|\bgh[opsu]_|\bgithub_pat_|\bglpat-|\beyJ(?=[\w-]+\.eyJ)|\$(?:[156y]|2[aby])\$)[^\s"'`,\]}]+/g
+
 const replacements: readonly (readonly [RegExp, string])[] = [
+  [knownForms, '$1…'],
+  [/(:\/\/[^\s?"']+\?)[^\s"']+/g, '$1…'],
+  [/(-----BEGIN [A-Z ]*PRIVATE KEY-----).+/, '$1…'],
+  // Programs that take a password after a short flag, or on stdin.
+  [new RegExp(String.raw`(\bcurl\b.*\s(?:-u|--user|-U|--proxy-user)[\s=]*)${value}`), '$1…'],
+  [
+    new RegExp(
+      String.raw`(\b(?:sshpass|login)\b.*?\s-p\s*|\bk3s\b.*\s-t[\s=]+|\s(?:psk|password)\s+)${value}`,
+    ),
+    '$1…',
+  ],
+  [/(\b(?:echo|printf)\s)[^|]+(?=\|.*(?:\b(?:ch)?passwd\b|--password-stdin|cryptsetup))/, '$1… '],
   [/(muster(?:[12]|-voucher1)-)[\w-]+/gi, '$1…'],
   [/(muster-operator[a-z-]*\d*-)[\w-]+/gi, '$1…'],
   // A token of Kairos is one long word.
@@ -33,6 +49,11 @@ export function isSecretName(name: string): boolean {
   return secretName.test(name)
 }
 
+/** Whether an item of a list is a flag such as `--authkey`, whose secret is the next item. */
+export function isSecretFlag(item: unknown): boolean {
+  return typeof item === 'string' && item.startsWith('--') && isSecretName(item.slice(2))
+}
+
 /** Whether an unknown key is probably the mistyped name of a secret. */
 export function soundsSecret(name: string): boolean {
   return closest(name, ['token', 'network_token', 'passwd', 'password', 'secret']) !== undefined
@@ -41,6 +62,7 @@ export function soundsSecret(name: string): boolean {
 /** Hides tokens, operator keys, and passwords and signatures in addresses. The other words of a sentence stay. */
 export function withoutCredentials(text: string): string {
   return text
+    .replaceAll(knownForms, '$1…')
     .replaceAll(/(muster(?:-[a-z]+)*\d+-)[\w-]{16,}/gi, '$1…')
     .replaceAll(/(:\/\/)[^\s/@]+@/g, '$1…@')
     .replaceAll(/(:\/\/[^\s?]+\?)[^\s'"`;,]+/g, '$1…')
@@ -55,11 +77,12 @@ export function withoutSecretsInLine(line: string): string {
 
 const hidden = '(hidden)'
 
-/** Keys with arbitrary text, which may contain secrets: files, and lines of `/etc/shadow`. */
-const opaqueKeys: ReadonlySet<string> = new Set(['content', 'entity'])
+/** Keys with arbitrary text, which may contain secrets: files, lines of `/etc/shadow`, and `chpasswd.list`. */
+const opaqueKeys: ReadonlySet<string> = new Set(['content', 'entity', 'list'])
 
 /** Keys that contain variables: the values are hidden, the names are shown. */
 const variableKeys: ReadonlySet<string> = new Set([
+  'ssh_keys',
   'env',
   'environment',
   'serverEnvironment',
@@ -68,7 +91,12 @@ const variableKeys: ReadonlySet<string> = new Set([
 
 /** A configuration to look at, with `(hidden)` for passwords, variables, contents of files and the like. */
 export function withoutSecrets(tree: unknown, key = '', isVariable = false): unknown {
-  if (Array.isArray(tree)) return tree.map((item) => withoutSecrets(item, key, isVariable))
+  if (Array.isArray(tree))
+    return tree.map((item, index) =>
+      isSecretFlag(tree[index - 1]) && !String(item).startsWith('--')
+        ? hidden
+        : withoutSecrets(item, key, isVariable),
+    )
   if (typeof tree === 'object' && tree !== null) {
     const entries = Object.entries(tree)
     return Object.fromEntries(
@@ -77,5 +105,5 @@ export function withoutSecrets(tree: unknown, key = '', isVariable = false): unk
   }
   if (tree === undefined || tree === null || typeof tree === 'boolean') return tree
   if (isVariable || variableKeys.has(key) || opaqueKeys.has(key) || isSecretName(key)) return hidden
-  return typeof tree === 'string' ? withoutSecretsInLine(tree) : tree
+  return typeof tree === 'string' ? tree.split('\n').map(withoutSecretsInLine).join('\n') : tree
 }

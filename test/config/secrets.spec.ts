@@ -1,7 +1,7 @@
 // Proves that messages about errors in a file never contain its secrets, however they are written.
 import { expect, it } from 'vitest'
 import type { ConfigReading } from '../../src/config/index.ts'
-import { readConfig } from '../../src/config/index.ts'
+import { readConfig, siteChanges } from '../../src/config/index.ts'
 
 function read(...texts: string[]): ConfigReading {
   return readConfig(texts.map((text, index) => ({ path: `${index + 1}.yaml`, text })))
@@ -56,4 +56,45 @@ it('warns of flags with secrets: they are part of the spec, which every machine 
     },
   ])
   expect(config?.spec.k3s.serverArgs['etcd-s3-access-key'], 'existing files go on working').toEqual(['a'])
+})
+
+it.each([
+  '"k3s agent -t K10abc123::server:topsecret"',
+  '"echo K10abc123::node:topsecret > /a"',
+  '"echo psk: topsecret"',
+  '"nmcli c modify a wifi-sec.psk=topsecret"',
+  '"tailscale up --authkey topsecret"',
+  '"tailscale up --auth-key=topsecret\\nsync"',
+  '[tailscale, up, --authkey, topsecret]',
+  '"k3s server --vpn-auth name=tailscale,joinKey=topsecret"',
+  '"echo PrivateKey = topsecret"',
+  '"DB_PASS=topsecret ./a\\nsync"',
+  '"curl -H \'Authorization: Bearer topsecret\' https://a"',
+  '"curl -u me:topsecret https://a"',
+  '"curl https://a/b?sig=topsecret"',
+  '"docker login -u me -p topsecret"',
+  '"echo root:topsecret | chpasswd"',
+  '"usermod -p $6$salt$topsecret root"',
+  '"git clone ghp_topsecret"',
+])('neither an excerpt nor a preview shows the secret in %s', (command) => {
+  const text = `runcmd: [${command}]\n`
+  const shown = [read(text).diagnostics[0]?.excerpt, JSON.stringify(siteChanges('', text))]
+  for (const each of shown) expect(each).toMatch(/^(?!.*topsecret).*runcmd/)
+})
+
+it('a message does not quote a token of k3s', () => {
+  const { diagnostics } = read('k3s: {args: [-t K10abc123::server:topsecret]}')
+  expect(JSON.stringify(diagnostics)).toMatch(/^(?!.*topsecret).*neither a flag/)
+})
+
+it('a preview shows what only sounds like a secret', () => {
+  const args = [
+    '--kubelet-arg=anonymous-auth=false',
+    '--kube-apiserver-arg=authorization-mode=RBAC',
+    'bypass=1',
+  ]
+  expect(siteChanges('', JSON.stringify({ args, ssh_pwauth: 'no' })).map(({ to }) => to)).toEqual([
+    args,
+    'no',
+  ])
 })
