@@ -13,7 +13,7 @@ import { FakeSite, machine, release } from './fake-site.ts'
 const { token } = newNetwork({ name: 'site' })
 const sshKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGb0cGv6BSyAkyAt3LCqNzAzCFh2c6l+fGpC4PvQmB8N'
 const textOf = (muster: string): string =>
-  `#cloud-config\nmuster: {token: ${token}${muster}}\nk3s: {env: {HTTPS_PROXY: http://first}}\nssh_authorized_keys: [${sshKey}]\n`
+  `#cloud-config\nmuster: {token: ${token}${muster}}\nk3s: {env: {GOFLAGS: http://first}}\nssh_authorized_keys: [${sshKey}]\n`
 const before = textOf('')
 
 let site: FakeSite
@@ -94,7 +94,7 @@ it('shows what would change and who restarts, and no secret', async () => {
     code: 0,
     stderr: '',
     stdout: `KEY                    IS         WILL BE
-k3s.env.HTTPS_PROXY    (hidden)   (hidden)
+k3s.env.GOFLAGS        (hidden)   (hidden)
 muster.control_plane   -          5
 muster.k3s.disable     -          ["traefik"]
 muster.log_level       -          debug

@@ -138,6 +138,8 @@ describe('spec', () => {
     [['spec', 'set', 'k3s.disable=traefik'], 2, "'k3s.disable' is a list: write 'k3s.disable=[traefik]'"],
     [['spec', 'set', 'k3s.serverArgs.v=2'], 2, "write 'k3s.serverArgs.v=[2]'"],
     [['spec', 'set', 'k3s.agentArgs.tls-san=[a]', '--dry-run'], 4, '.k3s.agentArgs.tls-san'],
+    [['spec', 'set', 'k3s.agentArgs.node-label=[node-role.kubernetes.io/a=b]'], 4, 'kubectl label node'],
+    [['spec', 'set', 'k3s.serverArgs.node-taint=[a=b]', '--dry-run'], 4, 'not a valid taint'],
     [['spec', 'set', 'k3s.clusterCidr=10.50.0.0/16', '--dry-run'], 1, 'this was fixed at the founding'],
   ])('%j orders nothing', async (words, code, message) => {
     expect(await agent.run(...words)).toMatchObject({
@@ -156,9 +158,18 @@ describe('spec', () => {
     })
   })
 
+  it('set warns of volumes that would be in memory', async () => {
+    const warnings = async (path: string): Promise<string> =>
+      (await agent.run('spec', 'set', `k3s.serverArgs.default-local-storage-path=[${path}]`, '--dry-run'))
+        .stderr
+    expect(await warnings('/srv/volumes')).toMatch(/^warning: .*install\.bind_mounts/)
+    expect(await warnings('/var/lib/rancher/volumes')).toBe('')
+  })
+
   it('set warns of a secret, which every machine could read, and takes it', async () => {
     const ran = await agent.run('spec', 'set', 'k3s.serverArgs.etcd-s3-secret-key=[swordfish]', '--dry-run')
     expect(ran.code).toBe(0)
+    expect(ran.stdout).toMatch(/etcd-s3-secret-key .*\["\(hidden\)"\]/)
     expect(ran.stderr).toMatch(
       /^warning: the value of `--etcd-s3-secret-key` is a secret.*\nWrite .*config\.yaml\.d/,
     )

@@ -116,6 +116,7 @@ async function order(
 ): Promise<void> {
   const { flags, terminal } = invocation
   const { newestSerial, specOrder } = await import('../../agent/api/operator.ts')
+  const { refuseFlagValues, withoutFlagSecrets } = await import('./spec-flags.ts')
   const { checkSpecChange } = await import('../../core/planner/spec-change.ts')
   const key = await operatorKeyOf(invocation)
   for (let left = tries; left > 0; left--) {
@@ -125,6 +126,7 @@ async function order(
     const changes = specChanges(newest, wanted)
     const verdict = present.source === 'plan' ? checkSpecChange(present.spec, wanted) : undefined
     if (verdict?.allowed === false) throw new MusterError('ERR_ORDER_REFUSED', { detail: verdict.message })
+    refuseFlagValues(changes)
     const isToSend = changes.length > 0 && !flags.isSet('dry-run')
     if (isToSend) requireOperator(present)
     if (isToSend && key === undefined)
@@ -132,7 +134,7 @@ async function order(
     if (left < tries && changes.length === 0)
       return void terminal.stderr.write(`generation ${present.generation} has the change\n`)
     if (left === tries) {
-      await printChanges(invocation, changes)
+      await printChanges(invocation, changes.map(withoutFlagSecrets))
       await warnOfFlags(invocation, changes)
     }
     if (changes.some((change) => change.key === 'controlPlane') && wanted.controlPlane % 2 === 0)
@@ -155,11 +157,13 @@ async function order(
 /** Flags of k3s can have any name and value, so that a mistyped one and a secret are only warned of. */
 async function warnOfFlags({ terminal }: Invocation, changes: readonly SpecChange[]): Promise<void> {
   const { meantFlag, secretFlagAdvice } = await import('../../config/index.ts')
+  const { flagWarnings } = await import('./spec-flags.ts')
   for (const { key, to } of changes) {
     const flag = /^k3s\.(?:server|agent)Args\.(.+)$/.exec(key)?.[1]
     if (flag === undefined || to === undefined) continue
     const secret = secretFlagAdvice(flag)
     if (secret !== undefined) terminal.stderr.write(`warning: ${secret.message}\n${secret.suggestion}\n`)
+    for (const warning of flagWarnings(flag, to)) terminal.stderr.write(`warning: ${warning}\n`)
     const meant = meantFlag(flag)
     if (meant !== undefined)
       terminal.stderr.write(`warning: muster knows no flag '${flag}' of k3s: did you mean '${meant}'?\n`)
