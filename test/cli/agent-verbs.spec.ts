@@ -1,6 +1,8 @@
 // Proves what the commands print and how they exit, with made-up answers of an agent: texts, formats, exit codes.
+import { X509Certificate } from 'node:crypto'
 import { chmodSync } from 'node:fs'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { selfSigned } from '../../src/adapters/k3s/self-signed.ts'
 import { parse } from 'yaml'
 import type { MemberList, PlanResource } from '../../src/agent/api/resources.ts'
 import { parseGoal } from '../../src/cli/commands/wait.ts'
@@ -200,6 +202,18 @@ h2     suspect   waiting     -               -            -      3s      -
       expect(await agent.run(verb)).toMatchObject({ code: 0, stdout: 'apiVersion: v1\n' })
     },
   )
+
+  it('kubeconfig says when its certificate expires, and how to get a new one', async () => {
+    const { certificate } = await selfSigned('CN=admin', new Date())
+    const kubeconfig = `users:\n- user:\n    client-certificate-data: ${btoa(certificate)}\n`
+    const date = new X509Certificate(certificate).validToDate.toISOString().slice(0, 10)
+    agent.answer({ '/v1/kubeconfig': { kubeconfig } })
+    expect(await agent.run('kubeconfig')).toEqual({
+      code: 0,
+      stdout: kubeconfig,
+      stderr: expect.stringMatching(`expires on ${date}.*muster kubeconfig`),
+    })
+  })
 
   describe('kubeconfig --server', () => {
     const kubeconfig = 'clusters:\n- cluster:\n    server: https://10.144.3.4:6443\n  name: default\n'

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto'
 import type {
   KubeconfigResource,
   PlanResource,
@@ -8,6 +9,7 @@ import { MusterError } from '../../errors.ts'
 import { ask } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'
+import { shellWord } from '../far/shell-word.ts'
 
 /** Names that k3s always puts into the certificate of its API. */
 const localNames = ['localhost', '127.0.0.1', '::1']
@@ -20,7 +22,8 @@ export const kubeconfigCommand: Command = {
   description: `It names the address that the servers share (\`muster.k3s.api_address\`). Without one, the address is in the
 overlay, which only members of the cluster can reach: for a computer outside, use --server with a name or an
 address at which that computer reaches a server. With --host and neither of them, it leads through ssh: the command to
-keep running is printed. If there is no kubeconfig yet, the exit code is 3, and stdout stays empty.`,
+keep running is printed. If there is no kubeconfig yet, the exit code is 3, and stdout stays empty.
+Its client certificate is valid for a year at most; stderr gives the date.`,
   flags: {
     server: {
       type: 'string',
@@ -47,8 +50,24 @@ keep running is printed. If there is no kubeconfig yet, the exit code is 3, and 
         ? kubeconfig
         : kubeconfig.replaceAll(/^(\s*server:\s*)\S+$/gm, (_, label: string) => `${label}${server.url}`)
     if (given !== undefined) await warnOfName(invocation, given.host)
+    invocation.terminal.stderr.write(expiryNote(kubeconfig, new Date()))
     invocation.terminal.stdout.write(text.endsWith('\n') ? text : `${text}\n`)
   },
+}
+
+/** When the client certificate of a kubeconfig expires, and how to renew it. Empty if it has none. */
+function expiryNote(kubeconfig: string, now: Date): string {
+  const data = /^\s*client-certificate-data:\s*(\S+)/m.exec(kubeconfig)?.[1] ?? ''
+  let end: Date
+  try {
+    end = new X509Certificate(Buffer.from(data, 'base64')).validToDate
+  } catch {
+    return ''
+  }
+  const date = end.toISOString().slice(0, 10)
+  return end < now
+    ? `warning: the client certificate of this kubeconfig expired on ${date}. Check the clocks; a server renews it when k3s restarts.\n`
+    : `The client certificate of this kubeconfig expires on ${date}. Servers renew theirs automatically: run \`muster kubeconfig\` again in the week before.\n`
 }
 
 /**
@@ -64,7 +83,9 @@ async function tunnelled(
   const { apiAddress } = await ask<StatusResource>(invocation, '/v1/status')
   if (apiAddress !== undefined) return undefined
   const port = /^\s*server:\s*\S+:(\d+)\s*$/m.exec(kubeconfig)?.[1] ?? '6443'
-  const tunnel = ['ssh', '-N', '-L', `${port}:127.0.0.1:${port}`, ...farAgent.sshArguments].join(' ')
+  const tunnel = ['ssh', '-N', '-L', `${port}:127.0.0.1:${port}`, ...farAgent.sshArguments]
+    .map(shellWord)
+    .join(' ')
   terminal.stderr.write(`kubectl reaches the cluster as long as this runs: ${tunnel}\n`)
   return { url: `https://127.0.0.1:${port}` }
 }
