@@ -148,7 +148,11 @@ export class Reach {
     const { self, overlay } = this.#context.init
     const { device, mtu } = overlay
     const source = { self, body, view, banned, connections: this.#connections, device, mtu }
-    const intent = buildOverlayIntent(source)
+    // A node that was retired keeps its last overlay, but no route to a node that is banned afterwards.
+    const last = this.#intent
+    const intent =
+      buildOverlayIntent(source) ??
+      (last && { ...last, peers: last.peers.filter(({ id }) => !banned.includes(id)) })
     if (intent === undefined || sameData(intent, this.#intent)) return
     this.#intent = intent
     this.#context.outbox.push({ kind: 'overlay', intent })
