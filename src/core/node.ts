@@ -84,7 +84,8 @@ export class ClusterNode {
     })
     this.#keyring = new Keyring(context)
     this.#history = new History(context, {
-      vet: (held, offered) => vetPlan(init, held, offered, (id) => this.#door.isInside(id)),
+      vet: (held, offered) =>
+        vetPlan(init, held, offered, (id) => this.#door.isInside(id), this.#history.refused),
       isLetIn: (id) => this.#door.isInside(id),
       isClosed: () => this.#door.isClosed,
       isTokenRotated: () => this.#refusals.isTokenRotated,

@@ -1,5 +1,5 @@
 import { tokenPrimitives } from '../../components/keys.ts'
-import { accessOf } from '../../core/model/access.ts'
+import { accessOf, accessSettingsOf } from '../../core/model/access.ts'
 import { levelOf } from '../../core/model/level.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
@@ -7,6 +7,7 @@ import { rotated } from '../../core/token/key-schedule.ts'
 import { fromHex } from '../../core/token/primitives.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
+import { pendingRequest } from './pending.ts'
 import type { AccessResource, TokenResource } from './resources.ts'
 import { apiVersion } from './resources.ts'
 
@@ -15,6 +16,10 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
   const { door, chain, now, own, self, networkId } = view
   const plan = chain.newest?.plan
   const access = plan && accessOf(plan.body)
+  const operators = operatorKey === 'none' ? [] : [operatorKey]
+  const inForce = accessSettingsOf(access ?? { admission: door.admission, operators, secret: '' })
+  const pending = pendingRequest(view, 'access', access?.serial ?? 0)
+  const blocked = Object.entries(door.blocked ?? {})
   const nameOf = (id: string): string =>
     plan?.body.retired.find(({ nodeId }) => nodeId === id)?.name ??
     (plan && assignmentOf(plan.body, id)?.name) ??
@@ -27,14 +32,10 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
     epoch: plan?.header.epoch ?? 0,
     clusterId: plan?.header.clusterId ?? '',
     level: levelOf(plan?.header),
-    admission: door.admission,
-    serial: Math.max(
-      access?.serial ?? 0,
-      ...view.statements.map(({ statement }) => (statement.kind === 'access' ? statement.serial : 0)),
-    ),
+    ...accessSettingsOf(pending?.statement ?? inForce),
+    serial: pending?.statement.serial ?? access?.serial ?? 0,
     applied: access?.serial ?? 0,
-    operators: access?.operators ?? (operatorKey === 'none' ? [] : [operatorKey]),
-    secret: access?.secret ?? '',
+    ...(pending && { inForce, pending: pending.signed }),
     self: {
       nodeId: self,
       hostname: own.facts.hostname,
@@ -42,7 +43,11 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
       isLetIn: door.isLetIn && !door.isTurnedAway && door.fault === undefined,
     },
     guests: door.guests,
-    banned: door.banned.map((nodeId) => ({ nodeId, name: nameOf(nodeId) })),
+    banned: door.banned.map((nodeId) => ({
+      nodeId,
+      name: nameOf(nodeId),
+      addresses: blocked.flatMap(([address, owners]) => (owners.includes(nodeId) ? [address] : [])),
+    })),
     vouchers: (access?.vouchers ?? []).map(({ voucher, used }) => ({
       key: voucher.key,
       machines: voucher.machines,

@@ -4,9 +4,9 @@ import { membersById } from '../../core/model/member.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { rolloutOf, shownSystem } from '../../core/model/rollout.ts'
-import type { RolloutStatement } from '../../core/model/statement.ts'
 import type { NodeView } from '../../core/node.ts'
 import { rolloutNews } from '../../core/status/rollout.ts'
+import { pendingRequest } from './pending.ts'
 import type { RolloutItem, RolloutResource } from './resources.ts'
 import { apiVersion } from './resources.ts'
 
@@ -17,8 +17,7 @@ import { apiVersion } from './resources.ts'
 export function presentRollout(view: NodeView, operatorKey: string, clock: number): RolloutResource {
   const plan = view.chain.newest?.plan
   const applied = rolloutOf(plan?.body ?? {})
-  const newest = newestOrder(view)
-  const isWaiting = newest !== undefined && newest.serial > applied.serial
+  const pending = pendingRequest(view, 'rollout', applied.serial)
   const { machines, ...news } = rolloutNews({
     ...view,
     plan: view.chain.newest,
@@ -37,8 +36,9 @@ export function presentRollout(view: NodeView, operatorKey: string, clock: numbe
     generation: plan?.header.generation ?? -1,
     operators:
       plan === undefined ? [operatorKey].filter((key) => key !== 'none') : accessOf(plan.body).operators,
-    ...settingsOf(isWaiting ? newest : applied),
-    serial: isWaiting ? newest.serial : applied.serial,
+    ...settingsOf(pending?.statement ?? applied),
+    ...(pending && { pending: pending.signed }),
+    serial: pending?.statement.serial ?? applied.serial,
     applied: applied.serial,
     ...news,
     items: machines.map(({ nodeId, progress, detail }): RolloutItem => {
@@ -60,13 +60,6 @@ export function presentRollout(view: NodeView, operatorKey: string, clock: numbe
       }
     }),
   }
-}
-
-/** The newest order about a roll-out that this node knows of, carried out or not. */
-function newestOrder({ statements }: NodeView): RolloutStatement | undefined {
-  return statements
-    .flatMap(({ statement }) => (statement.kind === 'rollout' ? [statement] : []))
-    .toSorted((a, b) => b.serial - a.serial)[0]
 }
 
 function settingsOf({ image, config, pace, isPaused, without }: RolloutSettings): RolloutSettings {

@@ -27,6 +27,7 @@ import type {
   SpecResource,
   StatusResource,
 } from './resources.ts'
+import { pendingRequest } from './pending.ts'
 import { apiVersion } from './resources.ts'
 
 // Pure functions that turn NodeView and NodeStatus into the resources of the API.
@@ -282,10 +283,8 @@ export function presentIdentity(view: NodeView, operatorKey: string): IdentityRe
 export function presentSpec(view: NodeView, operatorKey: string): SpecResource {
   const newest = view.chain.newest
   const operatorSerial = newest?.plan.body.operatorSerial ?? 0
-  const waiting = view.statements.flatMap(({ statement }) =>
-    statement.kind === 'spec' && statement.serial > operatorSerial ? [statement] : [],
-  )
-  const ordered = waiting.toSorted((a, b) => b.serial - a.serial)[0]
+  const pending = pendingRequest(view, 'spec', operatorSerial)
+  const ordered = pending?.statement
   return {
     apiVersion,
     kind: 'Spec',
@@ -298,6 +297,8 @@ export function presentSpec(view: NodeView, operatorKey: string): SpecResource {
     operatorKey: newest?.plan.body.operatorKey ?? operatorKey,
     ...(newest === undefined ? {} : { operators: accessOf(newest.plan.body).operators }),
     operatorSerial,
+    level: levelOf(newest?.plan.header),
+    ...(pending && { pending: pending.signed }),
     spec: view.spec,
     ordered: ordered === undefined ? null : { serial: ordered.serial, spec: ordered.spec },
   }

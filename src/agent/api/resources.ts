@@ -1,4 +1,4 @@
-import type { Admission } from '../../core/model/access.ts'
+import type { AccessSettings, Admission } from '../../core/model/access.ts'
 import type { Condition, Waiting } from '../../core/model/condition.ts'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
 import type { Liveness, MemberPhase } from '../../core/model/member.ts'
@@ -204,8 +204,16 @@ export interface WhyResource extends Resource<'Why'> {
   readonly items: readonly string[]
 }
 
+/** What a signer needs to build on a request that no plan has applied yet. */
+interface WithPending {
+  /** That request as it was signed, in the form of `OrderRequest.signed`. Left out if there is none, and before 0.3.0. */
+  readonly pending?: string
+}
+
 /** `GET /v1/spec`: the spec of the newest plan or, before the first plan, of this machine's configuration. */
-export interface SpecResource extends Resource<'Spec'> {
+export interface SpecResource extends Resource<'Spec'>, WithPending {
+  /** Level of the plan. Left out before 0.3.0. */
+  readonly level?: number
   readonly source: 'plan' | 'configuration'
   readonly networkId: string
   readonly epoch: number
@@ -231,8 +239,11 @@ export interface MachineName {
   readonly fingerprint: string
 }
 
-/** `GET /v1/access`: who may come into the cluster, and who waits outside. */
-export interface AccessResource extends Resource<'Access'> {
+/**
+ * `GET /v1/access`: who may come into the cluster, and who waits outside. The settings are those of the newest request, even
+ * if no plan has applied it yet: the next request repeats them.
+ */
+export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly now: Instant
   readonly networkId: string
   readonly epoch: number
@@ -248,11 +259,20 @@ export interface AccessResource extends Resource<'Access'> {
   readonly operators: readonly string[]
   /** Digest of the network's secret; empty: the one of its founding. */
   readonly secret: string
+  /** Banned nodes whose addresses are not blocked. Left out if there are none. */
+  readonly unblocked?: readonly NodeId[]
+  /** The settings of the plan, while a request that changes them is pending. */
+  readonly inForce?: AccessSettings
   /** This machine. */
   readonly self: MachineName & { readonly isLetIn: boolean }
   /** Machines that have the token, and no place in the cluster. */
   readonly guests: readonly (MachineName & Dated & { readonly since: Instant; readonly fault: PassFault })[]
-  readonly banned: readonly { readonly nodeId: NodeId; readonly name: string }[]
+  readonly banned: readonly {
+    readonly nodeId: NodeId
+    readonly name: string
+    /** Its addresses that the answering node blocks. Left out before 0.3.0. */
+    readonly addresses?: readonly string[]
+  }[]
   readonly vouchers: readonly {
     readonly key: string
     readonly machines: number
@@ -295,7 +315,7 @@ export interface RolloutItem {
  * `GET /v1/rollout`: what is brought to all machines, how far each one is, and who is next. The settings are those of the
  * newest order, even if no plan has carried it out yet.
  */
-export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, RolloutSettings {
+export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, RolloutSettings, WithPending {
   readonly networkId: string
   readonly epoch: number
   readonly clusterId: string

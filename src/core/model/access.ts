@@ -39,6 +39,18 @@ export interface AccessSettings {
   readonly operators: readonly string[]
   /** Digest of the secret that opens the network's door; empty: the one of its founding. */
   readonly secret: Hash | ''
+  /** Banned nodes whose addresses may reach k3s again, sorted. Left out if there are none. From level 3 on. */
+  readonly unblocked?: readonly NodeId[]
+}
+
+/** The access settings alone, of a plan or a request. */
+export function accessSettingsOf({
+  admission,
+  operators,
+  secret,
+  unblocked = [],
+}: AccessSettings): AccessSettings {
+  return { admission, operators, secret, ...(unblocked.length === 0 ? {} : { unblocked }) }
 }
 
 /** Who may come in, as a plan says it. */

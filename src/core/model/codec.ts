@@ -135,6 +135,26 @@ export function struct<S extends Record<string, Codec<unknown>>>(
   }
 }
 
+/** An object with exactly these keys, and any of the optional ones, which a later level added. */
+export function structWith<
+  S extends Record<string, Codec<unknown>>,
+  O extends Record<string, Codec<unknown>>,
+>(
+  shape: S,
+  optional: O,
+): Codec<{ readonly [K in keyof S]: Decoded<S[K]> } & { readonly [K in keyof O]?: Decoded<O[K]> }> {
+  const plain = struct(shape)
+  const entries = Object.entries(optional)
+  return {
+    read: (value, path) => {
+      const source = plainObject(value, path)
+      const present = entries.filter(([key]) => Object.hasOwn(source, key))
+      const codec = present.length === 0 ? plain : struct({ ...shape, ...Object.fromEntries(present) })
+      return codec.read(value, path) as never
+    },
+  }
+}
+
 /**
  * An object with at least these keys, for a node's own state. Others are left out: a later version may have written
  * them, and this one must start after a rollback.

@@ -74,6 +74,15 @@ export const operatorsMax = 8
 /** Vouchers by which machines came in: a site uses one for each delivery of machines. */
 export const vouchersMax = 1_024
 
+/**
+ * Signed requests that a plan keeps as proof of its settings: one for each ban and for each change of the operator keys,
+ * about 400 bytes each. Further ones are refused.
+ */
+export const provenRequestsMax = 2_048
+
+/** Earlier settings that a request may replace: those in force, and those of the requests that are still pending. */
+export const basesMax = 16
+
 /** Nodes that one order bans. */
 export const bannedAtOnceMax = 64
 

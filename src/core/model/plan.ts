@@ -71,6 +71,25 @@ export interface PlanHeader {
   readonly grant: Grant | null
   readonly openChange: OpenChange | null
   readonly bodyHash: Hash
+  /** Digest of the body's `provenance.baseline`, the same in all headers. From level 3 on. */
+  readonly baseline?: Hash
+}
+
+/** The settings with which a cluster reached level 3: those of its charter, or of its last plan below that level. */
+export interface Baseline {
+  /** The `settingsDigest` of each group. */
+  readonly spec: Hash
+  readonly access: Hash
+  readonly rollout: Hash
+  readonly operators: readonly string[]
+  readonly banned: readonly NodeId[]
+}
+
+/** Proof that the settings and bans of a plan are the operator's, for a node that has not seen the plans before it. */
+export interface Provenance {
+  readonly baseline: Baseline
+  /** The signed requests since the baseline that still matter, oldest first. */
+  readonly requests: readonly SignedStatement[]
 }
 
 /** The large part of a plan; only the newest is kept. */
@@ -93,6 +112,8 @@ export interface PlanBody {
   readonly passes?: readonly Pass[]
   /** Null: nothing was ever rolled out. From level 2 on; `rolloutOf` reads it. */
   readonly rollout?: Rollout | null
+  /** From level 3 on. */
+  readonly provenance?: Provenance
   /** Signed statements that justify the plan to a voter that knows only its parent. */
   readonly evidence: readonly SignedStatement[]
 }

@@ -10,6 +10,9 @@ export function sameData(a: unknown, b: unknown): boolean {
     return true
   }
   if (Array.isArray(b)) return false
+  // The loop below would also count the methods of a Buffer, which a signature may or may not be.
+  if (a instanceof Uint8Array)
+    return b instanceof Uint8Array && a.length === b.length && a.every((byte, index) => byte === b[index])
   const [left, right] = [a as Plain, b as Plain]
   // Counted without a list of keys: this runs in almost every turn.
   let surplus = 0

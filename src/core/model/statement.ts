@@ -20,6 +20,15 @@ interface StatementBase {
   readonly clusterId: string
 }
 
+/** A request that replaces a group of settings as a whole, and so repeats those that its signer did not change. */
+interface SettingsRequestBase extends StatementBase {
+  /**
+   * Digests of the settings that the signer started from (`settingsDigest`). The request applies only on top of one of them,
+   * so a node that misreports the settings gets a useless signature. Left out: it applies to any. From level 3 on.
+   */
+  readonly bases?: readonly Hash[]
+}
+
 /**
  * The initialiser's k3s runs with this CA, so the rest of the team may join. Persisted before it is first sent, then
  * repeated.
@@ -77,7 +86,7 @@ export interface CannotJoinStatement extends StatementBase {
 }
 
 /** An operator's order, signed with the operator key (the signer is that key in hex, not a node). */
-export interface SpecStatement extends StatementBase {
+export interface SpecStatement extends SettingsRequestBase {
   readonly kind: 'spec'
   /** Strictly increasing; a plan that carries a used serial is refused. */
   readonly serial: number
@@ -124,7 +133,7 @@ export interface RemoveStatement extends StatementBase {
 }
 
 /** An operator's order: who may come in, who may order, and with which secret. From level 2 on. */
-export interface AccessStatement extends StatementBase, AccessSettings {
+export interface AccessStatement extends SettingsRequestBase, AccessSettings {
   readonly kind: 'access'
   /** Strictly increasing, like that of a spec. */
   readonly serial: number
@@ -146,7 +155,7 @@ export interface AdmitStatement {
 }
 
 /** An operator's order: bring all machines to these releases, at this pace. From level 2 on. */
-export interface RolloutStatement extends StatementBase, RolloutSettings {
+export interface RolloutStatement extends SettingsRequestBase, RolloutSettings {
   readonly kind: 'rollout'
   /** Strictly increasing, like that of a spec. */
   readonly serial: number
@@ -190,4 +199,10 @@ export interface SignedStatement {
   readonly statement: Statement
   readonly signer: NodeId
   readonly signature: Signature
+}
+
+/** The lowest level at which nodes can read a statement. */
+export function levelOfStatement(statement: Statement): number {
+  if ('bases' in statement || 'unblocked' in statement) return 3
+  return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1
 }

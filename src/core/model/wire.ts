@@ -13,6 +13,7 @@ import {
   oneOf,
   pattern,
   struct,
+  structWith,
   tagged,
   text,
   textOr,
@@ -32,6 +33,7 @@ import type {
   OpenChange,
   PlanBody,
   PlanHeader,
+  Provenance,
   Retired,
   Vote,
 } from './plan.ts'
@@ -107,6 +109,9 @@ const accessSettings = {
   secret: hashOrNone,
 }
 
+const unblocked = list(id, limits.membersMax)
+const bases = list(hash, limits.basesMax)
+
 /** A release as orders and plans name it. */
 export const releaseCodec: Codec<Release> = struct({
   id: hash,
@@ -138,15 +143,21 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
   members: struct({ kind: oneOf('members'), ...base, generation: count, members: etcdMembers }),
   lost: struct({ kind: oneOf('lost'), ...base, generation: count, memberId: hex }),
   'cannot-join': struct({ kind: oneOf('cannot-join'), ...base, generation: count }),
-  spec: struct({ kind: oneOf('spec'), ...base, serial: count, spec: specCodec }),
+  spec: structWith({ kind: oneOf('spec'), ...base, serial: count, spec: specCodec }, { bases }),
   moved: struct({ kind: oneOf('moved'), ...base, boot: hex }),
   silent: struct({ kind: oneOf('silent'), ...base, subject: id, boot: hex }),
   keep: struct({ kind: oneOf('keep'), ...base, subject: id, boot: hex }),
   remove: struct({ kind: oneOf('remove'), ...base, subject: id, incarnation: count }),
-  access: struct({ kind: oneOf('access'), ...base, serial: count, ...accessSettings }),
+  access: structWith(
+    { kind: oneOf('access'), ...base, serial: count, ...accessSettings },
+    { bases, unblocked },
+  ),
   ban: struct({ kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) }),
   admit: struct({ kind: oneOf('admit'), networkId: hash, subject: id, serial: count }),
-  rollout: struct({ kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings }),
+  rollout: structWith(
+    { kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings },
+    { bases },
+  ),
   'turn-over': struct({ kind: oneOf('turn-over'), ...base, turn: count, fault: line }),
   without: struct({
     kind: oneOf('without'),
@@ -248,7 +259,7 @@ const headerKeys = {
 
 const headerCodec: Codec<PlanHeader> = byKey<PlanHeader>(
   'level',
-  struct({ ...headerKeys, level: integer(2, levelMax) }),
+  structWith({ ...headerKeys, level: integer(2, levelMax) }, { baseline: hash }),
   struct(headerKeys),
 )
 
@@ -282,13 +293,16 @@ const voucher: Codec<Voucher> = struct({
   serial: count,
   signature,
 })
-const access: Codec<Access> = struct({
-  ...accessSettings,
-  serial: count,
-  banned: list(id, limits.membersMax),
-  vouchers: list(struct({ voucher, used: count }), limits.vouchersMax),
-  newestPass: count,
-})
+const access: Codec<Access> = structWith(
+  {
+    ...accessSettings,
+    serial: count,
+    banned: list(id, limits.membersMax),
+    vouchers: list(struct({ voucher, used: count }), limits.vouchersMax),
+    newestPass: count,
+  },
+  { unblocked },
+)
 const pass: Codec<Pass> = struct({ nodeId: id, serial: count, signer: hexKey, signature })
 
 const rollout: Codec<Rollout> = struct({
@@ -323,9 +337,24 @@ const bodyKeys = {
   evidence: list(signedStatementCodec, limits.evidenceMax),
 }
 
+const provenance: Codec<Provenance> = struct({
+  baseline: struct({
+    spec: hash,
+    access: hash,
+    rollout: hash,
+    operators: accessSettings.operators,
+    banned: list(id, limits.membersMax),
+  }),
+  // Requests that were accepted below the limit may still be pending when it is reached.
+  requests: list(signedStatementCodec, 2 * limits.provenRequestsMax),
+})
+
 const body: Codec<PlanBody> = byKey<PlanBody>(
   'access',
-  struct({ ...bodyKeys, access, passes: list(pass, limits.assignmentsMax), rollout: nullable(rollout) }),
+  structWith(
+    { ...bodyKeys, access, passes: list(pass, limits.assignmentsMax), rollout: nullable(rollout) },
+    { provenance },
+  ),
   struct(bodyKeys),
 )
 

@@ -2,7 +2,7 @@ import type { Chain } from '../consensus/chain.ts'
 import type { PassRule } from '../model/access.ts'
 import { accessOf, shownPass, writePass } from '../model/access.ts'
 import type { Codec } from '../model/codec.ts'
-import { decodeTree, list, ownState, text } from '../model/codec.ts'
+import { decodeTree, ownState, text } from '../model/codec.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { sortedIds } from '../model/ids.ts'
 import { announced } from '../model/level.ts'
@@ -12,11 +12,11 @@ import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
-import { multiaddrHost } from '../overlay/path.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
 import { admitNewcomers, genuinePassOf } from '../planner/access.ts'
 import type { PassFault } from '../planner/notes.ts'
 import type { DoorView, Guest as WaitingGuest } from '../status/types.ts'
+import { BlockedAddresses } from './blocked-addresses.ts'
 import type { NodeContext } from './outbox.ts'
 import { fingerprintOf, withoutPlace } from './outside.ts'
 
@@ -43,14 +43,6 @@ const refusalReasons: Readonly<Record<PassFault, string>> = {
 
 /** The value under the state key `pass`: the operator's leave for this machine. */
 const passCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
-
-/** Most addresses of banned machines that are kept; the first are forgotten. */
-const barredMax = 256
-
-/** The value under the state key `barred`. */
-const barredCodec: Codec<{ readonly addresses: readonly string[] }> = ownState({
-  addresses: list(text(64), barredMax),
-})
 
 /** What the door asks the rest of the node. */
 export interface DoorSources {
@@ -85,9 +77,8 @@ export class Door {
   readonly #members = new Memo<readonly NodeId[]>()
   readonly #inside = new Memo<readonly NodeId[]>()
   readonly #unwatched = new Memo<boolean>()
-  readonly #addresses = new Memo<readonly string[]>()
   readonly #answers = new TokenBuckets(answersPerSecond, answersAtOnce)
-  readonly #stored: readonly string[]
+  readonly #blocked: BlockedAddresses
   #told: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
   #shown: readonly unknown[] = []
   /** Why a cluster has refused this node. */
@@ -96,8 +87,7 @@ export class Door {
   constructor(context: NodeContext, sources: DoorSources) {
     this.#context = context
     this.#sources = sources
-    const { barred } = context.init.stored.values
-    this.#stored = barred === undefined ? [] : decodeTree(barredCodec, barred).addresses
+    this.#blocked = new BlockedAddresses(context)
   }
 
   get #plan(): ClusterPlan | undefined {
@@ -297,30 +287,10 @@ export class Door {
     return this.#barred.last ?? []
   }
 
-  /**
-   * Addresses at which banned machines were, sorted: they may know keys of k3s, and the API may be open to their network.
-   * They are on disk, since nobody may have a record of such a machine after a restart.
-   */
+  /** The addresses of banned nodes that the firewall blocks, sorted. */
   barredAddresses(view: MembershipView): readonly string[] {
-    if (this.banned.length === 0) return this.#stored
-    return this.#addresses.of(0, [this.banned, view], () => {
-      const before = this.#addresses.last ?? this.#stored
-      const hosts = view.members
-        .filter(({ record }) => this.banned.includes(record.nodeId))
-        .flatMap(({ record }) =>
-          record.endpoints.map((endpoint) => multiaddrHost(endpoint)?.split('%')[0] ?? ''),
-        )
-      const members = new Set(
-        view.members
-          .filter(({ record }) => !this.banned.includes(record.nodeId))
-          .flatMap(({ record }) => record.endpoints.map(multiaddrHost)),
-      )
-      const all = sortedIds([...before, ...hosts]).filter((host) => host !== '' && !members.has(host))
-      if (sameData(all, before)) return before
-      const addresses = all.slice(-barredMax)
-      this.#context.outbox.persist({ op: 'put', key: 'barred', value: { addresses } })
-      return addresses
-    })
+    this.#blocked.update(this.#plan, this.banned, view)
+    return this.#blocked.addresses
   }
 
   /** Takes the operator's bans. Returns the nodes that are banned since the last call. */
@@ -422,6 +392,7 @@ export class Door {
       isLetIn: this.isLetIn,
       isTurnedAway: refusal !== undefined,
       banned: this.banned,
+      blocked: this.#blocked.owners,
     }
   }
 }
@@ -435,7 +406,7 @@ export function firstPass(
 }
 
 /** Whether a node reads the forms of level 2. */
-export function understands({ facts }: MemberRecord): boolean {
+function understands({ facts }: MemberRecord): boolean {
   return announced(facts.version).level > 1
 }
 

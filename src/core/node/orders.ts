@@ -2,10 +2,11 @@ import type { LocalAnswer } from '../effect.ts'
 import type { Codec } from '../model/codec.ts'
 import { decodeTree, list, ownState } from '../model/codec.ts'
 import { levelOf } from '../model/level.ts'
-import { statementsPerSignerMax } from '../model/limits.ts'
+import { provenRequestsMax, statementsPerSignerMax } from '../model/limits.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
+import { levelOfStatement } from '../model/statement.ts'
 import { signedStatementCodec } from '../model/wire.ts'
 import { checkSpecChange } from '../planner/spec-change.ts'
 import type { Write } from '../ports.ts'
@@ -38,6 +39,13 @@ export const operatorOnly: LocalAnswer = {
   message: 'only the operator can decide this: sign the request with the operator key',
 }
 
+/** Refuses a request that is bound to other settings than those in force. */
+export const staleRequest: LocalAnswer = {
+  accepted: false,
+  reason: 'SettingsChanged',
+  message: 'the request was signed for other settings than the cluster has: another change came first',
+}
+
 /** Why an order cannot be carried out under this plan; undefined if it can. */
 export function refuseOrder(
   statement: Statement,
@@ -45,6 +53,16 @@ export function refuseOrder(
   view: MembershipView,
   isForced = false,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
+  if (levelOfStatement(statement) > 2 && levelOf(plan?.header) < 3) {
+    const message =
+      'this needs muster 0.3.0 on every node: `muster get conditions` (AllUpgraded) names the others'
+    return { reason: 'OlderMachines', message }
+  }
+  const isKept = statement.kind === 'access' || statement.kind === 'ban'
+  if (isKept && (plan?.body.provenance?.requests.length ?? 0) >= provenRequestsMax) {
+    const message = `the cluster has had ${provenRequestsMax} bans and changes of operator keys, and its plans can hold no more`
+    return { reason: 'ProvenanceFull', message }
+  }
   if (statement.kind === 'access' || statement.kind === 'ban' || statement.kind === 'admit')
     return refuseAccessOrder(statement, plan, view, isForced)
   if (statement.kind === 'without') {

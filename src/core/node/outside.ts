@@ -10,7 +10,7 @@ import type { Guest } from '../status/types.ts'
 import type { NodeInit } from './node-view.ts'
 
 /** 64 bits of a node's key as `12ab-34cd-56ef-7890`: short enough to compare two screens, too long to imitate. */
-export function fingerprintOf(nodeId: NodeId, { digest }: Crypto): string {
+export function fingerprintOf(nodeId: NodeId, { digest }: Pick<Crypto, 'digest'>): string {
   const digits = digest('muster/fingerprint/1', { nodeId }).slice(0, 16)
   return digits.match(/..../g)!.join('-')
 }

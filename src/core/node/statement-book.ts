@@ -78,9 +78,9 @@ export class StatementBook {
   }
 
   /** Removes all statements that `keep` returns false for. */
-  prune(keep: (statement: Statement) => boolean): void {
+  prune(keep: (statement: Statement, signer: NodeId) => boolean): void {
     for (const [key, signed] of this.#entries) {
-      if (keep(signed.statement)) continue
+      if (keep(signed.statement, signed.signer)) continue
       this.#entries.delete(key)
       this.#all = undefined
     }

@@ -1,24 +1,30 @@
 import type { Chain } from '../consensus/chain.ts'
 import { sameSetting } from '../consensus/terms.ts'
 import { accessOf } from '../model/access.ts'
+import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
+import { levelOf } from '../model/level.ts'
 import type { CertifiedPlan } from '../model/plan.ts'
 import { judge, judgeAlone } from '../planner/judge.ts'
 import type { Flaw } from '../planner/judge-rule.ts'
 import { flaw } from '../planner/judge-rule.ts'
+import { baselineOf, judgeReplay, judgeSerials, requestsAfter } from '../planner/provenance.ts'
+import type { RefusedPlan } from '../status/types.ts'
 import type { NodeInit } from './node-view.ts'
 
 /**
  * Why a node does not follow a certified plan; undefined: it does. Whoever follows judges like a voter: a certificate
- * proves who voted, and not that they were right. A plan is judged by its parent. Whoever lacks the plans in between
- * judges what can be seen without them, and the first plan of all by its own token and configuration.
+ * proves who voted, and not that they were right. A plan is judged by its parent. A node that lacks the plans in between
+ * checks the settings against the operator's signatures, and the first plan of all against its own token and configuration.
  * @param isLetIn whether a node shows a pass, as far as this one knows
+ * @param refused the last plan that this node has refused
  */
 export function vetPlan(
   init: NodeInit,
   held: Chain,
   offered: Chain,
   isLetIn: (id: NodeId) => boolean,
+  refused?: Pick<RefusedPlan, 'generation' | 'hash'>,
 ): Flaw | undefined {
   const { plan } = offered.newest as CertifiedPlan
   const isNext = offered.headers.length === held.headers.length + 1
@@ -26,11 +32,40 @@ export function vetPlan(
     ? judge(held.newest?.plan, held.hash, plan, init.crypto)
     : judgeAlone(plan, init.crypto)
   if (!verdict.ok) return verdict
+  const gap = isNext ? undefined : vetGap(held, offered, refused, init.crypto)
+  if (gap !== undefined) return gap
   if (held.newest === undefined) return vetFounding(init, offered, isLetIn)
   const { operatorKey, prefix6 } = held.newest.plan.body
   return plan.body.operatorKey === operatorKey && plan.body.prefix6 === prefix6
     ? undefined
     : flaw('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
+}
+
+/** Checks what may not have changed in the plans that a node has missed, or only with the operator's signature. */
+function vetGap(
+  held: Chain,
+  { headers, newest }: Chain,
+  refused: Pick<RefusedPlan, 'generation' | 'hash'> | undefined,
+  crypto: Crypto,
+): Flaw | undefined {
+  const { plan } = newest as CertifiedPlan
+  const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
+  if (first !== plan.header.baseline)
+    return flaw('ProvenanceChanged', 'the plan starts from other settings than the plans before it')
+  if (held.newest === undefined) return undefined
+  const { header, body } = held.newest.plan
+  if (levelOf(plan.header) < levelOf(header))
+    return flaw('LevelLowered', 'the level of a cluster never goes back')
+  if (body.caHash !== '' && plan.body.caHash !== body.caHash)
+    return flaw('CaHashChanged', 'the CA of an active cluster is fixed')
+  const found = judgeSerials(body, plan.body, crypto)
+  if (found !== undefined) return found
+  // Below level 3 a higher serial cannot be checked. It is believed, unless the plan descends from one that broke the rules.
+  const isTainted =
+    refused !== undefined && headers[refused.generation + 1]?.header.parentHash === refused.hash
+  if (body.provenance === undefined && !isTainted) return undefined
+  const requests = requestsAfter(body, plan.body.provenance?.requests ?? plan.body.evidence)
+  return judgeReplay({ baseline: baselineOf(body, crypto), requests }, plan, crypto)
 }
 
 /** Whether a cluster is the one that this machine's token and configuration mean. */

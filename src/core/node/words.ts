@@ -3,21 +3,22 @@ import type { K3sStatements } from '../k3s/decision.ts'
 import { accessOf, shownPass } from '../model/access.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
+import { announced, levelOf } from '../model/level.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
+import { isSettingsRequest, isStale } from '../model/settings.ts'
 import type { InitialisedStatement, SignedStatement, Statement } from '../model/statement.ts'
+import { levelOfStatement } from '../model/statement.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { Memo } from '../model/memo.ts'
 import { Facet } from '../model/facet.ts'
-import { understands } from './door.ts'
 import type { History } from './history.ts'
 import { MovedKeys } from './moved-keys.ts'
 import { Returned } from './returned.ts'
-import { keepOrders, keptOrders, operatorOnly, refuseOrder } from './orders.ts'
+import { keepOrders, keptOrders, operatorOnly, refuseOrder, staleRequest } from './orders.ts'
 import type { NodeContext } from './outbox.ts'
 import type { StatementScope } from './statement-book.ts'
 import { isOrder, isPast, isPending, isShown, isToCarryOut, StatementBook } from './statement-book.ts'
@@ -80,7 +81,7 @@ export class Words {
     this.#repeatedAt = context.moment.now
     this.#returned = new Returned(context.init.stored.values.returned)
     for (const signed of keptOrders(context.init.stored.values.orders, history.plan))
-      this.#book.add(signed, this.#scope())
+      if (!this.#isStale(signed.statement)) this.#book.add(signed, this.#scope())
   }
 
   /** Servers and voters that are leaving but still connected. The same object as long as it names the same nodes. */
@@ -143,6 +144,8 @@ export class Words {
     const { statement } = signed
     const isOurs = 'clusterId' in statement && statement.clusterId === plan?.header.clusterId
     if (plan !== undefined && isOurs && isPast(statement, plan)) return false
+    // If this node is behind, the request comes again: it is repeated until a plan applies it.
+    if (this.#isStale(statement)) return false
     if (this.#returned.isOld(statement) || isShown(statement, this.#recordOf)) return false
     const outcome = this.#book.add(signed, this.#scope())
     if (outcome === 'forged') {
@@ -155,13 +158,19 @@ export class Words {
     return outcome === 'added'
   }
 
+  /** Whether a request was signed for other settings than those in force. No plan may apply it. */
+  #isStale(statement: Statement): boolean {
+    const { plan } = this.#history
+    return plan !== undefined && isStale(statement, plan.body, this.#context.init.crypto)
+  }
+
   /**
-   * Some orders concern everybody at once: whom to cut off, and whom to let in. Each node that learns of one passes it on.
-   * It keeps a ban on disk, since it acts on it before a plan says so.
+   * Passes on the requests that concern every node: whom to cut off, whom to admit, and new settings, on which the next
+   * request must build wherever it is made. A ban is kept on disk, since the node acts on it before a plan says so.
    */
   #passOn(signed: SignedStatement, from: NodeId | undefined): void {
     const { kind } = signed.statement
-    if (kind !== 'ban' && kind !== 'admit') return
+    if (kind !== 'ban' && kind !== 'admit' && !isSettingsRequest(signed.statement)) return
     if (kind === 'ban') this.#context.outbox.persist(keepOrders(this.#book.all()))
     for (const peer of this.#connected) {
       if (peer !== from && this.#mayRead(peer, signed.statement))
@@ -170,12 +179,13 @@ export class Words {
   }
 
   /** Whether a peer reads this statement: older releases do not know all forms, and would take it for garbage. */
-  #mayRead(peer: NodeId, { kind }: Statement): boolean {
-    if (!['ban', 'admit', 'access', 'rollout', 'turn-over'].includes(kind)) return true
+  #mayRead(peer: NodeId, statement: Statement): boolean {
+    const level = levelOfStatement(statement)
+    if (level === 1) return true
     const { plan } = this.#history
     const isAssigned = plan !== undefined && assignmentOf(plan.body, peer) !== undefined
     const record = this.#recordOf(peer)
-    return isAssigned ? levelOf(plan.header) > 1 : record !== undefined && understands(record)
+    return isAssigned ? levelOf(plan.header) >= level : announced(record?.facts.version ?? '').level >= level
   }
 
   #vouchAgain(subject: NodeId, boot: string): void {
@@ -196,6 +206,7 @@ export class Words {
     const plan = this.#history.plan
     const refusal = refuseOrder(signed.statement, plan, view, isForced)
     if (refusal !== undefined) return { accepted: false, ...refusal }
+    if (this.#isStale(signed.statement)) return staleRequest
     const outcome = this.#book.add(signed, this.#scope())
     if (outcome === 'forged' || typeof outcome === 'object') {
       const flaw = outcome === 'forged' ? 'a forged signature' : outcome.flaw
@@ -318,6 +329,12 @@ export class Words {
   /** Drops obsolete statements, sends the others to new voters, and starts the time of a new initialiser. */
   adopted(plan: ClusterPlan): void {
     this.#book.prune((statement) => isPending(statement, plan))
+    // The next request builds on those that are pending, so none may stay that no plan can apply.
+    const { operators } = accessOf(plan.body)
+    this.#book.prune(
+      (statement, signer) =>
+        !isSettingsRequest(statement) || (operators.includes(signer) && !this.#isStale(statement)),
+    )
     const { voters } = plan.header
     this.repeatTo(voters.filter((id) => !this.#voters.includes(id)))
     this.#voters = voters

@@ -1,5 +1,5 @@
 import type { Access, Pass, PassRule, ShownPass, Voucher } from '../model/access.ts'
-import { accessOf, isGenuinePass, shownPass } from '../model/access.ts'
+import { accessOf, accessSettingsOf, isGenuinePass, shownPass } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
@@ -27,7 +27,7 @@ export interface AccessChange {
 export function changedAccess(before: Access, change: AccessChange): Access {
   const { order, bans = [], passes = [], vouchers = [] } = change
   if (order === undefined && bans.length + passes.length === 0) return before
-  const { serial, admission, operators, secret } = order?.statement ?? before
+  const settings = order?.statement ?? before
   const used = new Map(before.vouchers.map((entry) => [entry.voucher.key, entry]))
   for (const { signer } of passes) {
     const known = used.get(signer)
@@ -35,10 +35,8 @@ export function changedAccess(before: Access, change: AccessChange): Access {
     if (voucher !== undefined) used.set(signer, { voucher, used: (known?.used ?? 0) + 1 })
   }
   return {
-    serial,
-    admission,
-    operators,
-    secret,
+    serial: settings.serial,
+    ...accessSettingsOf(settings),
     banned: sortedIds([...before.banned, ...bans.flatMap(({ statement }) => statement.subjects)]),
     vouchers: [...used.values()].toSorted((a, b) => compareIds(a.voucher.key, b.voucher.key)),
     newestPass: Math.max(before.newestPass, ...passes.map((pass) => pass.serial)),

@@ -9,7 +9,7 @@ import type { Admitted } from './access.ts'
 import { admitNewcomers, changedAccess } from './access.ts'
 import type { CharterInput, CharterResult } from './context.ts'
 import { isPresent } from './context.ts'
-import { bodyAt, withTeam } from './draft.ts'
+import { bodyAt, withProvenance, withTeam } from './draft.ts'
 import { candidate, serverObstacle } from './fitness.ts'
 import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
@@ -88,7 +88,7 @@ export function planCharter(input: CharterInput): CharterResult {
     chosenBefore: [],
   })
 
-  const body: PlanBody = bodyAt(level, {
+  const first: PlanBody = bodyAt(level, {
     spec,
     operatorKey: input.operatorKey,
     operatorSerial: 0,
@@ -100,9 +100,11 @@ export function planCharter(input: CharterInput): CharterResult {
     passes: admission.passes,
     evidence: [],
   })
+  const { body, ...baseline } = withProvenance(level, first, first, crypto)
   const plan: ClusterPlan = {
     header: {
       ...(level === 1 ? {} : { level }),
+      ...baseline,
       networkId: input.networkId,
       epoch: 0,
       generation: 0,

@@ -20,6 +20,7 @@ import type { Rollout } from '../model/rollout.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { Deed, Wait } from './notes.ts'
+import { baselineHash, provenanceAfter } from './provenance.ts'
 import { causeSentence } from './sentences.ts'
 
 /** What a step of the planner changes in the parent's header. */
@@ -55,11 +56,12 @@ export function childPlan(
 ): ClusterPlan {
   const level = change.level ?? levelOf(parent.header)
   const { openChange = changeOf(parent.header) } = change
-  const body = bodyAt(level, wanted)
+  const { body, ...baseline } = withProvenance(level, bodyAt(level, wanted), parent.body, crypto)
   return {
     header: {
       ...parent.header,
       ...change,
+      ...baseline,
       openChange: writeChange(openChange, level),
       generation: parent.header.generation + 1,
       parentHash: planHash(parent.header, crypto),
@@ -67,6 +69,21 @@ export function childPlan(
     },
     body,
   }
+}
+
+/**
+ * From level 3 on: the body with its provenance, and what the header says of that.
+ * @param before the body of the parent; for a charter, its own
+ */
+export function withProvenance(
+  level: number,
+  body: PlanBody,
+  before: PlanBody,
+  crypto: Crypto,
+): Pick<PlanHeader, 'baseline'> & { readonly body: PlanBody } {
+  if (level < 3) return { body }
+  const provenance = provenanceAfter(before, body.evidence, crypto)
+  return { body: { ...body, provenance }, baseline: baselineHash(provenance.baseline, crypto) }
 }
 
 /** The body in the forms of this level. Only what this plan has changed can have another form. */

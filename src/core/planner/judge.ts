@@ -7,6 +7,8 @@ import { evidenceMax, votersMax } from '../model/limits.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { bodyHash } from '../model/plan-hash.ts'
 import { sameData } from '../model/same-data.ts'
+import { isStale } from '../model/settings.ts'
+import { levelOfStatement } from '../model/statement.ts'
 import { provenEnds, readyProof, serversOf, sortedEvidence, stalledProof, statementsOf } from './evidence.ts'
 import { judgeAccess } from './judge-access.ts'
 import { judgeControlPlane } from './judge-control-plane.ts'
@@ -14,6 +16,7 @@ import { judgeRollout } from './judge-rollout.ts'
 import { judgeRoster } from './judge-roster.ts'
 import type { Flaw } from './judge-rule.ts'
 import { flaw } from './judge-rule.ts'
+import { baselineHash, judgeProvenance, judgeReplay } from './provenance.ts'
 import { checkSpecChange, specDigest } from './spec-change.ts'
 
 /** Whether a voter may accept a plan on top of its parent. */
@@ -43,7 +46,12 @@ export function judge(
 
 /** Judges what can be seen of a plan without its parent. */
 export function judgeAlone(plan: ClusterPlan, crypto: Crypto): PlanVerdict {
-  return verdictOf(judgeShape(plan, crypto) ?? judgeRoster(undefined, plan, crypto))
+  const { provenance } = plan.body
+  return verdictOf(
+    judgeShape(plan, crypto) ??
+      judgeRoster(undefined, plan, crypto) ??
+      (provenance && judgeReplay(provenance, plan, crypto)),
+  )
 }
 
 function verdictOf(found: Flaw | undefined): PlanVerdict {
@@ -74,7 +82,8 @@ function judgeAnew(
       : (judgeSpec(parent, plan, crypto) ??
         judgePhase(parent, plan) ??
         judgeVoters(parent, plan) ??
-        judgeControlPlane(parent, plan)))
+        judgeControlPlane(parent, plan))) ??
+    judgeProvenance(parent, plan, crypto)
   return verdictOf(found)
 }
 
@@ -84,8 +93,11 @@ function judgeShape(plan: ClusterPlan, crypto: Crypto): Flaw | undefined {
   const { voters, grant, phase } = header
   if (header.bodyHash !== bodyHash(body, crypto))
     return flaw('BodyHash', 'the body is not the one that the header names')
-  if (levelOf(header) === 1 && hasLaterForms(plan))
+  if (levelOfForms(plan) > levelOf(header))
     return flaw('FormTooNew', 'the plan is written in forms that its level does not know')
+  const baseline = body.provenance && baselineHash(body.provenance.baseline, crypto)
+  if (levelOf(header) > 2 && (baseline === undefined || baseline !== header.baseline))
+    return flaw('ProvenanceMissing', 'the plan lacks the baseline that its header names')
   if (!sameData(voters, sortedIds(voters)))
     return flaw('VotersNotSorted', 'voters are not sorted, or one is named twice')
   const odd = voters.length % 2 === 1 && voters.length <= votersMax
@@ -127,12 +139,22 @@ function judgeEvidence(parent: ClusterPlan | undefined, plan: ClusterPlan, crypt
       ? operators.includes(signer) && crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
       : crypto.verify(signer, 'muster/statement/1', statement, signature)
     if (!genuine) return flaw('EvidenceForged', `a ${statement.kind} statement that ${signer} did not sign`)
+    if (parent !== undefined && isStale(statement, parent.body, crypto))
+      return flaw('RequestStale', `a ${statement.kind} request that was signed for other settings`)
   }
   return undefined
 }
 
-/** Kinds of statements that came with level 2. */
-const laterStatements: readonly string[] = ['cannot-join', 'access', 'ban', 'rollout', 'turn-over']
+/** The lowest level at which nodes can read a plan. */
+function levelOfForms(plan: ClusterPlan): number {
+  const { header, body } = plan
+  if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)
+    return 3
+  return Math.max(
+    hasLaterForms(plan) ? 2 : 1,
+    ...body.evidence.map(({ statement }) => levelOfStatement(statement)),
+  )
+}
 
 /** Whether a plan has forms that came with level 2. */
 function hasLaterForms({ header, body }: ClusterPlan): boolean {
@@ -143,8 +165,7 @@ function hasLaterForms({ header, body }: ClusterPlan): boolean {
     body.access !== undefined ||
     body.passes !== undefined ||
     body.rollout !== undefined ||
-    body.retired.some(({ after }) => after !== undefined) ||
-    body.evidence.some(({ statement }) => laterStatements.includes(statement.kind))
+    body.retired.some(({ after }) => after !== undefined)
   )
 }
 

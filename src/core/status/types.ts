@@ -146,6 +146,8 @@ export interface DoorView {
   /** A cluster has said that it does not let this machine in. */
   readonly isTurnedAway: boolean
   readonly banned: readonly NodeId[]
+  /** The addresses that the firewall blocks, each with the banned nodes that had it. */
+  readonly blocked?: Readonly<Record<string, readonly NodeId[]>>
 }
 
 /** The plan in one line. */

@@ -1,77 +1,20 @@
 // Proves who comes into a cluster, with production nodes on a virtual clock: with vouchers and by the operator's leave,
 // machines that only have the token change nothing; a banned machine is out for good; a new secret reaches everybody.
 import { describe, expect, it } from 'vitest'
-import type { Effect } from '../../../src/core/effect.ts'
-import type { Voucher } from '../../../src/core/model/access.ts'
-import { accessOf, admitClaim, voucherClaim, writePass } from '../../../src/core/model/access.ts'
+import { accessOf } from '../../../src/core/model/access.ts'
 import type { Message } from '../../../src/core/model/message.ts'
-import type { ClusterPlan } from '../../../src/core/model/plan.ts'
-import { defaultTimers } from '../../../src/core/model/spec.ts'
-import type { Statement } from '../../../src/core/model/statement.ts'
 import type { NodeInit } from '../../../src/core/node/node-view.ts'
-import { networkId, VirtualCluster, virtualCrypto, virtualId } from '../../support/virtual-cluster.ts'
-
-const timers = { ...defaultTimers, deadAfterMs: 20_000, bootGraceMs: 5_000, promoteAfterMs: 5_000 }
-const operatorKey = 'f0'.repeat(32)
-const operator = virtualCrypto(operatorKey)
-
-/** A voucher for so many machines, and the function that makes a pass of it, as the site's file does. */
-function voucherFor(machines: number, serial = 1_000, until = 1_000_000) {
-  const key = serial.toString(16).padStart(64, 'a')
-  const claim = { key, machines, until, serial }
-  const signature = operator.sign('muster/order/1', voucherClaim(networkId, claim))
-  const voucher: Voucher = { ...claim, signature }
-  return (index: number): Readonly<Record<string, string>> => {
-    const nodeId = virtualId(index)
-    const own = virtualCrypto(key).sign('muster/order/1', admitClaim(networkId, { nodeId, serial }))
-    return writePass({ pass: { nodeId, serial, signer: key, signature: own }, voucher })
-  }
-}
-
-/** A site in which these hosts are off at first. */
-function site(
-  count: number,
-  init: (index: number) => Partial<NodeInit>,
-  expected = 3,
-  off: readonly number[] = [],
-): VirtualCluster {
-  const bootstrap = { mode: 'expect', expect: expected } as const
-  const startAt = (index: number): number => (off.includes(index) ? Number.POSITIVE_INFINITY : 0)
-  return new VirtualCluster({ count, bootstrap, spec: { timers }, operatorKey, init, startAt })
-}
-
-function planOf(cluster: VirtualCluster, index = 0): ClusterPlan | undefined {
-  return cluster.hosts[index]?.node?.view().chain.newest?.plan
-}
-
-function members(cluster: VirtualCluster, index = 0): readonly number[] {
-  const ids = planOf(cluster, index)?.body.assignments.map(({ nodeId }) => nodeId) ?? []
-  return cluster.hosts.filter(({ id }) => ids.includes(id)).map((host) => host.index)
-}
-
-function isActiveOn(cluster: VirtualCluster, ...indices: readonly number[]): boolean {
-  return indices.every((index) => planOf(cluster, index)?.header.phase === 'active')
-}
-
-type Wish = Partial<Statement> & { readonly kind: Statement['kind'] }
-
-/** Gives an order on one host and returns its answer. */
-function order(cluster: VirtualCluster, on: number, wish: Wish, more: object = {}): unknown {
-  const header = planOf(cluster, on)?.header
-  const about = header === undefined ? {} : { epoch: header.epoch, clusterId: header.clusterId }
-  const statement = { networkId, ...(wish.kind === 'admit' ? {} : about), ...wish } as Statement
-  const signed = {
-    statement,
-    signer: operatorKey,
-    signature: operator.sign('muster/order/1', statement),
-  }
-  const effects: Effect[] = []
-  cluster.onEffect = (host, effect) => void (host.index === on && effects.push(effect))
-  const request = { kind: 'order', signed, ...more } as const
-  cluster.tell(on, { kind: 'request', requestId: 1, request })
-  cluster.onEffect = undefined
-  return effects.find((effect) => effect.kind === 'answer')?.answer
-}
+import { networkId, type VirtualCluster, virtualId } from '../../support/virtual-cluster.ts'
+import {
+  isActiveOn,
+  members,
+  operator,
+  operatorKey,
+  order,
+  planOf,
+  site,
+  voucherFor,
+} from './operated-site.ts'
 
 describe('a site with a voucher for four machines', () => {
   const pass = voucherFor(4)
@@ -103,7 +46,7 @@ describe('a site with a voucher for four machines', () => {
     expect(cluster.view(4).chain.headers).toEqual([])
     expect(cluster.view(0).membership.members.map(({ record }) => record.nodeId)).not.toContain(virtualId(4))
     // Both sides say why, and the operator sees whom he may let in.
-    expect(cluster.view(4).door.isTurnedAway).toBe(true)
+    expect(cluster.view(4).door.fault).toBe('voucher-full')
     expect(cluster.view(0).door.guests).toContainEqual(
       expect.objectContaining({ nodeId: virtualId(4), fault: 'voucher-full' }),
     )

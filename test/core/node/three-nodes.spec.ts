@@ -1,0 +1,224 @@
+// Proves the promises of docs/security.md on the smallest site that survives a failure: three production nodes on a virtual
+// clock, no spare, one request after another.
+import { describe, expect, it } from 'vitest'
+import { presentAccess } from '../../../src/agent/api/present-access.ts'
+import { isUpToDate } from '../../../src/agent/nodes/care.ts'
+import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
+import { settingsDigest, settingsIn } from '../../../src/core/model/settings.ts'
+import type { NodeInit } from '../../../src/core/node/node-view.ts'
+import { refuseRollout } from '../../../src/core/node/rollout-orders.ts'
+import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
+import { type VirtualCluster, virtualCrypto, virtualId } from '../../support/virtual-cluster.ts'
+import {
+  isActiveOn,
+  members,
+  operator,
+  operatorKey,
+  order,
+  planOf,
+  site,
+  voucherFor,
+} from './operated-site.ts'
+
+/** Three active nodes. The hosts after them are off. */
+function three(init: (index: number) => Partial<NodeInit> = () => ({}), count = 3): VirtualCluster {
+  const cluster = site(count, init, 3, [3, 4])
+  expect(cluster.run(120_000, () => isActiveOn(cluster, 0, 1, 2))).toBe(true)
+  cluster.run(10_000)
+  return cluster
+}
+
+function restart(cluster: VirtualCluster, ...hosts: readonly number[]): void {
+  for (const host of hosts) cluster.kill(host)
+  for (const host of hosts) cluster.start(host)
+  cluster.run(15_000)
+}
+
+const idsOf = (...hosts: readonly number[]) => hosts.map(virtualId).toSorted()
+const accessIn = (cluster: VirtualCluster) => accessOf(planOf(cluster)!.body)
+const digestIn = (cluster: VirtualCluster) =>
+  settingsDigest(settingsIn(planOf(cluster)!.body, 'access'), operator)
+
+describe('a ban', () => {
+  it.each([
+    ['one server', [1], [], false],
+    ['two servers, with --force', [1, 2], [], true],
+    ['one server while another is off, with --force', [1], [2], true],
+  ])('of %s ends links and overlay immediately, and after a restart', (_, banned, off, isForced) => {
+    const cluster = three()
+    let intent: OverlayIntent | undefined
+    cluster.afterEffect = (host, effect) => {
+      if (host.index === 0 && effect.kind === 'overlay') intent = effect.intent
+    }
+    for (const host of off) cluster.kill(host)
+    cluster.run(30_000)
+    const subjects = idsOf(...banned)
+    if (isForced) expect(order(cluster, 0, { kind: 'ban', subjects })).toMatchObject({ reason: 'NoMajority' })
+    intent = undefined
+    expect(order(cluster, 0, { kind: 'ban', subjects }, { isForced })).toMatchObject({ accepted: true })
+    const expectCutOff = () => {
+      const reached = [...intent!.peers.map(({ id }) => id), ...cluster.hosts[0]!.up]
+      expect(reached.filter((id) => subjects.includes(id))).toEqual([])
+      expect(Object.keys(cluster.view(0).door.blocked!)).toEqual(banned.map((host) => `10.77.0.${host + 1}`))
+    }
+    expectCutOff()
+    restart(cluster, 0)
+    expectCutOff()
+  })
+
+  it('takes the vote, and a machine that is added later takes the place', () => {
+    const cluster = three(undefined, 4)
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    cluster.run(30_000)
+    expect(planOf(cluster)!.header.voters).not.toContain(virtualId(1))
+    cluster.start(3)
+    expect(cluster.run(180_000, () => `${members(cluster)}` === '0,2,3')).toBe(true)
+    const roles = () => planOf(cluster)!.body.assignments.map(({ role }) => role)
+    expect(cluster.run(120_000, () => !roles().includes('worker'))).toBe(true)
+  })
+
+  it('blocks addresses until the operator unblocks them, also on a node that was off then', () => {
+    const cluster = three(undefined, 4)
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    cluster.start(3)
+    cluster.run(120_000)
+    const blockedOn = (host: number) => presentAccess(cluster.view(host), { operatorKey } as never).banned
+    expect(blockedOn(2)).toMatchObject([{ nodeId: virtualId(1), addresses: ['10.77.0.2'] }])
+    cluster.kill(2)
+    const settings = { ...accessSettingsOf(accessIn(cluster)), unblocked: idsOf(1) }
+    expect(order(cluster, 0, { kind: 'access', serial: 1, ...settings })).toMatchObject({ accepted: true })
+    cluster.run(10_000)
+    restart(cluster, 0, 2)
+    for (const host of [0, 2, 3])
+      expect(blockedOn(host)).toMatchObject([{ nodeId: virtualId(1), addresses: [] }])
+    expect(cluster.hosts[0]!.up).not.toContain(virtualId(1))
+  })
+
+  it('of muster 0.2.0, whose state names no owners, keeps its addresses blocked', () => {
+    const cluster = three()
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    cluster.run(10_000)
+    cluster.hosts[0]!.disk.set('barred', { addresses: ['192.0.2.66'] })
+    restart(cluster, 0, 2)
+    expect(cluster.view(0).door.blocked).toEqual({ '192.0.2.66': idsOf(1) })
+  })
+})
+
+describe('a request about access', () => {
+  it('that is bound to other settings than those in force is refused, and ignored from a peer', () => {
+    const cluster = three()
+    const foreign = { admission: 'open', operators: ['ee'.repeat(32), operatorKey], secret: '' } as const
+    const bases = [settingsDigest({ kind: 'access', serial: 0, ...foreign }, operator)]
+    const wish = { kind: 'access', serial: 1, ...foreign, bases } as const
+    expect(order(cluster, 0, wish)).toMatchObject({ accepted: false, reason: 'SettingsChanged' })
+    const { networkId, epoch, clusterId } = planOf(cluster)!.header
+    const statement = { ...wish, networkId, epoch, clusterId }
+    const signed = { statement, signer: operatorKey, signature: operator.sign('muster/order/1', statement) }
+    for (const host of [0, 1]) cluster.inject(virtualId(2), host, { kind: 'statement', signed })
+    cluster.run(10_000)
+    expect(accessIn(cluster).operators).toEqual([operatorKey])
+    expect(order(cluster, 0, { ...wish, bases: [digestIn(cluster)] })).toMatchObject({ accepted: true })
+    cluster.run(10_000)
+    expect(accessIn(cluster).operators).toEqual(foreign.operators)
+  })
+
+  it('keeps the one that is pending, and the removed key signs nothing afterwards', () => {
+    const [first, second, stolen] = ['11'.repeat(32), '22'.repeat(32), 'aa'.repeat(32)]
+    const cluster = three(() => ({ secrets: [first] }))
+    const request = (change: object, more = {}, signer = operatorKey) => {
+      const reported = presentAccess(cluster.view(0), { operatorKey } as never)
+      const wish = {
+        kind: 'access',
+        serial: reported.serial + 1,
+        ...accessSettingsOf(reported),
+        ...change,
+      } as const
+      return order(cluster, 0, wish, more, signer)
+    }
+    request({ operators: [stolen, operatorKey] })
+    cluster.run(10_000)
+    for (const host of [1, 2]) cluster.kill(host)
+    cluster.run(20_000)
+    request({ operators: [operatorKey] })
+    const secret = operator.digest('muster/secret/1', { secret: second })
+    request({ secret }, { secret: second })
+    for (const host of [1, 2]) cluster.start(host)
+    cluster.run(45_000)
+    expect(accessIn(cluster)).toMatchObject({ operators: [operatorKey], secret })
+    expect(request({ admission: 'approve' }, {}, stolen)).toMatchObject({ reason: 'NotGenuine' })
+  })
+})
+
+describe('a machine whose voucher cannot admit it', () => {
+  const clocks = (cluster: VirtualCluster, seconds: number) => {
+    for (const { index } of cluster.hosts) cluster.tell(index, { kind: 'clock', seconds })
+  }
+
+  it.each([
+    ['voucher-full', 3, 0],
+    ['voucher-over', 9, 6_000],
+  ])('gets no plan, is in no table, and is told why: %s', (fault, machines, clock) => {
+    const pass = voucherFor(machines, 1_000, 5_000)
+    const cluster = three((index) => ({ admission: 'voucher', pass: pass(index) }), 4)
+    clocks(cluster, clock)
+    cluster.start(3)
+    cluster.run(30_000)
+    expect(planOf(cluster, 3)).toBeUndefined()
+    expect(cluster.view(3).door.fault).toBe(fault)
+    expect(cluster.view(0).door.guests).toMatchObject([{ nodeId: virtualId(3), fault }])
+    expect(cluster.view(0).membership.members).toHaveLength(3)
+    order(cluster, 0, { kind: 'admit', subject: virtualId(3), serial: 2_000 })
+    expect(cluster.run(60_000, () => isActiveOn(cluster, 3))).toBe(true)
+  })
+
+  it('stays outside where the clocks are slow, if the plan has a pass from after the end of the voucher', () => {
+    const [expired, current] = [voucherFor(9, 1_000_000, 2_000), voucherFor(3, 3_000_000, 9_000)]
+    const cluster = three(
+      (index) => ({ admission: 'voucher', pass: (index < 3 ? current : expired)(index) }),
+      4,
+    )
+    cluster.start(3)
+    cluster.run(30_000)
+    expect(members(cluster)).toEqual([0, 1, 2])
+    expect(cluster.view(3).door.fault).toBe('voucher-over')
+  })
+})
+
+it('a record that names a plan which does not exist holds nothing up once its node is banned', () => {
+  const cluster = three()
+  const { own } = cluster.view(2)
+  const record = { ...own, incarnation: own.incarnation + 5, plan: { ...own.plan, generation: 1_000_000 } }
+  const signature = virtualCrypto(virtualId(2)).sign('muster/record/1', record)
+  cluster.inject(virtualId(2), 0, { kind: 'hello', record: { record, signature } })
+  expect(isUpToDate(planOf(cluster)!, cluster.view(0).membership)).toBe(false)
+  order(cluster, 0, { kind: 'ban', subjects: idsOf(2) })
+  cluster.run(30_000)
+  expect(isUpToDate(planOf(cluster)!, cluster.view(0).membership)).toBe(true)
+})
+
+describe('version skew', () => {
+  const image = { id: 'b1', version: '0.3.0', pieces: '', bytes: 1, k3sVersion: 'v1.36.3+k3s1' }
+  const refusal = (change: object, k3sVersion: string, without: readonly string[] = []) => {
+    const rollout = { serial: 1, image, without }
+    const plan = { header: { level: 2 }, body: { assignments: [{ nodeId: 'b' }], rollout, operatorKey } }
+    const view = { members: [{ record: { nodeId: 'b', facts: { k3sVersion } } }] }
+    const request = { serial: 2, image, without: [], ...change }
+    return refuseRollout(request as never, plan as never, view as never)?.reason
+  }
+  const other = { ...image, id: 'b2' }
+
+  it.each(['v1.37.0+k3s1', 'v1.34.1+k3s1'])(
+    'with a node of %s refuses only what gives it the image',
+    (version) => {
+      for (const change of [
+        { isPaused: true },
+        { without: ['b'] },
+        { config: other },
+        { image: other, without: ['b'] },
+      ])
+        expect(refusal(change, version)).toBeUndefined()
+      expect(refusal({ image: other }, version)).toMatch(/^Skew/)
+      expect(refusal({}, version, ['b'])).toMatch(/^Skew/)
+    },
+  )
+})
