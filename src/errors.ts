@@ -129,6 +129,17 @@ const catalogue = {
     hint: 'An operator key is one line that begins with `muster-operator`. `muster token new` creates it with the token, and no other key works for that network.',
     exitCode: 1,
   },
+  ERR_OPERATOR_SELF: {
+    message:
+      'An operator key cannot remove itself: if no remaining key worked, the cluster could never be changed again.',
+    hint: 'Sign with a key that stays: `muster operator remove {key} --key OTHER-KEY`.',
+    exitCode: 1,
+  },
+  ERR_NOT_CONFIRMED: {
+    message: 'The request was not signed, because you did not confirm it.',
+    hint: 'If it had settings or nodes that you do not know, that node may be compromised: run the command with another --host, and compare.',
+    exitCode: 1,
+  },
   ERR_PASSPHRASE: {
     message: 'The passphrase for {path} cannot be used: {detail}.',
     hint: 'It is asked for at the terminal; in scripts, `--passphrase-file FILE` reads it. Nobody can use the key without it.',

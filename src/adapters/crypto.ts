@@ -32,6 +32,11 @@ export function createCrypto({ identity }: { readonly identity: NodeIdentity }):
   }
 }
 
+/** The digest of a value, as the port `Crypto` makes it. */
+export function digest(label: string, value: object): Hash {
+  return createHash('sha256').update(signedBytes(label, value)).digest('hex')
+}
+
 /** The bytes that are signed: the label, a zero byte (no label contains one), and the value's canonical bytes. */
 export function signedBytes(label: string, value: object): Uint8Array {
   return Buffer.concat([Buffer.from(`${label}\0`), encodeCanonical(value)])
@@ -76,10 +81,10 @@ class DigestCache {
 
   of(label: string, value: object): Hash {
     const known = this.#digests.get(value)
-    const digest = known?.get(label) ?? createHash('sha256').update(signedBytes(label, value)).digest('hex')
-    if (known !== undefined) known.set(label, digest)
-    else if (isDeeplyFrozen(value)) this.#digests.set(value, new Map([[label, digest]]))
-    return digest
+    const hash = known?.get(label) ?? digest(label, value)
+    if (known !== undefined) known.set(label, hash)
+    else if (isDeeplyFrozen(value)) this.#digests.set(value, new Map([[label, hash]]))
+    return hash
   }
 }
 

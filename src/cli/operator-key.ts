@@ -34,7 +34,12 @@ export async function operatorKeyOf(invocation: Invocation): Promise<KeyFile | u
   if (known !== undefined) return known
   tellExposure(invocation.terminal, path, 'sign orders with it')
   const { KeyFile } = await import('../agent/api/operator.ts')
-  const key = new KeyFile(path, () => passphraseOf(invocation, path))
+  const { reviewSettings } = await import('./review.ts')
+  const key = new KeyFile(
+    path,
+    () => passphraseOf(invocation, path),
+    (...request) => reviewSettings(invocation, ...request),
+  )
   keys.set(invocation.flags, key)
   return key
 }

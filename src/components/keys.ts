@@ -4,7 +4,7 @@ import type { OperatorKey } from '../adapters/crypto/operator-key.ts'
 
 // Composition root for commands that only need keys. It loads no network code, so that it starts at once.
 
-export { signedBytes, tokenPrimitives } from '../adapters/crypto.ts'
+export { digest, tokenPrimitives } from '../adapters/crypto.ts'
 export {
   changePassphrase,
   readOperatorKey,

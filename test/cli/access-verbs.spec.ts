@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { fingerprint } from '../../src/agent/api/admission.ts'
 import { newNetwork } from '../../src/agent/api/operator.ts'
 import type { AccessResource, OrderRequest } from '../../src/agent/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
@@ -16,7 +17,7 @@ const machine = (name: string, fingerprint: string): object => ({
   hostname: name,
   fingerprint,
 })
-const print = '0f1e-2d3c-4b5a-6978'
+const print = fingerprint(idOf('edge7'))
 const guest = { ...machine('edge7', print), since: 40_000, fault: 'no-pass' }
 
 let agent: FakeAgent
@@ -85,7 +86,7 @@ Keys that may sign orders: ${operatorKey.publicKey.slice(0, 12)}….
 A voucher for 9 machines, until 2027-01-31: 3 came in.
 
 WAITS OUTSIDE   FINGERPRINT           SINCE   WHY             ID
-edge7           0f1e-2d3c-4b5a-6978   60s     is not let in   ${idOf('edge7')}
+edge7           ${print}   60s     is not let in   ${idOf('edge7')}
 
 Does the console of the machine show the same fingerprint? \`muster admit FINGERPRINT --key FILE\` lets it in.
 `,
@@ -117,7 +118,9 @@ Does the console of the machine show the same fingerprint? \`muster admit FINGER
     }
     expect(await sign('admit', 'edge7')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining('may be any of 0f1e-2d3c-4b5a-6978, 1-2: name one of these'),
+      stderr: expect.stringContaining(
+        `may be any of ${print}, ${fingerprint(idOf('twin'))}: name one of these`,
+      ),
     })
     expect(orders()).toEqual([])
   })
@@ -202,5 +205,27 @@ describe('a new secret', () => {
 
   it('can be asked for later', async () => {
     expect(await agent.run('token', 'show')).toEqual({ code: 0, stdout: `${token}\n`, stderr: '' })
+  })
+})
+
+describe('the addresses of a banned node', () => {
+  beforeEach(() => {
+    access = { ...access, banned: [{ nodeId: idOf('h3'), name: 'h3', addresses: ['192.0.2.3'] }] }
+  })
+
+  it('are listed, and freed by name or by address', async () => {
+    expect((await agent.run('access')).stdout).toContain('Blocked addresses: 192.0.2.3 (h3). `muster unblock')
+    expect(await sign('unblock', 'h2')).toMatchObject({ code: 2 })
+    expect(await sign('unblock', '192.0.2.3')).toMatchObject({ code: 0, stderr: '192.0.2.3: unblocked\n' })
+    expect(orders()).toMatchObject([{ kind: 'access', admission: 'voucher', unblocked: [idOf('h3')] }])
+  })
+})
+
+describe('an operator key', () => {
+  it('cannot remove itself: the other one may be a typing error', async () => {
+    expect(await sign('operator', 'add', 'ab'.repeat(32))).toMatchObject({ code: 0 })
+    const { code, stderr } = await sign('operator', 'remove', key)
+    expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('ERR_OPERATOR_SELF') })
+    expect(orders()).toHaveLength(1)
   })
 })

@@ -1,18 +1,24 @@
-import { createHash } from 'node:crypto'
-import { newSecret, signedBytes, tokenPrimitives } from '../../components/keys.ts'
+import { digest, newSecret, tokenPrimitives } from '../../components/keys.ts'
 import { newVoucher } from '../../components/vouchers.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
+import { accessSettingsOf } from '../../core/model/access.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { Statement } from '../../core/model/statement.ts'
+import { fingerprintOf } from '../../core/node/outside.ts'
 import { keysOf, rotated } from '../../core/token/key-schedule.ts'
 import { formatToken, parseToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
 import { MusterError } from '../../errors.ts'
 import type { KeyFile } from './operator.ts'
-import { signedOrder } from './operator.ts'
+import { signedOrder, signedSettings } from './operator.ts'
 import type { AccessResource, OrderRequest } from './resources.ts'
 
 // The operator's orders about who may come in. They are signed where the operator is.
+
+/** The fingerprint of a node, computed here: a node that reports one could attach it to any id. */
+export function fingerprint(nodeId: NodeId): string {
+  return fingerprintOf(nodeId, { digest })
+}
 
 /** Lets a machine in. */
 export function admitOrder(key: KeyFile, present: AccessResource, subject: NodeId): Promise<OrderRequest> {
@@ -45,16 +51,19 @@ export function accessOrder(
   present: AccessResource,
   change: Partial<AccessSettings>,
 ): Promise<OrderRequest> {
-  const { admission, operators, secret, serial } = present
-  return signed(key, present, {
-    kind: 'access',
-    ...about(present),
-    serial: serial + 1,
-    admission,
-    operators,
-    secret,
-    ...change,
-  })
+  const { serial, applied, operators } = present
+  const settings = { kind: 'access', serial, ...accessSettingsOf(present) } as const
+  return signedSettings(
+    key,
+    { operatorKey: operators[0] ?? 'none', operators },
+    {
+      kind: 'access',
+      ...about(present),
+      serial: serial + 1,
+      ...accessSettingsOf({ ...settings, ...change }),
+    },
+    { ...present, settings, isPending: serial > applied },
+  )
 }
 
 /** An order for a new secret, and the token that has it. */
@@ -67,13 +76,14 @@ export interface Rotation {
 export async function rotation(key: KeyFile, present: AccessResource, token: string): Promise<Rotation> {
   const secret = newSecret()
   const hex = Buffer.from(secret).toString('hex')
-  const digest = createHash('sha256')
-    .update(signedBytes('muster/secret/1', { secret: hex }))
-    .digest('hex')
-  const order = await accessOrder(key, present, { secret: digest })
+  const before = tokenOf(token)
+  // New nodes trust the key in their token, and only the operator keys are checked against the cluster.
+  const { publicKey } = await key.open(present.operators)
+  const operatorKey = present.operators.includes(before.operatorKey) ? before.operatorKey : publicKey
+  const order = await accessOrder(key, present, { secret: digest('muster/secret/1', { secret: hex }) })
   return {
     order: { ...order, secret: hex },
-    token: formatToken(rotated(tokenOf(token), secret, tokenPrimitives), tokenPrimitives),
+    token: formatToken(rotated({ ...before, operatorKey }, secret, tokenPrimitives), tokenPrimitives),
   }
 }
 

@@ -9,6 +9,7 @@ import {
 import { encodeCanonical } from '../../core/model/codec.ts'
 import type { BootstrapSetting, ClusterSpec } from '../../core/model/spec.ts'
 import { defaultSpec } from '../../core/model/spec.ts'
+import type { Settings, SettingsRequest } from '../../core/model/settings.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type {
   KeepStatement,
@@ -24,6 +25,7 @@ import type { NetworkToken, TokenSummary } from '../../core/token/token.ts'
 import { summarize } from '../../core/token/token.ts'
 import { MusterError } from '../../errors.ts'
 import type { IdentityResource, MemberItem, OrderRequest, SpecResource } from './resources.ts'
+import { basesOf, type ReportedSettings } from './settings-request.ts'
 
 export type { OperatorKey } from '../../components/keys.ts'
 export { changePassphrase, newOperatorKey, readOperatorKey, writeOperatorKey } from '../../components/keys.ts'
@@ -94,7 +96,13 @@ export async function specOrder(
     serial: newestSerial(present) + 1,
     spec,
   }
-  return signedOrder(key, present, statement)
+  const { ordered } = present
+  const settings = {
+    kind: 'spec',
+    serial: newestSerial(present),
+    spec: ordered?.spec ?? present.spec,
+  } as const
+  return signedSettings(key, present, statement, { ...present, settings, isPending: Boolean(ordered) })
 }
 
 /** An order that a node keeps its key, valid for this start of its agent. Throws ERR_OPERATOR_KEY. */
@@ -141,14 +149,23 @@ export function operatorsOf({ operatorKey, operators = [operatorKey] }: Operator
   return operators.filter((key) => key !== 'none')
 }
 
+export type ReviewRequest = (request: SettingsRequest, reported: Settings, signer: string) => Promise<void>
+
 /** The file of an operator key. Asks for its passphrase at most once, however many orders the key signs. */
 export class KeyFile {
   readonly path: string
   readonly #passphrase: () => Promise<string>
+  /** Shows the operator a request that is not bound to the reported settings, before it is signed. Throws to refuse it. */
+  readonly review: ReviewRequest
   #key: Promise<OperatorKey> | undefined
 
   /** @param passphrase asks for the passphrase; not called for a key without one */
-  constructor(path: string, passphrase: () => Promise<string>) {
+  constructor(
+    path: string,
+    passphrase: () => Promise<string>,
+    review: ReviewRequest = async () => undefined,
+  ) {
+    this.review = review
     this.path = path
     this.#passphrase = passphrase
   }
@@ -175,10 +192,27 @@ export async function signedOrder(
   present: Operators,
   statement: Statement,
 ): Promise<OrderRequest> {
-  const file = typeof key === 'string' ? new KeyFile(key, () => noPassphrase(key)) : key
-  const { privateKeyText } = await file.open(operatorsOf(present))
+  const { privateKeyText } = await keyFileOf(key).open(operatorsOf(present))
   const signed: SignedStatement = { statement, ...signOrder(privateKeyText, statement) }
   return { signed: Buffer.from(encodeCanonical(signed)).toString('hex') }
+}
+
+/** Signs a request that changes settings: bound to those that the node reported, or else after the operator has seen it. */
+export async function signedSettings(
+  key: string | KeyFile,
+  present: Operators,
+  request: SettingsRequest,
+  reported: ReportedSettings,
+): Promise<OrderRequest> {
+  const file = keyFileOf(key)
+  const { privateKeyText, publicKey } = await file.open(operatorsOf(present))
+  const bases = basesOf(reported, privateKeyText)
+  if (bases === undefined) await file.review(request, reported.settings, publicKey)
+  return signedOrder(file, present, bases === undefined ? request : { ...request, bases })
+}
+
+function keyFileOf(key: string | KeyFile): KeyFile {
+  return typeof key === 'string' ? new KeyFile(key, () => noPassphrase(key)) : key
 }
 
 function noPassphrase(path: string): Promise<string> {

@@ -2,7 +2,7 @@ import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
 import { isRunning } from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import type { KeyFile } from './operator.ts'
-import { signedOrder } from './operator.ts'
+import { signedSettings } from './operator.ts'
 import type { OrderRequest, RolloutResource } from './resources.ts'
 
 // The operator's orders about a roll-out. An order always holds the whole wish, so each begins with the one before: who
@@ -16,7 +16,7 @@ export function rolloutOrder(
 ): Promise<OrderRequest> {
   const { networkId, epoch, clusterId, generation, serial, operators } = present
   const { image, config, pace, isPaused, without } = { ...present, ...change }
-  return signedOrder(
+  return signedSettings(
     key,
     { operatorKey: operators[0] ?? 'none', operators },
     {
@@ -32,6 +32,7 @@ export function rolloutOrder(
       isPaused,
       without: [...new Set(without)],
     },
+    { ...present, settings: { ...present, kind: 'rollout' }, isPending: serial > present.applied },
   )
 }
 

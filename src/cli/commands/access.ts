@@ -7,16 +7,17 @@ import type {
   OrderResource,
   TokenResource,
 } from '../../agent/api/resources.ts'
-import { whyOutside } from '../../core/status/admission.ts'
-import { formatAge } from '../../core/status/phrases.ts'
+import { sortedIds } from '../../core/model/ids.ts'
+import { MusterError } from '../../errors.ts'
 import { readSavedText } from '../../saved-text.ts'
-import { formatTable, type TableView } from '../../table.ts'
 import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { requireOperatorKey, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
+import { confirm, showNodes } from '../review.ts'
 import { tellExposure } from '../tell-exposure.ts'
+import { accessText } from './access-text.ts'
 import { noMajorityText } from './no-majority.ts'
 
 const orderFlags = { ...signingFlags, ...agentFlags }
@@ -49,10 +50,14 @@ lists those that wait). Compare the fingerprint: anybody with the token can have
     flags: orderFlags,
     examples: ['muster admit 12ab-34cd-56ef-7890 --key muster-operator.key'],
     run: async (invocation) => {
-      const { admitOrder } = await import('../../agent/api/admission.ts')
+      const { admitOrder, fingerprint } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       // Check all names before anybody is let in.
-      const subjects = invocation.words.map((wanted) => guestOf(wanted, present))
+      const subjects = invocation.words.map((wanted) =>
+        guestOf(wanted, present, fingerprint, '`muster access` lists those that wait'),
+      )
+      if (await showNodes(invocation, 'The request admits:', named(invocation, subjects)))
+        await confirm(invocation)
       const { stderr } = invocation.terminal
       for (const [index, subject] of subjects.entries()) {
         await post(invocation, await admitOrder(key, present, subject))
@@ -75,22 +80,55 @@ their keys. A stolen machine knows the token, and perhaps a voucher: unless you 
     },
     examples: ['muster ban edge-3 --key muster-operator.key'],
     run: async (invocation) => {
-      const { banOrder } = await import('../../agent/api/admission.ts')
+      const { banOrder, fingerprint } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       const { items } = await ask<MemberList>(invocation, '/v1/members')
-      const subjects = invocation.words.map((wanted) => memberOf(wanted, items))
+      const subjects = invocation.words.map(
+        (wanted) =>
+          memberOf(wanted, items) ??
+          guestOf(wanted, present, fingerprint, '`muster get members` and `muster access` list them'),
+      )
+      await showNodes(invocation, 'The request bans:', named(invocation, subjects))
       await post(invocation, await banOrder(key, present, subjects, invocation.flags.isSet('force')))
       const { stderr } = invocation.terminal
       const isOut = await carriedOut(invocation, ({ banned }) =>
         subjects.every((id) => banned.some(({ nodeId }) => nodeId === id)),
       )
       stderr.write(isOut ? `${invocation.words.join(', ')}: cut off\n` : 'the order was taken\n')
+      const isServer = items.some(({ nodeId, role }) => role === 'control-plane' && subjects.includes(nodeId))
+      const hasSpare = items.some(
+        ({ nodeId, role, liveness }) =>
+          role === 'worker' && liveness === 'alive' && !subjects.includes(nodeId),
+      )
+      if (isServer && !hasSpare)
+        stderr.write('No worker can replace this server, and etcd counts it as down. Add a machine soon.\n')
       const knows = { open: 'the token', voucher: 'the token and perhaps a voucher', approve: undefined }
-      const known = knows[present.admission]
+      const known = knows[(present.inForce ?? present).admission]
       if (known !== undefined)
         stderr.write(
           `Whoever has the machine has ${known}, and can come back with a new key. \`muster token rotate\` ends that.\n`,
         )
+    },
+  },
+  {
+    path: ['unblock'],
+    subject: 'agent',
+    summary: 'Let the addresses of a banned node reach the cluster again',
+    description: `A ban also blocks the addresses that the node had, and DHCP may give them to another computer. NODE is the name or
+the id of a banned node, or one of its addresses (\`muster access\` lists them). The node itself stays banned.`,
+    positionals: [{ name: 'NODE', rest: true }],
+    flags: orderFlags,
+    examples: ['muster unblock edge-3 --key muster-operator.key'],
+    run: async (invocation) => {
+      const { accessOrder } = await import('../../agent/api/admission.ts')
+      const { key, present } = await begin(invocation)
+      const nodes = invocation.words.flatMap((name) =>
+        bannedOf(name, present).map((nodeId) => ({ name, nodeId })),
+      )
+      await showNodes(invocation, 'The request unblocks the addresses of:', nodes)
+      const unblocked = sortedIds([...(present.unblocked ?? []), ...nodes.map(({ nodeId }) => nodeId)])
+      await post(invocation, await accessOrder(key, present, { unblocked }))
+      await awaitOrder(invocation, present, `${invocation.words.join(', ')}: unblocked`)
     },
   },
   {
@@ -180,7 +218,7 @@ function operatorCommand(verb: 'add' | 'remove'): Command {
       : 'Take the right to sign orders from a key that is lost or known to others',
     description: isAdded
       ? 'KEY is the file of a key, or its public half (`muster key show`).'
-      : 'KEY is the beginning that `muster access` shows, or the file of the key.',
+      : 'KEY is the beginning that `muster access` shows, or the file of the key. Another key must sign: that proves that you\nstill have one.',
     positionals: [{ name: 'KEY' }],
     flags: orderFlags,
     examples: [
@@ -198,6 +236,9 @@ function operatorCommand(verb: 'add' | 'remove'): Command {
       if (!isAdded && others.length === present.operators.length)
         throw usage(`${word} is no key that may sign: see \`muster access\``)
       if (operators.length === 0) throw usage('this is the only key: add another one first')
+      // A mistyped `operator add` leaves a key that nobody has. Only a signature proves that a remaining key exists.
+      if (!operators.includes((await key.open(present.operators)).publicKey))
+        throw new MusterError('ERR_OPERATOR_SELF', { key: subject.slice(0, 12) })
       await post(invocation, await accessOrder(key, present, { operators }))
       await awaitOrder(invocation, present, `${operators.length} key(s) may sign orders`)
       if (isAdded) return
@@ -224,8 +265,16 @@ async function admitMembers(invocation: Invocation, present: AccessResource): Pr
   const { admitOrder } = await import('../../agent/api/admission.ts')
   const key = await requireOperatorKey(invocation)
   const { items } = await ask<MemberList>(invocation, '/v1/members')
-  for (const { nodeId, role } of items)
-    if (role !== '') await post(invocation, await admitOrder(key, present, nodeId))
+  const members = items.filter(({ role, liveness }) => role !== '' && liveness !== 'left')
+  if (
+    await showNodes(
+      invocation,
+      'The request admits the nodes of the cluster, as this node reports them:',
+      members.map(({ nodeId, name, role }) => ({ nodeId, name: `${name} (${role})` })),
+    )
+  )
+    await confirm(invocation)
+  for (const { nodeId } of members) await post(invocation, await admitOrder(key, present, nodeId))
 }
 
 async function newVoucher(invocation: Invocation): Promise<void> {
@@ -272,11 +321,17 @@ async function publicKeyOf(word: string): Promise<string> {
 }
 
 /** A machine outside by its fingerprint, hostname or id. Throws ERR_USAGE. */
-function guestOf(wanted: string, { guests, self }: AccessResource): string {
-  const known = [...guests, self].filter(
+function guestOf(
+  wanted: string,
+  { guests, self }: AccessResource,
+  fingerprintOf: (id: string) => string,
+  hint: string,
+): string {
+  const machines = [...guests, self].map((one) => ({ ...one, fingerprint: fingerprintOf(one.nodeId) }))
+  const known = machines.filter(
     ({ nodeId, hostname, fingerprint }) =>
       fingerprint === wanted ||
-      hostname === wanted ||
+      (isName(wanted) && hostname === wanted) ||
       nodeId === wanted ||
       (wanted.length >= 6 && nodeId.endsWith(wanted)),
   )
@@ -287,21 +342,40 @@ function guestOf(wanted: string, { guests, self }: AccessResource): string {
     )
   if (first !== undefined) return first.nodeId
   if (/^[1-9A-HJ-NP-Za-km-z]{32,64}$/.test(wanted)) return wanted
-  throw usage(`no machine ${wanted} waits here: \`muster access\` lists them; its whole id works everywhere`)
+  throw usage(`no machine ${wanted} is known: ${hint}; its whole id works everywhere`)
+}
+
+/** Whether a word is neither a fingerprint nor an id. A machine could choose those of another one as its hostname. */
+function isName(word: string): boolean {
+  return !/^([0-9a-f]{4}(-[0-9a-f]{4}){3}|12D3KooW\w{44})$/.test(word)
+}
+
+/** The words of the command line, each with the node that it stands for. */
+function named({ words }: Invocation, ids: readonly string[]): Parameters<typeof showNodes>[2] {
+  return ids.map((nodeId, index) => ({ name: words[index] ?? '', nodeId }))
+}
+
+/** The banned nodes with this name, id or address. Throws ERR_USAGE. */
+function bannedOf(wanted: string, { banned }: AccessResource): readonly string[] {
+  const found = banned.filter(({ nodeId, name, addresses = [] }) =>
+    [nodeId, name, ...addresses].includes(wanted),
+  )
+  if (found.length === 0)
+    throw usage(`${wanted} is no banned node and no blocked address: see \`muster access\``)
+  return found.map(({ nodeId }) => nodeId)
 }
 
 /** A machine of the cluster by its name, hostname or id. Throws ERR_USAGE. */
-function memberOf(wanted: string, members: MemberList['items']): string {
-  const named = members.filter(({ name }) => name === wanted)
+function memberOf(wanted: string, members: MemberList['items']): string | undefined {
+  const exact = members.filter(({ name, nodeId }) => nodeId === wanted || (isName(wanted) && name === wanted))
   const found =
-    named.length > 0
-      ? named
+    exact.length > 0 || !isName(wanted)
+      ? exact
       : members.filter(
           ({ nodeId, hostname }) => hostname === wanted || (wanted.length >= 6 && nodeId.endsWith(wanted)),
         )
   if (found.length > 1) throw usage(`${wanted} may be any of ${found.map(({ nodeId }) => nodeId).join(', ')}`)
-  if (found[0] === undefined) throw usage(`no machine ${wanted} is known: see \`muster get members\``)
-  return found[0].nodeId
+  return found[0]?.nodeId
 }
 
 async function post(invocation: Invocation, body: OrderRequest): Promise<OrderResource> {
@@ -311,7 +385,7 @@ async function post(invocation: Invocation, body: OrderRequest): Promise<OrderRe
 }
 
 async function awaitOrder(invocation: Invocation, before: AccessResource, done: string): Promise<void> {
-  const isDone = await carriedOut(invocation, ({ applied }) => applied > before.applied)
+  const isDone = await carriedOut(invocation, ({ applied }) => applied > before.serial)
   const pending = 'the voters have the order: it counts from their next plan on'
   invocation.terminal.stderr.write(`${isDone ? done : ((await noMajorityText(invocation)) ?? pending)}\n`)
 }
@@ -334,40 +408,4 @@ const nextSteps: Readonly<Record<AccessResource['admission'], string>> = {
   open: 'the token is the key to this site',
   approve: '`muster access` lists the machines that wait, `muster admit` lets them in',
   voucher: '`muster voucher new` makes a voucher for the files of new machines',
-}
-
-const admissions: Readonly<Record<AccessResource['admission'], string>> = {
-  open: 'every machine that has the token',
-  approve: 'machines that the operator lets in',
-  voucher: 'machines that the operator lets in, or that have a voucher',
-}
-
-function accessText(access: AccessResource, view: TableView): string {
-  const { admission, guests, vouchers, banned, operators, now, level, clusterId, self } = access
-  // What it would say of a cluster that it does not belong to is a guess.
-  if (!self.isLetIn)
-    return `This machine is not let in. \`muster admit ${self.fingerprint} --key FILE\` lets it in, here or on a machine of the cluster.\n`
-  const parts = [
-    `Who may join: ${admissions[admission]} (${admission}).`,
-    `Keys that may sign orders: ${operators.length === 0 ? 'none' : operators.map((key) => `${key.slice(0, 12)}…`).join(', ')}.`,
-  ]
-  if (banned.length > 0) parts.push(`Banned: ${banned.map(({ name, nodeId }) => name || nodeId).join(', ')}.`)
-  for (const { machines, used, until } of vouchers)
-    parts.push(`A voucher for ${machines} machines, until ${until.slice(0, 10)}: ${used} came in.`)
-  if (clusterId !== '' && level === 1)
-    parts.push('A machine of the cluster has an older muster: none of this can change before it is upgraded.')
-  const text = `${parts.join('\n')}\n`
-  if (guests.length === 0) return text
-  const table = formatTable(
-    [
-      { title: 'WAITS OUTSIDE', of: (one: AccessResource['guests'][number]) => one.hostname, sorts: true },
-      { title: 'FINGERPRINT', of: ({ fingerprint }) => fingerprint },
-      { title: 'SINCE', of: ({ since }) => formatAge(now - since) },
-      { title: 'WHY', of: ({ fault }) => whyOutside[fault] },
-      { title: 'ID', of: ({ nodeId }) => nodeId },
-    ],
-    guests,
-    view,
-  )
-  return `${text}\n${table}\nDoes the console of the machine show the same fingerprint? \`muster admit FINGERPRINT --key FILE\` lets it in.\n`
 }

@@ -13,6 +13,7 @@ import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'
 import { requireOperatorKey, signingFlags } from '../operator-key.ts'
+import { showNodes } from '../review.ts'
 import { drainFlags, leaveDrained } from './draining.ts'
 import { noMajorityText } from './no-majority.ts'
 import { awaitGoal } from './wait.ts'
@@ -81,6 +82,9 @@ is still there much later. Signed with the operator key.`,
       requireOperator(present)
       const { items, now } = await ask<MemberList>(invocation, '/v1/members')
       const dead = memberOf(invocation.words[0] ?? '', items)
+      await showNodes(invocation, 'The request removes:', [
+        { name: invocation.words[0] ?? '', nodeId: dead.nodeId },
+      ])
       const answer = await signed(invocation, async (key) => {
         const { removeOrder } = await import('../../agent/api/operator.ts')
         return removeOrder(key, present, dead)
@@ -114,6 +118,9 @@ with the operator key; if the token has none, root on this machine decides.`,
         invocation.terminal.stderr.write('the identity of this node is not in doubt\n')
         return
       }
+      await showNodes(invocation, 'The request confirms the identity of:', [
+        { name: 'this node', nodeId: present.nodeId },
+      ])
       const answer =
         present.operatorKey === 'none'
           ? await post(invocation, '/v1/identity/keep', {})
@@ -143,6 +150,11 @@ none, root decides.`,
       const present = await ask<SpecResource>(invocation, '/v1/spec')
       const { items } = await ask<MemberList>(invocation, '/v1/members')
       const ids = wanted.map((text) => idOf(text, items))
+      await showNodes(
+        invocation,
+        'The request leaves out:',
+        ids.map((nodeId, index) => ({ name: wanted[index] ?? '', nodeId })),
+      )
       const answer =
         present.operatorKey === 'none'
           ? await post(invocation, '/v1/start', { without: ids } satisfies StartRequest)
