@@ -52,7 +52,12 @@ ForwardToSyslog=no
     text: `# sshd notes each failed login there, and nothing would ever cut the file, which lies in memory.
 # The first word about a path counts: this file comes before Debian's var.conf in the alphabet.
 L+ /var/log/btmp - - - - /dev/null
-# Debian empties /tmp at boot, possibly after the configuration has written to it. It starts empty anyway.
+`,
+  },
+  {
+    // Replaces the file of Debian: a line in another file would be applied in addition.
+    path: '/usr/lib/tmpfiles.d/tmp.conf',
+    text: `# Debian empties /tmp at boot, possibly after the configuration has written to it. It starts empty anyway.
 d /tmp 1777 root root -
 `,
   },

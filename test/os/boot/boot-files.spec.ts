@@ -1,4 +1,5 @@
 // Proves that a configuration means the same as on Kairos, and that files that the boot had read before are reread.
+import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -129,3 +130,14 @@ it('the image has the kernel parameters that protect-kernel-defaults demands', (
   const demanded = ['kernel.panic = 10', 'kernel.panic_on_oops = 1', 'vm.overcommit_memory = 1']
   expect(text.split('\n')).toEqual(expect.arrayContaining(demanded))
 })
+
+it.skipIf(!existsSync('/usr/bin/systemd-tmpfiles') || process.getuid?.() !== 0)(
+  'systemd-tmpfiles leaves what the configuration wrote to /tmp (skipped without it, or without root)',
+  () => {
+    machine.file('/usr/lib/tmpfiles.d/tmp.conf', 'D /tmp 1777 root root -\n')
+    for (const { path, text } of systemFiles) machine.file(path, text)
+    machine.file('/tmp/setup.sh', 'true')
+    execFileSync('systemd-tmpfiles', [`--root=${machine.root}`, '--remove', '--boot'])
+    expect(machine.read('/tmp/setup.sh')).toBe('true')
+  },
+)

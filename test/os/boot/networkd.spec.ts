@@ -13,13 +13,13 @@ import { DirectoryMachine } from './directory-machine.ts'
 const program = '/lib/systemd/systemd-networkd'
 const lacking = !canNetns ? 'network namespaces need root' : existsSync(program) ? '' : 'no systemd-networkd'
 
-/** As people write it: a name without a number. */
+/** As people write it: a name without a number, and a mode that is for root alone. */
 const site = `#cloud-config
 stages:
   initramfs:
     - files:
         - path: /etc/systemd/network/config.network
-          permissions: 0644
+          permissions: 0600
           content: |
             [Match]
             Name=en*
@@ -76,6 +76,7 @@ it.skipIf(lacking !== '')(
   `a machine with four links${skipNote(lacking)}`,
   async () => {
     const machine = new DirectoryMachine()
+    machine.file('/etc/group', readFileSync('/etc/group', 'utf8'))
     try {
       for (const number of [1, 2]) {
         // The second is the first in the machine.
