@@ -283,7 +283,12 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   [
     'a space in the options of fstab',
     one('/etc/fstab', 'LABEL=a /a ext4 defaults, nofail 0 2'),
-    /^error: not a valid fstab line/,
+    /^warning: the options end/,
+  ],
+  [
+    'an fstab line without a mount point',
+    one('/etc/fstab', 'LABEL=a ext4 defaults'),
+    /^error: not a valid fstab/,
   ],
   [
     'a disk over /var',

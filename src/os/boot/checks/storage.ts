@@ -149,11 +149,10 @@ function checkFstab(file: SiteFile): readonly Fault[] {
   ]
   return parseFstab(file.text ?? '').flatMap(({ line, target, type, backing, fields }) => {
     const form = 'Write `DEVICE MOUNT-POINT TYPE OPTIONS 0 2`, without spaces between the options.'
-    if (
-      type !== 'swap' &&
-      (!target.startsWith('/') || fields.slice(4, 6).some((field) => !/^\d+$/.test(field)))
-    )
+    if (type !== 'swap' && !target.startsWith('/') && target !== 'none')
       return [errorIn(file, line, 'not a valid fstab line: nothing would be mounted', form)]
+    if (fields.slice(4, 6).some((field) => !/^\d+$/.test(field)))
+      return [warningIn(file, line, 'the options end at the first space, and systemd ignores the rest', form)]
     if (backing === 'none' || target === '/') return []
     const hidden =
       own.find((path) => path !== target && isWithin(path, target)) ??
