@@ -1,4 +1,4 @@
-import type { Access } from '../../src/core/model/access.ts'
+import type { AccessSettings } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
@@ -43,7 +43,7 @@ export class AccessFlaws {
   }
 
   #newcomerFlaws(before: ClusterPlan | undefined, after: ClusterPlan): readonly Flaw[] {
-    if (settingsOf(after).admission === 'open') return []
+    if (accessSettings(after).admission === 'open') return []
     const texts: string[] = []
     for (const { nodeId, name } of after.body.assignments) {
       if (before !== undefined && isAssigned(before, nodeId)) continue
@@ -70,11 +70,11 @@ export class AccessFlaws {
 function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
   const flaws: Flaw[] = []
   const { evidence, spec } = after.body
-  const [was, is] = [settingsOf(before), settingsOf(after)]
+  const [was, is] = [accessSettings(before), accessSettings(after)]
   const isOrdered = evidence.some(
     ({ statement }) =>
       statement.kind === 'access' &&
-      sameData([statement.admission, statement.operators, statement.secret], Object.values(is)),
+      sameData(accessSettings(statement), is),
   )
   if (!sameData(was, is) && !isOrdered)
     flaws.push(['S21', `who may come in or order becomes ${JSON.stringify(is)}, and nobody ordered that`])
@@ -104,9 +104,11 @@ function banFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
   return texts.map((text) => ['S20', text])
 }
 
-function settingsOf(plan: ClusterPlan): Pick<Access, 'admission' | 'operators' | 'secret'> {
-  const { admission, secret } = plan.body.access ?? open
-  return { admission, operators: operatorsOf(plan), secret }
+/** The access settings of a plan or a request, in one form. */
+export function accessSettings(of: ClusterPlan | AccessSettings): Required<AccessSettings> {
+  const settings: AccessSettings = 'body' in of ? (of.body.access ?? { ...open, operators: operatorsOf(of) }) : of
+  const { admission, operators, secret, unblocked = [] } = settings
+  return { admission, operators, secret, unblocked }
 }
 
 function isAssigned({ body }: ClusterPlan, id: NodeId): boolean {

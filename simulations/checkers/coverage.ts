@@ -92,6 +92,8 @@ export const coverageNames = [
   'banned node out of the plan',
   'banned server replaced without a spare',
   'new secret everywhere',
+  'request built on a pending one',
+  'both requests applied',
   'image proved itself',
   'image taken back',
   'configuration proved itself',

@@ -76,6 +76,8 @@ const requirements: Partial<Record<Preset, Requirement>> = {
       'former secret ended',
       'guest refused a plan',
       'used up voucher refused',
+      'request built on a pending one',
+      'false plan refused',
       'healed and formed',
     ],
   },

@@ -14,7 +14,7 @@ import type { Flaw, Violations } from './violations.ts'
 const noticedMs = 15_000
 
 /** The operator's settings of a roll-out. */
-function settingsOf(one: Rollout | RolloutStatement | undefined): unknown {
+export function rolloutSettings(one: Rollout | RolloutStatement | undefined): unknown {
   const { image = null, config = null, pace = null, isPaused = false, without = [] } = one ?? {}
   return [image, config, pace, isPaused, without.toSorted()]
 }
@@ -29,7 +29,7 @@ export function rolloutFlaws(before: ClusterPlan, after: ClusterPlan): readonly 
   const { evidence, assignments } = after.body
   const order = evidence.flatMap(({ statement }) => (statement.kind === 'rollout' ? statement : []))[0]
   const flaws: Flaw[] = []
-  if (!sameData(settingsOf(is), settingsOf(order ?? was)))
+  if (!sameData(rolloutSettings(is), rolloutSettings(order ?? was)))
     flaws.push(['S21', 'what is rolled out changes, and nobody ordered that'])
   const words = evidence.flatMap(({ signer, statement }) =>
     statement.kind === 'turn-over' &&

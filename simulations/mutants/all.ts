@@ -9,6 +9,7 @@ import type { Mutant } from './mutant.ts'
 import { plannerMutants } from './planner.ts'
 import { removalMutants } from './removals.ts'
 import { rollOutMutants } from './roll-outs.ts'
+import { settingsMutants } from './settings.ts'
 
 /**
  * Every seeded bug. Four more are not here, since no site shows them: a server is added beside a halted one; a late
@@ -26,4 +27,5 @@ export const mutants: readonly Mutant[] = [
   ...removalMutants,
   ...accessMutants,
   ...rollOutMutants,
+  ...settingsMutants,
 ]

@@ -85,6 +85,8 @@ const classes: Readonly<Record<string, readonly Preset[]>> = {
   previous: ['releases', 'roll-outs'],
   'short-voucher': ['access', 'hostile'],
   'dated-voucher': ['access', 'hostile'],
+  hasty: ['access', 'hostile', 'releases'],
+  conspire: ['access'],
 }
 
 /** What a preset with one purpose is for: all its sites have it. */
@@ -103,9 +105,9 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   liars: { equivocate: 0.4, fewer: 0.5, corrupt: 0.4 },
   crashes: { 'long-death': 0.2 },
   versions: { fewer: 0.5 },
-  releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2 },
+  releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2, hasty: 0.15 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
-  access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, grown: 0.8 },
+  access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }
 
 /** The share of faults that are not in every second site. */
@@ -148,6 +150,8 @@ const rareShare: Readonly<Record<string, number>> = {
   'roll-out': 0.01,
   'short-voucher': 0.3,
   'dated-voucher': 0.3,
+  hasty: 0.03,
+  conspire: 0.1,
 }
 
 /** Which classes of faults a site has (swarm testing). */

@@ -1,5 +1,6 @@
 import type { Random } from '../../src/core/model/random.ts'
 import { stream } from '../kernel/streams.ts'
+import { withConspiracy, withDatedVoucher, withHastyOperator, withShortVoucher } from './access.ts'
 import { beyondPremise } from './beyond-premise.ts'
 import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
@@ -7,7 +8,6 @@ import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
 import { rollOuts, withConfigurations } from './roll-outs.ts'
 import { withPreviousRelease } from './upgrades.ts'
-import { withDatedVoucher, withShortVoucher } from './vouchers.ts'
 
 /** What a plan is made from. */
 export interface GenerateOptions {
@@ -116,6 +116,8 @@ export function generatePlan(options: GenerateOptions): Plan {
     plan = withShortVoucher(plan, draw('short-voucher'))
   if (plan.admission === 'voucher' && has('dated-voucher'))
     plan = withDatedVoucher(plan, draw('dated-voucher'))
+  if (has('hasty')) plan = withHastyOperator(plan, draw('hasty'))
+  if (has('conspire')) plan = withConspiracy(plan, draw('conspire'))
   if (has('grown')) return later(plan, grownMs)
   return preset === 'beyond-premise' ? beyondPremise(plan) : plan
 }
@@ -451,7 +453,7 @@ function unlikeOf(has: (name: string) => boolean, draw: (name: string) => Random
 /** The share of seeds with trials: rare, as their minutes of virtual time cost as much as the rest of a run. */
 const trialShare: Partial<Record<Preset, number>> = { hostile: 0.06, crashes: 0.06, k3s: 0.06, access: 0.1 }
 
-const accessTrials: readonly Trial[] = ['ban', 'new-secret', 'remove-server']
+const accessTrials: readonly Trial[] = ['ban', 'new-secret', 'two-requests', 'remove-server']
 
 /** The machines to heal, and in some seeds a trial that the healed cluster must pass. */
 function afterwards(

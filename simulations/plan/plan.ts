@@ -7,6 +7,8 @@ const ms = z.number().int().min(0)
 const node = z.number().int().min(0)
 const share = z.number().min(0).max(1)
 const range = z.tuple([z.number().min(0), z.number().min(0)])
+/** The operator does not wait until earlier requests about access are applied, and does not repeat this one. */
+const isHasty = z.boolean().optional()
 
 const cut = z.object({
   kind: z.literal('cut'),
@@ -163,9 +165,9 @@ export const faultSchema = z.discriminatedUnion('kind', [
     whom: z.array(z.union([node, z.enum(['leader', 'server', 'initialiser'])])).min(1),
   }),
   /** The operator says who may come in from now on. */
-  z.object({ kind: z.literal('admission'), at: ms, node, admission: z.enum(['open', 'approve', 'voucher']) }),
+  z.object({ kind: z.literal('admission'), at: ms, node, admission: z.enum(['open', 'approve', 'voucher']), isHasty }),
   /** The operator gives the network another secret. */
-  z.object({ kind: z.literal('rotate'), at: ms, node }),
+  z.object({ kind: z.literal('rotate'), at: ms, node, isHasty }),
   /**
    * The operator rolls out an image or a configuration through this machine, or changes what is rolled out: `resume` goes on without the
    * machines on which it failed. `flaws`: what is wrong with it, and where. Not a fault.
@@ -184,7 +186,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     isChecked: z.boolean().optional(),
   }),
   /** The operator replaces its key by a second one. */
-  z.object({ kind: z.literal('replace-key'), at: ms, node }),
+  z.object({ kind: z.literal('replace-key'), at: ms, node, isHasty }),
 ])
 
 /** One fault of a plan. */
@@ -194,8 +196,8 @@ export type Fault = z.infer<typeof faultSchema>
  * What a healed cluster must survive: a time without events (L5), the death of its leader while the operator gives an
  * order (L6, L4), of one server or two (L3), of a server whose successor halts (L3), a power loss of the whole site (S15),
  * a machine that leaves, two servers that leave together, the removal of a dead worker or server, new flags of k3s, a
- * server that somebody deletes from Kubernetes, a reset of the cluster (L3), the ban of a living machine, and another
- * secret while one machine is off (L7).
+ * server that somebody deletes from Kubernetes, a reset of the cluster (L3), the ban of a living machine, another
+ * secret while one machine is off, and a second request about access while the first is pending (L7).
  */
 export const trials = [
   'quiet',
@@ -213,6 +215,7 @@ export const trials = [
   'cluster-reset',
   'ban',
   'new-secret',
+  'two-requests',
 ] as const
 export type Trial = (typeof trials)[number]
 

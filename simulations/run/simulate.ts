@@ -18,6 +18,7 @@ import { Violations } from '../checkers/violations.ts'
 import { restartChecker } from '../checkers/restarts.ts'
 import { releasesChecker } from '../checkers/releases.ts'
 import { rolloutChecker } from '../checkers/roll-outs.ts'
+import { settingsChecker } from '../checkers/settings.ts'
 import { speechChecker } from '../checkers/speech.ts'
 import { stallChecker } from '../checkers/stalls.ts'
 import { successionChecker } from '../checkers/succession.ts'
@@ -83,6 +84,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     namingChecker(getWorld, violations),
     outsiderChecker(getWorld, violations),
     voucherChecker(getWorld, violations, coverage),
+    settingsChecker(getWorld, violations, coverage),
     speechChecker(getWorld, violations),
     releasesChecker(getWorld, violations, coverage),
     memberListChecker(getWorld, violations),

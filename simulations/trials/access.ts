@@ -2,6 +2,7 @@ import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
+import { addressOf } from '../world/endpoint.ts'
 import type { Machine } from '../world/machine.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
@@ -36,7 +37,7 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
   world.gatekeeper.ban([id], asked, absent.length > 0)
   if (!waitUntil(time, cutOffWithinMs, () => world.gatekeeper.banned.has(id))) return notMade
-  const others = site.machines.filter((machine) => machine !== victim && machine.isOn)
+  const others = site.members
   const isCutOff = (): boolean =>
     others.every(
       ({ index, overlay }) =>
@@ -57,7 +58,7 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
     )
   }
   return waitUntil(time, outWithinMs, isOut)
-    ? { kind: 'well', seen: 'banned node out of the plan' }
+    ? addressIsUnblocked(site, time, victim, asked)
     : broken(`a banned node has a vote, a role or a place ${outWithinMs / 1_000} s later`)
 }
 
@@ -101,12 +102,47 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   world.boot(absent)
   const secret = world.gatekeeper.secrets.get(accessOf(site.plan!.body).secret)
   const hasIt = ({ core }: Machine): boolean => core?.view().secrets.join() === secret
-  const members = site.machines.filter(({ id }) => id !== undefined && !world.gatekeeper.banned.has(id))
+  const members = site.members
   if (waitUntil(time, handedOutWithinMs, () => members.every(hasIt)))
     return { kind: 'well', seen: 'new secret everywhere' }
   return broken(
     `a member lacks the new secret, or knows the former one, ${handedOutWithinMs / 1_000} s later`,
   )
+}
+
+/** L7: while most voters are off, the operator replaces its key, and then the secret. Both changes are applied. */
+export function requestsFollowEachOther(site: TrialSite, time: TrialTime): TrialOutcome {
+  const { world, plan } = site
+  const [asked, ...absent] = (plan?.header.voters ?? []).flatMap((voter) => site.holder(voter) ?? [])
+  if (plan === undefined || asked === undefined || absent.length === 0 || levelOf(plan.header) === 1) return notMade
+  const before = accessOf(plan.body).secret
+  for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
+  world.gatekeeper.replaceKey(asked, true)
+  if (!time.advance(time.now() + cutOffWithinMs)) return notMade
+  world.gatekeeper.rotate(asked, true)
+  const areApplied = (): boolean => {
+    const { operators, secret } = accessOf(site.plan!.body)
+    return secret !== before && operators.join() === world.keys.all[1].id
+  }
+  return waitUntil(time, outWithinMs, areApplied)
+    ? { kind: 'well', seen: 'both requests applied' }
+    : broken(`of two requests about access, one is not applied ${outWithinMs / 1_000} s later`)
+}
+
+/** L7: the address of a banned node is blocked until the operator unblocks it. */
+function addressIsUnblocked(site: TrialSite, time: TrialTime, victim: Machine, asked: Machine): TrialOutcome {
+  const blocks = ({ disk }: Machine): boolean => {
+    const barred = disk.document?.values.barred as { readonly addresses: readonly string[] } | undefined
+    return barred?.addresses.some((address) => addressOf(victim.index).includes(`/${address}/`)) === true
+  }
+  if (!blocks(asked)) return broken('the address of a banned node is not blocked')
+  const well = { kind: 'well', seen: 'banned node out of the plan' } as const
+  if (levelOf(site.plan?.header) < 3) return well
+  // Earlier nodes of this machine had the same address.
+  for (const id of accessOf(site.plan!.body).banned) site.world.gatekeeper.unblock(id, asked)
+  return waitUntil(time, outWithinMs, () => !site.members.some(blocks))
+    ? well
+    : broken(`an address is still blocked ${outWithinMs / 1_000} s after the operator freed it`)
 }
 
 function broken(text: string): TrialOutcome {

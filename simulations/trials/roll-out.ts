@@ -35,7 +35,7 @@ export function rollOutEnds(site: TrialSite, time: TrialTime): TrialOutcome {
   const broken = (text: string): TrialOutcome => ({ kind: 'broken', invariant: 'L8', text })
   if (!isQuiet) return broken(`a roll-out goes on for ${endsWithinMs / 1_000} s`)
   const forgotten = releaser.accepted.find(
-    ({ by, order }) => order.serial > (rollout?.serial ?? 0) && site.keeps(by),
+    ({ by, order }) => order.serial > (rollout?.serial ?? 0) && site.keeps(by) && !site.isVoid(order),
   )
   if (forgotten !== undefined)
     return broken(`order ${forgotten.order.serial} about a roll-out was accepted, and not carried out`)

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { changeOf } from '../../src/core/model/plan.ts'
+import type { SettingsRequest } from '../../src/core/model/settings.ts'
 import type { Etcd } from '../world/k3s-parts.ts'
 import type { Machine } from '../world/machine.ts'
 import { isLive, unlikenessOf } from '../world/wishes.ts'
@@ -15,6 +16,11 @@ export class TrialSite {
   constructor(world: World, core: readonly number[]) {
     this.world = world
     this.machines = core.flatMap((index) => world.machines[index] ?? [])
+  }
+
+  /** Those of them that run and are not banned. */
+  get members(): readonly Machine[] {
+    return this.machines.filter(({ id }) => id !== undefined && !this.world.gatekeeper.banned.has(id))
   }
 
   /** The newest certified plan that any of them holds. */
@@ -115,10 +121,18 @@ export class TrialSite {
 
   /** The number of an order that a healed machine has accepted and kept, and that no plan has taken in or overtaken. */
   get forgottenOrder(): number | undefined {
-    const { accepted } = this.world.operator
+    const { operator, keys } = this.world
+    const { accepted } = operator
     const done = this.plan?.body.operatorSerial ?? 0
     const open = [...accepted].filter(([serial]) => serial > done)
-    return open.find(([, id]) => this.keeps(id))?.[0]
+    const isValid = (serial: number): boolean =>
+      [...keys.requests.keys()].every((one) => one.kind !== 'spec' || one.serial !== serial || !this.isVoid(one))
+    return open.find(([serial, id]) => this.keeps(id) && isValid(serial))?.[0]
+  }
+
+  /** Whether the newest plan can never apply this request. */
+  isVoid(request: SettingsRequest): boolean {
+    return this.plan !== undefined && this.world.keys.isVoid(request, this.plan)
   }
 
   /** Whether this node still has the disk with which it accepted an order, and others listen to it. */

@@ -26,6 +26,7 @@ describe('a calm cluster', () => {
     ['cluster-reset', 'reset cluster is whole again'],
     ['ban', 'banned node out of the plan'],
     ['new-secret', 'new secret everywhere'],
+    ['two-requests', 'both requests applied'],
   ])('bears the trial %s', (trial, seen) => {
     const { violations, coverage } = simulate(calm(5, trial)).result
     expect(violations).toEqual([])

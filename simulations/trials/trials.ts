@@ -1,6 +1,6 @@
 import { isUntried } from '../../src/core/planner/spares.ts'
 import type { Trial } from '../plan/plan.ts'
-import { machineIsBanned, secretIsReplaced } from './access.ts'
+import { machineIsBanned, requestsFollowEachOther, secretIsReplaced } from './access.ts'
 import { clusterIsReset, nodeIsDeleted } from './by-hand.ts'
 import { machineIsRemoved, machineLeaves, serversLeave } from './departures.ts'
 import { flagsChange } from './new-flags.ts'
@@ -79,6 +79,8 @@ export function runTrial(trial: Trial, site: TrialSite, time: TrialTime): TrialO
       return machineIsBanned(site, time)
     case 'new-secret':
       return secretIsReplaced(site, time)
+    case 'two-requests':
+      return requestsFollowEachOther(site, time)
   }
 }
 

@@ -1,5 +1,5 @@
-import type { Access, AccessSettings, Admission, Voucher } from '../../src/core/model/access.ts'
-import { accessOf, admitClaim, voucherClaim, writePass } from '../../src/core/model/access.ts'
+import type { AccessSettings, Admission, Voucher } from '../../src/core/model/access.ts'
+import { accessOf, accessSettingsOf, admitClaim, voucherClaim, writePass } from '../../src/core/model/access.ts'
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
@@ -16,6 +16,7 @@ import { makeOperator } from './identity.ts'
 import type { Machine, SiteToken } from './machine.ts'
 import { firstSecret } from './machine.ts'
 import type { OperatorKeys } from './operator-keys.ts'
+import { reportedBy } from './reported.ts'
 import { isLive, signedBy } from './wishes.ts'
 
 /** How often the operator looks at the site. */
@@ -27,7 +28,7 @@ const againMs = 60_000
 /** How long the operator insists on a ban that is refused. */
 const insistsMs = 30_000
 /** Numbers of the requests. */
-const requests = { admit: 2_000_000, access: 2_000_001, ban: 2_000_002 } as const
+const requests = { admit: 2_000_000, access: 2_000_001, ban: 2_000_002, hasty: 2_000_003 } as const
 /** When the voucher of the site was signed: a day before the run. */
 const voucherSignedAt = -86_400_000
 const voucherSerial = serialAt(voucherSignedAt)
@@ -51,7 +52,7 @@ interface Site {
 }
 
 /** A change of the settings: what they should be, by what they are. */
-type Step = (access: Access) => Partial<AccessSettings>
+type Step = (access: AccessSettings) => Partial<AccessSettings>
 
 interface Ban {
   readonly subjects: readonly NodeId[]
@@ -65,6 +66,7 @@ interface Ban {
 /**
  * The operator, as far as it decides who belongs to the site: lets machines in, bans them, replaces the secret and its
  * own key. It gives one order after the other, on any machine that takes it, as people do who look at `muster access`.
+ * A hasty request is given once, on the machine that the plan names, whatever is pending there or elsewhere.
  */
 export class Gatekeeper {
   readonly #keys: OperatorKeys
@@ -88,6 +90,8 @@ export class Gatekeeper {
   readonly banned = new Set<NodeId>()
   /** Every secret that the operator gave to the network, by its digest. */
   readonly secrets = new Map<Hash, string>()
+  /** The settings that the operator meant to change with each request about access, or with those that it builds on. */
+  readonly intents = new Map<string, readonly string[]>()
   /** What the operator writes into the files of machines now. */
   token: SiteToken
 
@@ -127,23 +131,28 @@ export class Gatekeeper {
   }
 
   /** Closes the door of the network, or opens it. */
-  admit(admission: Admission, on: Machine): void {
-    this.#step(on, () => ({ admission }))
+  admit(admission: Admission, on: Machine, isHasty = false): void {
+    this.#step(on, () => ({ admission }), isHasty)
   }
 
   /** Gives the network another secret. */
-  rotate(on: Machine): void {
+  rotate(on: Machine, isHasty = false): void {
     const { plan } = this.#site
     const secret = Buffer.from(seedBytes(plan.seed, `secret/${this.secrets.size}`)).toString('hex')
     const digest = this.#digest(secret)
-    this.#step(on, () => ({ secret: digest }))
+    this.#step(on, () => ({ secret: digest }), isHasty)
   }
 
   /** Lets the second key order as well, and then the first one no more. */
-  replaceKey(on: Machine): void {
-    const [first, second] = this.#keys.all.map(({ id }) => id) as [string, string]
-    this.#step(on, ({ operators }) => ({ operators: [...new Set([...operators, second])].toSorted() }))
-    this.#step(on, ({ operators }) => ({ operators: operators.filter((key) => key !== first) }))
+  replaceKey(on: Machine, isHasty = false): void {
+    const second = this.#keys.all[1].id
+    this.#step(on, ({ operators }) => ({ operators: [...new Set([...operators, second])].toSorted() }), isHasty)
+    this.#step(on, () => ({ operators: [second] }), isHasty)
+  }
+
+  /** Frees the addresses of a banned node. */
+  unblock(id: NodeId, on: Machine): void {
+    this.#step(on, ({ unblocked = [] }) => ({ unblocked: [...new Set([...unblocked, id])].toSorted() }), false)
   }
 
   /** Bans whom these words mean, as far as this machine can say that. */
@@ -184,9 +193,12 @@ export class Gatekeeper {
     for (const id of banned) if (this.ordered.has(id)) this.banned.add(id)
   }
 
-  #step(on: Machine, step: Step): void {
-    this.#desk = on.index
-    this.#steps.push(step)
+  #step(on: Machine, step: Step, isHasty: boolean): void {
+    const plan = planOf(on)
+    if (!isHasty) {
+      this.#desk = on.index
+      this.#steps.push(step)
+    } else if (plan !== undefined && levelOf(plan.header) > 1) this.#request(on, plan, step, requests.hasty)
     this.#watch()
   }
 
@@ -263,26 +275,34 @@ export class Gatekeeper {
   #takeStep(desk: Machine, plan: ClusterPlan): void {
     const [step] = this.#steps
     if (step === undefined) return
-    const access = accessOf(plan.body)
-    const { admission, operators, secret, serial } = access
-    const settings = { admission, operators, secret }
-    const wanted = { ...settings, ...step(access) }
-    if (sameData(wanted, settings)) {
+    const settings = accessSettingsOf(accessOf(plan.body))
+    if (sameData({ ...settings, ...step(settings) }, settings)) {
       this.#steps.shift()
       this.#stepTakenAt = Number.NEGATIVE_INFINITY
       return
     }
-    if (this.#site.timeline.now < this.#stepTakenAt + againMs) return
+    if (this.#site.timeline.now >= this.#stepTakenAt + againMs) this.#request(desk, plan, step, requests.access)
+  }
+
+  /** Signs a change of what this node reports, as the command line does. */
+  #request(desk: Machine, plan: ClusterPlan, step: Step, requestId: number): void {
+    const { settings, pending, binding } = reportedBy(desk, plan, 'access')
+    const change = step(settings)
+    const wanted = accessSettingsOf({ ...settings, ...change })
+    const { secret } = accessOf(plan.body)
     // Newcomers follow only machines that the operator let in, and so do those that know another key.
     if (wanted.admission !== 'open' && wanted.secret === secret)
       for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, desk)
-    const known = this.secrets.get(wanted.secret)
-    this.#give(
-      desk,
-      requests.access,
-      { kind: 'access', ...aboutOf(plan), serial: serial + 1, ...wanted },
-      wanted.secret === secret || known === undefined ? {} : { secret: known },
-    )
+    const known = this.secrets.get(change.secret ?? '')
+    const request = { kind: 'access', ...aboutOf(plan), serial: settings.serial + 1, ...wanted, ...binding } as const
+    const inherited = [pending, request].flatMap((one) => (one && this.intents.get(this.keyOf(one))) ?? [])
+    this.intents.set(this.keyOf(request), [...inherited, ...Object.keys(change)])
+    this.#give(desk, requestId, request, known === undefined || desk.secrets.includes(known) ? {} : { secret: known })
+  }
+
+  /** The key of a request in `intents`. */
+  keyOf(request: Statement): string {
+    return this.firstKey.crypto.digest('muster/order/1', request)
   }
 
   #takeBan(desk: Machine, plan: ClusterPlan): void {
@@ -349,7 +369,8 @@ export class Gatekeeper {
     statement: Statement,
     more: { readonly secret?: string; readonly isForced?: boolean } = {},
   ): void {
-    const signed = signedBy(this.#keyOn(on), statement)
+    const plan = planOf(on)
+    const signed = plan === undefined ? signedBy(this.#key, statement) : this.#keys.sign(plan, statement)
     on.push({ kind: 'request', requestId, request: { kind: 'order', signed, ...more } })
   }
 }

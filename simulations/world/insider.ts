@@ -2,11 +2,14 @@ import { voteClaim } from '../../src/core/consensus/electorate.ts'
 import type { Chain } from '../../src/core/consensus/chain.ts'
 import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
+import { levelOf } from '../../src/core/model/level.ts'
+import { headersPerMessageMax } from '../../src/core/model/limits.ts'
 import type { MemberRecord, SignedRecord } from '../../src/core/model/member.ts'
 import type { Message } from '../../src/core/model/message.ts'
-import type { ClusterPlan, PlanBody } from '../../src/core/model/plan.ts'
-import { planHash } from '../../src/core/model/plan-hash.ts'
+import type { CertifiedPlan, ClusterPlan, PlanBody } from '../../src/core/model/plan.ts'
+import { bodyHash, planHash } from '../../src/core/model/plan-hash.ts'
 import { childPlan } from '../../src/core/planner/draft.ts'
+import { baselineHash, baselineOf } from '../../src/core/planner/provenance.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Identity } from './identity.ts'
@@ -39,7 +42,7 @@ const falseSecret = 'ee'.repeat(32)
 export class Insider {
   readonly #spoils: Spoils
   #invented: readonly SignedRecord[] = []
-  #certified: { readonly under: ClusterPlan; readonly words: Message } | undefined
+  #certified: { readonly under: ClusterPlan; readonly chains: readonly Message[] } | undefined
 
   constructor(spoils: Spoils) {
     this.#spoils = spoils
@@ -99,32 +102,54 @@ export class Insider {
     return [{ kind: 'statement', signed: signedBy(oldKey, order) }]
   }
 
-  /** A plan that no operator has ordered, with the votes of all that conspire, if they are a majority. */
+  /**
+   * A plan that no operator has ordered, and an empty one on top of it, with the votes of all that conspire, if they are a
+   * majority. A peer gets either, so some never see the plan that breaks the rules.
+   */
   #conspired(): readonly Message[] {
-    const { chain, accomplices, self } = this.#spoils
+    const { chain, accomplices, self, random } = this.#spoils
     const held = chain()
     const plan = held?.newest?.plan
     if (held === undefined || plan === undefined) return []
-    if (this.#certified?.under === plan) return [this.#certified.words]
-    const { voters, networkId, epoch } = plan.header
-    const ours = accomplices().filter(({ id }) => voters.includes(id))
-    if (2 * ours.length <= voters.length) return []
-    const forged = childPlan(plan, {}, { ...this.#usurped(plan), evidence: [] }, self.crypto)
-    const { generation, parentHash } = forged.header
+    if (this.#certified?.under !== plan) {
+      const ours = accomplices().filter(({ id }) => plan.header.voters.includes(id))
+      if (2 * ours.length <= plan.header.voters.length) return []
+      if (levelOf(plan.header) < 3 && ours[0]?.id !== self.id) return []
+      const bad = this.#covered(childPlan(plan, {}, { ...this.#usurped(plan), evidence: [] }, self.crypto))
+      const plans = [bad, childPlan(bad, {}, bad.body, self.crypto)].map((one) => this.#certify(one, ours))
+      const links = plans.map(({ plan: { header }, certificate }) => ({ header, certificate }))
+      const chains = plans.map((newest, at): Message => ({
+        kind: 'plan-chain',
+        headers: [...held.headers, ...links.slice(0, at + 1)].slice(-headersPerMessageMax),
+        newest,
+      }))
+      this.#certified = { under: plan, chains }
+    }
+    // Below level 3 a node is safe only if the first plan is the last one that it has refused.
+    return levelOf(plan.header) < 3 ? this.#certified.chains : random.sample(this.#certified.chains, 1)
+  }
+
+  /** Half of the time the plan claims that the cluster always had its settings, so that they need no signature. */
+  #covered(plan: ClusterPlan): ClusterPlan {
+    const { random, self } = this.#spoils
+    if (plan.body.provenance === undefined || random.unit() < 0.5) return plan
+    const baseline = baselineOf(plan.body, self.crypto)
+    const body = { ...plan.body, provenance: { baseline, requests: [] } }
+    const hashes = { baseline: baselineHash(baseline, self.crypto), bodyHash: bodyHash(body, self.crypto) }
+    return { header: { ...plan.header, ...hashes }, body }
+  }
+
+  /** The voters of this plan are those of its parent. */
+  #certify(plan: ClusterPlan, signers: readonly Identity[]): CertifiedPlan {
+    const { self } = this.#spoils
+    const { networkId, epoch, generation, parentHash, voters } = plan.header
     const ballot = { number: 1_000, proposer: self.id }
     const electorate = { networkId, epoch, generation, parentHash, voters }
-    const claim = voteClaim(electorate, planHash(forged.header, self.crypto), ballot, null)
-    const votes = ours
+    const claim = voteClaim(electorate, planHash(plan.header, self.crypto), ballot, null)
+    const votes = signers
       .map(({ id, crypto }) => ({ voter: id, signature: crypto.sign('muster/vote/1', claim) }))
       .toSorted((a, b) => (a.voter < b.voter ? -1 : 1))
-    const certificate = { ballot, terms: null, votes }
-    const words: Message = {
-      kind: 'plan-chain',
-      headers: [{ header: forged.header, certificate }],
-      newest: { plan: forged, certificate },
-    }
-    this.#certified = { under: plan, words }
-    return [words]
+    return { plan, certificate: { ballot, terms: null, votes } }
   }
 
   /** Takes over the cluster: flags of k3s that let everybody in, the right to order, a ban of somebody else, or an image. */
@@ -135,7 +160,8 @@ export class Insider {
     const way = access === undefined ? 0 : random.below(4)
     if (access === undefined || way === 0) {
       const serverArgs = { 'kube-apiserver-arg': ['authorization-mode=AlwaysAllow'] }
-      return { ...body, ...passes, spec: { ...spec, k3s: { ...spec.k3s, serverArgs } } }
+      const operatorSerial = body.operatorSerial + random.below(2)
+      return { ...body, ...passes, operatorSerial, spec: { ...spec, k3s: { ...spec.k3s, serverArgs } } }
     }
     if (way === 3) {
       const id = 'ee'.repeat(32)
@@ -144,8 +170,9 @@ export class Insider {
       const rollout = { ...before, image, serial: before.serial + 1, since: header.generation + 1 }
       return { ...body, ...passes, rollout }
     }
-    const banned = assignments.flatMap(({ nodeId }) => (nodeId === self.id ? [] : nodeId)).slice(0, 1)
-    const taken = way === 1 ? { operators: ['ab'.repeat(32)], serial: access.serial + 1 } : { banned }
+    const victim = assignments.find(({ nodeId }) => nodeId !== self.id && !access.banned.includes(nodeId))
+    const banned = victim && [...access.banned, victim.nodeId].toSorted()
+    const taken = way === 1 || banned === undefined ? { operators: ['ab'.repeat(32)], serial: access.serial + 1 } : { banned }
     return { ...body, ...passes, access: { ...access, ...taken } }
   }
 }

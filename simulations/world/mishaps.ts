@@ -113,13 +113,13 @@ export class Mishaps {
       case 'ban':
         return world.gatekeeper.banWhom(fault.whom, machine)
       case 'admission':
-        return world.gatekeeper.admit(fault.admission, machine)
+        return world.gatekeeper.admit(fault.admission, machine, fault.isHasty)
       case 'rotate':
-        return world.gatekeeper.rotate(machine)
+        return world.gatekeeper.rotate(machine, fault.isHasty)
       case 'roll-out':
         return world.releaser.order(machine, fault)
       case 'replace-key':
-        return world.gatekeeper.replaceKey(machine)
+        return world.gatekeeper.replaceKey(machine, fault.isHasty)
     }
   }
 

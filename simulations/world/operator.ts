@@ -7,7 +7,7 @@ import type { Identity } from './identity.ts'
 import type { Machine } from './machine.ts'
 import type { OperatorKeys } from './operator-keys.ts'
 import type { Order } from './wishes.ts'
-import { signedOrder, signedWithout } from './wishes.ts'
+import { signedWithout } from './wishes.ts'
 
 /** How often the operator asks again, and looks whether a leaver is out of the plan. */
 const lookMs = 2_000
@@ -127,7 +127,8 @@ export class Operator {
   #give(machine: Machine, requestId: number, order: Order): void {
     const plan = machine.core?.glance().chain.newest?.plan
     if (plan === undefined) return
-    const signed = signedOrder(plan, this.#keys.under(plan), order)
+    const { networkId, epoch, clusterId } = plan.header
+    const signed = this.#keys.sign(plan, { ...order, networkId, epoch, clusterId })
     machine.push({ kind: 'request', requestId, request: { kind: 'order', signed } })
   }
 

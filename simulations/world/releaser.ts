@@ -8,8 +8,8 @@ import type { Timeline } from '../kernel/timeline.ts'
 import type { Fault } from '../plan/plan.ts'
 import type { Machine } from './machine.ts'
 import type { OperatorKeys } from './operator-keys.ts'
+import { reportedBy } from './reported.ts'
 import type { Part, Systems } from './systems.ts'
-import { signedBy } from './wishes.ts'
 
 /** How often the operator tries again, and for how long. */
 const againMs = 2_000
@@ -65,7 +65,8 @@ export class Releaser {
 
   #give(machine: Machine, plan: ClusterPlan, change: Partial<RolloutSettings>): RolloutStatement {
     const { networkId, epoch, clusterId, generation } = plan.header
-    const { serial, image, config, pace, isPaused, without } = rolloutOf(plan.body)
+    const { settings, binding } = reportedBy(machine, plan, 'rollout')
+    const { serial, image, config, pace, isPaused, without } = settings
     const order: RolloutStatement = {
       kind: 'rollout',
       networkId,
@@ -79,9 +80,10 @@ export class Releaser {
       isPaused,
       without,
       ...change,
+      ...binding,
     }
     const requestId = firstRequest + this.#given.push(order) - 1
-    const signed = signedBy(this.#keys.under(plan), order)
+    const signed = this.#keys.sign(plan, order)
     machine.push({ kind: 'request', requestId, request: { kind: 'order', signed } })
     return order
   }

@@ -1,7 +1,6 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { BootstrapSetting, ClusterSpec } from '../../src/core/model/spec.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
-import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { SignedStatement, Statement } from '../../src/core/model/statement.ts'
 import type { Plan, Unlike } from '../plan/plan.ts'
 import type { MusterVersion } from '../releases/versions.ts'
@@ -46,12 +45,6 @@ export function isFounder(plan: Plan, index: number): boolean {
 export type Order =
   | { readonly kind: 'spec'; readonly serial: number; readonly spec: ClusterSpec }
   | { readonly kind: 'remove'; readonly subject: NodeId; readonly incarnation: number }
-
-/** The operator's order under this plan. */
-export function signedOrder({ header }: ClusterPlan, operator: Identity, order: Order): SignedStatement {
-  const { epoch, clusterId } = header
-  return signedBy(operator, { ...order, networkId, epoch, clusterId })
-}
 
 /** The operator's order to found the cluster without these nodes. */
 export function signedWithout(

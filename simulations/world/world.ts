@@ -53,6 +53,7 @@ export class World {
   readonly systems: Systems
   readonly releaser: Releaser
   readonly #driver: Driver
+  readonly keys: OperatorKeys
   readonly operator: Operator
   readonly gatekeeper: Gatekeeper
   readonly liars: Liars
@@ -80,6 +81,7 @@ export class World {
     this.#watch = together(watchers)
     this.#makeCore = makeCore
     const keys = new OperatorKeys(plan)
+    this.keys = keys
     this.operator = new Operator(keys, this.timeline, {
       on: (machine) => this.boot(machine),
       off: (machine) => this.powerOff(machine, 'left the cluster', undefined),
