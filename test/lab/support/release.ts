@@ -4,14 +4,20 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const top = fileURLToPath(new URL('../../../', import.meta.url))
-const place = join(top, '.cache/releases/0-1-0')
 
-/** The commit of muster 0.1.0. */
-const commit = 'd977bdf'
+/** The commit of each release. */
+const commits = { '0.1.0': 'd977bdf', '0.2.0': '1df88741' }
 
-/** The source of muster 0.1.0, from the history of this checkout; undefined if that does not reach back so far. */
-export function releasedSource(): string | undefined {
-  const source = join(place, 'source')
+export type Release = keyof typeof commits
+
+function placeOf(release: Release): string {
+  return join(top, '.cache/releases', release.replaceAll('.', '-'))
+}
+
+/** The source of a release, from the history of this checkout; undefined if that does not reach back so far. */
+export function releasedSource(release: Release = '0.1.0'): string | undefined {
+  const commit = commits[release]
+  const source = join(placeOf(release), 'source')
   if (existsSync(source)) return source
   const git = (...words: readonly string[]): Buffer =>
     execFileSync('git', ['-C', top, ...words], { maxBuffer: 2 ** 28, stdio: ['ignore', 'pipe', 'ignore'] })
@@ -30,11 +36,11 @@ export function releasedSource(): string | undefined {
   return source
 }
 
-/** The program of muster 0.1.0; undefined if there is no source of it. */
-export function releasedProgram(): string | undefined {
-  const program = join(place, 'muster.js')
+/** The program of a release; undefined if there is no source of it. */
+export function releasedProgram(release: Release = '0.1.0'): string | undefined {
+  const program = join(placeOf(release), 'muster.js')
   if (existsSync(program)) return program
-  const source = releasedSource()
+  const source = releasedSource(release)
   if (source === undefined) return undefined
   const build = join(source, 'build.ts')
   writeFileSync(
