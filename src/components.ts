@@ -215,6 +215,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         environment: { MUSTER_HOST: host },
         externalIp: config.k3s.externalIp,
         apiFrom: config.k3s.apiFrom,
+        routedFrom: config.k3s.routedFrom,
         serverEnvironment: config.k3s.serverEnvironment,
         agentEnvironment: config.k3s.agentEnvironment,
         delaysShutdown: init.services === 'systemd',

@@ -71,6 +71,8 @@ export interface K3sConfig {
   readonly apiAddress: ApiAddressConfig | undefined
   /** Networks that may reach the API and the kubelet of this machine, besides the cluster; undefined: everybody may. */
   readonly apiFrom: readonly string[] | undefined
+  /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */
+  readonly routedFrom?: readonly string[]
   /** Environment of k3s, on a server and on a worker, without the variables that k3s itself reads (`K3S_…`). */
   readonly serverEnvironment: Readonly<Record<string, string>>
   readonly agentEnvironment: Readonly<Record<string, string>>

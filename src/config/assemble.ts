@@ -7,7 +7,7 @@ import type { BootstrapSetting, ClusterSpec, SpecTimers } from '../core/model/sp
 import { specCodec } from '../core/model/wire.ts'
 import type { AgentConfig, DiscoveryConfig } from './agent-config.ts'
 import { checkApiAddress, readApiAddress } from './api-address.ts'
-import { readApiFrom } from './api-from.ts'
+import { readApiFrom, readRoutedFrom } from './api-from.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { defaults } from './defaults.ts'
 import { readK3sSpec } from './k3s-spec.ts'
@@ -82,6 +82,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       externalIp: readExternalIp(own.k3s?.external_ip, statements),
       apiAddress: apiAddress.config,
       apiFrom: readApiFrom(own.k3s?.api_from, apiAddress.config, spec.k3s, statements),
+      ...readRoutedFrom(own.k3s?.routed_from, statements),
       serverEnvironment: environmentOf(root.k3s?.env),
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },

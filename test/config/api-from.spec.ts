@@ -42,3 +42,13 @@ it.each([
     { severity: 'warning', path: 'muster.k3s.api_from', message: expect.stringContaining(message) },
   ])
 })
+
+it('`routed_from` takes networks and addresses, and nothing else', () => {
+  expect(ofK3s('routed_from: [192.0.2.0/24, "2001:DB8::7"]').config?.k3s.routedFrom).toEqual([
+    '192.0.2.0/24',
+    '2001:db8::7/128',
+  ])
+  expect(ofK3s('routed_from: [members]').diagnostics).toMatchObject([
+    { severity: 'error', path: 'muster.k3s.routed_from.0', message: 'is not a network' },
+  ])
+})

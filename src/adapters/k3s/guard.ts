@@ -1,33 +1,33 @@
-import { parseAddress } from '../../core/addresses/ip.ts'
-import { formatPrefix, parseNetwork } from '../../core/addresses/prefix.ts'
-import { accessKeyOf, apiPort, overlayDeviceName, shortName } from '../../core/k3s/files.ts'
+import { accessKeyOf, shortName } from '../../core/k3s/files.ts'
 import type { AccessRule } from '../../core/k3s/types.ts'
 import type { RunProgram } from '../../core/ports.ts'
 import { MusterError } from '../../errors.ts'
+import type { ApiSources } from './firewall-rules.ts'
+import { forwardRules, inputRules, preroutingRules } from './firewall-rules.ts'
 import type { FirewallWatch } from './firewall-watch.ts'
 
 const table = 'inet muster'
 const chain = `${table} k3s_api`
-/** etcd's client and peer ports. */
-const etcdPorts: readonly number[] = [2379, 2380]
-const kubeletPort = 10_250
-/** Port of flannel's VXLAN. It listens on every device, and its frames are neither encrypted nor signed. */
-const vxlanPort = 8472
-const portsOfK3s = [apiPort, kubeletPort, ...etcdPorts, vxlanPort]
-/** The bridge of this machine's own pods. Traffic of other pods arrives through the overlay. */
-const podBridgeName = 'cni0'
-
-/** Networks that may reach the API and the kubelet of this machine, besides the cluster; undefined: everybody may. */
-export type ApiSources = readonly string[] | undefined
 
 /**
- * Sets the firewall for the API (S14). Until `active`, only this machine, its pods and the team's overlay addresses
- * have access. Afterwards everybody in `from` reaches the API, but etcd only through the overlay. Flannel's VXLAN is
- * always limited to the overlay, and banned machines reach nothing of all this. One nftables chain in the table `muster`,
- * replaced in one transaction. Throws ERR_API_GUARD.
+ * Sets the firewall for k3s (S14). Until `active`, only this machine, its pods and the team's overlay addresses reach
+ * the API. Afterwards everybody in `from` does, but etcd and flannel are open to the overlay alone. Only `routedFrom` is
+ * routed into the cluster's networks, and banned machines reach nothing of all this. The nftables table `muster` is
+ * replaced in one transaction. Resolves with the script that was loaded. Throws ERR_API_GUARD.
  */
-export async function setAccess(exec: RunProgram, rule: AccessRule, from?: ApiSources): Promise<void> {
-  await change(exec, rulesFor(rule, from))
+export async function setAccess(
+  exec: RunProgram,
+  rule: AccessRule,
+  from?: ApiSources,
+  routedFrom: readonly string[] = [],
+): Promise<string> {
+  const load = async (hasFib: boolean): Promise<string> => {
+    const script = rulesFor(rule, from, routedFrom, hasFib)
+    await change(exec, script)
+    return script
+  }
+  // Some vendor kernels lack the module nft_fib_inet, which k3s itself does not need.
+  return load(true).catch(() => load(false))
 }
 
 /** Removes the rules, if there are any. Throws ERR_API_GUARD. */
@@ -41,13 +41,17 @@ async function change(exec: RunProgram, script: string): Promise<void> {
 }
 
 /** `accessKeyOf` the rules in place; empty if there are none for these sources, or if they cannot be read. */
-export async function readAccess(exec: RunProgram, from?: ApiSources): Promise<string> {
+export async function readAccess(
+  exec: RunProgram,
+  from?: ApiSources,
+  routedFrom: readonly string[] = [],
+): Promise<string> {
   const [, key = '', sources] = /comment "access ([\w-]+) from (\w+)"/.exec(await listRules(exec)) ?? []
-  return sources === sourcesKeyOf(from) ? key : ''
+  return sources === sourcesKeyOf(from, routedFrom) ? key : ''
 }
 
-function sourcesKeyOf(from: ApiSources): string {
-  return from === undefined ? 'all' : shortName(from)
+function sourcesKeyOf(from: ApiSources, routedFrom: readonly string[]): string {
+  return `${from === undefined ? 'all' : shortName(from)}${routedFrom.length === 0 ? '' : shortName(routedFrom)}`
 }
 
 /** The chain as nftables shows it; empty if there is none, or if it cannot be read. */
@@ -69,6 +73,7 @@ export interface ApiDoorInit {
   readonly exec: RunProgram
   readonly watch: Pick<FirewallWatch, 'keep' | 'end'>
   readonly from: ApiSources
+  readonly routedFrom?: readonly string[] | undefined
 }
 
 /** The firewall rules, with a cache: they are needed at every look at k3s, and reading them starts a program. */
@@ -84,14 +89,13 @@ export class ApiDoor {
 
   /** Undefined removes all rules, for machines that run no k3s. Throws ERR_API_GUARD. */
   async set(rule: AccessRule | undefined): Promise<void> {
-    const { exec, from, watch } = this.#init
+    const { exec, from, routedFrom, watch } = this.#init
     try {
       if (rule === undefined) {
         await watch.end()
         await removeAccess(exec)
       } else {
-        await setAccess(exec, rule, from)
-        await watch.keep(chain, rulesFor(rule, from))
+        await watch.keep(chain, await setAccess(exec, rule, from, routedFrom))
       }
     } finally {
       this.#sets += 1
@@ -103,7 +107,7 @@ export class ApiDoor {
   async read(): Promise<string> {
     if (this.#known !== undefined && performance.now() < this.#known.untilMs) return this.#known.key
     const sets = this.#sets
-    const key = await readAccess(this.#init.exec, this.#init.from)
+    const key = await readAccess(this.#init.exec, this.#init.from, this.#init.routedFrom)
     if (sets === this.#sets) this.#known = { key, untilMs: performance.now() + accessLastsMs }
     return key
   }
@@ -119,56 +123,25 @@ async function runNft(exec: RunProgram, args: readonly string[], input: string):
 }
 
 /** The nftables script of an access rule. */
-export function rulesFor(rule: AccessRule, from?: ApiSources): string {
-  const { allow, barred } = rule
-  const kubelet = from === undefined ? [] : [kubeletPort]
-  const api = allow === 'all' && from === undefined ? [] : [apiPort]
-  const rules = [
-    'iifname "lo" accept',
-    ...barred
-      .flatMap(ofAddress)
-      .map((source) => `${source} meta l4proto { tcp, udp } th ${to(portsOfK3s)} drop`),
-    `udp dport ${vxlanPort} iifname != "${overlayDeviceName}" drop`,
-    // `tcp dport` matches TCP alone: without this line everything else would run into the drop below.
-    'meta l4proto != tcp accept',
-    `tcp dport != { ${[...etcdPorts, ...api, ...kubelet].join(', ')} } accept`,
-    // k3s' own jobs reach the API by its service address: without it they fail again and again.
-    `iifname "${podBridgeName}" tcp ${to([apiPort, ...kubelet])} accept`,
-    ...(allow === 'all'
-      ? [`iifname "${overlayDeviceName}" accept`]
-      : [
-          `iifname "${overlayDeviceName}" tcp ${to([kubeletPort])} accept`,
-          ...allow.flatMap(ofAddress).map((source) => `${source} accept`),
-        ]),
-    ...(from ?? [])
-      .flatMap(ofNetwork)
-      .map((source) => `${source} tcp ${to([kubeletPort, ...(allow === 'all' ? api : [])])} accept`),
-    `counter drop comment "access ${accessKeyOf(rule)} from ${sourcesKeyOf(from)}"`,
+export function rulesFor(
+  rule: AccessRule,
+  from?: ApiSources,
+  routedFrom: readonly string[] = [],
+  hasFib = true,
+): string {
+  const base = (name: string, hook: string, priority: number, rules: readonly string[]): string[] => [
+    `add chain ${name} { type filter hook ${hook} priority ${priority}; policy accept; }`,
+    ...rules.map((each) => `add rule ${name} ${each}`),
   ]
+  const last = `counter drop comment "access ${accessKeyOf(rule)} from ${sourcesKeyOf(from, routedFrom)}"`
   return [
     `add table ${table}`,
-    `add chain ${chain} { type filter hook input priority -5; policy accept; }`,
-    `flush chain ${chain}`,
-    ...rules.map((each) => `add rule ${chain} ${each}`),
+    `delete table ${table}`,
+    `add table ${table}`,
+    // After connection tracking (-200), before DNAT (-100).
+    ...base(`${table} k3s_routes`, 'prerouting', -110, preroutingRules(rule, routedFrom, hasFib)),
+    ...base(`${table} k3s_forward`, 'forward', -5, forwardRules(rule, from)),
+    ...base(chain, 'input', -5, [...inputRules(rule, from), last]),
     '',
   ].join('\n')
-}
-
-function to(ports: readonly number[]): string {
-  return `dport { ${ports.join(', ')} }`
-}
-
-/**
- * Matches packets from an address. It comes from a plan or a record of others: it is read and written anew, and what is
- * no address matches nothing.
- */
-function ofAddress(text: string): readonly string[] {
-  return parseAddress(text) === undefined ? [] : ofNetwork(text)
-}
-
-function ofNetwork(text: string): readonly string[] {
-  const network = parseNetwork(text)
-  return network === undefined
-    ? []
-    : [`${network.family === 4 ? 'ip' : 'ip6'} saddr ${formatPrefix(network)}`]
 }

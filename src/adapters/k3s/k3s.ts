@@ -60,6 +60,8 @@ export interface K3sInit {
   readonly externalIp?: string
   /** Networks that may reach the API and the kubelet, besides the cluster; undefined or left out: everybody may. */
   readonly apiFrom?: readonly string[] | undefined
+  /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */
+  readonly routedFrom?: readonly string[] | undefined
   /** More environment for the unit: a lab names its host here. */
   readonly environment?: Readonly<Record<string, string>>
   /** Environment that the user set for k3s, by role. */
@@ -117,6 +119,7 @@ class K3sDriver implements Distribution {
       exec: components.exec,
       watch: new FirewallWatch(components.services, init.root),
       from: init.apiFrom,
+      routedFrom: init.routedFrom,
     })
     this.#etcd = new EtcdGateway(this.#layout, this.#loopback)
     this.#storage = new StorageWatch(this.#layout.data, () => this.#etcd.alarms())

@@ -25,6 +25,7 @@ export interface OwnK3sBlock {
   api_address?: string | undefined
   api_interface?: string | undefined
   api_from?: string[] | undefined
+  routed_from?: string[] | undefined
   version?: string | undefined
   cluster_cidr?: string | undefined
   service_cidr?: string | undefined
@@ -164,6 +165,10 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
       'Who may reach the Kubernetes API and the kubelet of this machine, besides the machines of the cluster (`members`) and their pods: networks or addresses. Default: everybody. Only for this machine.',
       ['members', '192.0.2.0/24'],
     ),
+    routed_from: texts(
+      'Networks or addresses that may reach pods, services and overlay addresses by a route through this node. Default: none. NodePorts, hostPorts and load balancers do not need it. Only for this node.',
+      ['192.0.2.0/24'],
+    ),
     version: text(
       'Machines with this version of k3s are preferred as servers; muster installs none.',
       'v1.36.3+k3s1',
@@ -188,7 +193,7 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
   })
   .optional()
   .describe(
-    'Settings of k3s, the same on every machine except `enabled`, `path`, `external_ip`, `api_interface` and `api_from`.',
+    'Settings of k3s, the same on every machine except `enabled`, `path`, `external_ip`, `api_interface`, `api_from` and `routed_from`.',
   )
 
 const timerDescriptions: Readonly<Record<TimerKey, string>> = {

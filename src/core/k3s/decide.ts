@@ -1,6 +1,7 @@
 import { assignmentOf, newServerOf } from '../model/plan.ts'
 import type { K3sDecision, K3sInput } from './decision.ts'
 import { expectedCa, halt, isDirty, isHalt, progress, unitAlive, wait } from './decision.ts'
+import { networksOf } from './networks.ts'
 import type { K3sRecord } from './record.ts'
 import { freshRecord } from './record.ts'
 import { runAssignment } from './run.ts'
@@ -28,11 +29,18 @@ import { offTexts } from './types.ts'
  * so. Data leaves a disk only by the two arrows that clear (S13).
  */
 export function decideK3s(input: K3sInput): K3sDecision {
-  const decision = withdraw(input, refuseStart(input, decideIdle(input)))
+  const decision = withNetworks(input, withdraw(input, refuseStart(input, decideIdle(input))))
   if (!input.busy || decision.steps.length === 0) return decision
   // One step at a time. A new record and new statements belong to a step, so they wait with it. Only secrets that have
   // arrived meanwhile are kept.
   return { ...decision, record: acceptSecrets(input).record, steps: [], say: {} }
+}
+
+/** Every step that sets the firewall names the networks that it protects. */
+function withNetworks({ plan }: K3sInput, decision: K3sDecision): K3sDecision {
+  const [step] = decision.steps
+  if (step?.kind !== 'start' && step?.kind !== 'configure') return decision
+  return { ...decision, steps: [{ ...step, networks: networksOf(plan.body) }] }
 }
 
 /**

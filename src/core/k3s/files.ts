@@ -205,7 +205,7 @@ function makeFingerprint(files: readonly FileIntent[]): string {
 }
 
 /** Raise this when the rules for the same access change: nodes then replace their rules, without a restart. */
-const rulesVersion = 3
+const rulesVersion = 4
 
 /** A short key for an access rule, to see whether the wanted one is in force. */
 export function accessKeyOf({ allow, barred }: AccessRule): string {

@@ -28,11 +28,22 @@ export interface K3sSecrets {
  */
 export type ApiAccess = 'all' | readonly string[]
 
+/** The networks inside a cluster. They never change, so `accessKeyOf` leaves them out. */
+export interface ClusterNetworks {
+  readonly overlay: readonly string[]
+  readonly pods: readonly string[]
+  readonly services: readonly string[]
+  /** What carries the packets of pods. `wireguard`: flannel's, inside the overlay. `other`: a CNI of the user. */
+  readonly podNetwork: 'flannel' | 'wireguard' | 'other'
+}
+
 /** Who may reach k3s on this machine, and who may not. */
 export interface AccessRule {
   readonly allow: ApiAccess
   /** Addresses outside the overlay of machines that the operator banned, sorted: nothing of k3s answers them. */
   readonly barred: readonly string[]
+  /** Closed to packets that are routed through this node from outside. Left out: none. */
+  readonly networks?: ClusterNetworks
 }
 
 /** One thing to do, as data. Every step is idempotent. */
@@ -49,6 +60,7 @@ export type K3sStep =
       readonly files: readonly FileIntent[]
       readonly allow: ApiAccess
       readonly barred: AccessRule['barred']
+      readonly networks?: ClusterNetworks
       readonly restart: boolean
       /** Networks that k3s reaches without a proxy, whatever the environment says. */
       readonly direct: readonly string[]
@@ -60,6 +72,7 @@ export type K3sStep =
       readonly files: readonly FileIntent[]
       readonly allow: ApiAccess
       readonly barred: AccessRule['barred']
+      readonly networks?: ClusterNetworks
     }
   /** Stop the unit and end all pods, because the role has ended. A restart is a `start`, and keeps the pods running. */
   | { readonly kind: 'stop' }

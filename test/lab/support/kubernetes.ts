@@ -17,6 +17,7 @@ export interface KubeObject {
     readonly nodeName?: string
     readonly unschedulable?: boolean
     readonly clusterIP?: string
+    readonly clusterIPs?: readonly string[]
   }
   readonly status?: {
     readonly phase?: string
