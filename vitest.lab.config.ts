@@ -11,9 +11,15 @@ process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 const alone = ['test/lab/discovery.lab.ts', 'test/lab/main-job.lab.ts']
 
 /** With a real k3s only these run, one after another: each fills the machine. */
-const scenarios = ['main-job', 'next-steps', 'departures', 'losses', 'dual-stack', 'api-address'].map(
-  (name) => `test/lab/${name}.lab.ts`,
-)
+const scenarios = [
+  'main-job',
+  'next-steps',
+  'departures',
+  'losses',
+  'dual-stack',
+  'api-address',
+  'outsiders',
+].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
