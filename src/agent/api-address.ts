@@ -14,6 +14,9 @@ const lookIntervalMs = 1_000
 /** How often a machine that does not hold the address asks whether it answers. There may be many machines. */
 const findIntervalMs = { answered: 15_000, silent: 3_000 }
 
+/** Obstacles that are reported also by the server that holds the address. */
+const conflicts: readonly string[] = ['AddressInUse', 'VrrpIdInUse']
+
 /**
  * Has this machine take part in holding the address of the API, from when the cluster is active, and only while the
  * newest plan makes it a server.
@@ -57,8 +60,9 @@ export class ApiAddressKeeper {
   }
 
   async #look(): Promise<void> {
-    const { isActive, isServer } = roleIn(this.#view())
-    if (isActive && isServer) this.#obstacle = await this.#port.takePart()
+    const view = this.#view()
+    const { isActive, isServer } = roleIn(view)
+    if (isActive && isServer) this.#obstacle = await this.#port.takePart(otherServers(view))
     else {
       this.#obstacle = undefined
       await this.#port.giveAway()
@@ -114,6 +118,8 @@ export class ApiAddressKeeper {
         `Run \`muster spec set 'k3s.tlsSan=[${names}]' --key FILE\`.`,
       )
     }
+    if (this.#obstacle !== undefined && conflicts.includes(this.#obstacle.reason))
+      return { type, status: 'false', ...this.#obstacle }
     if (this.#place.kind === 'here') return draft(type, 'true', 'Here', `This server holds ${address}.`)
     const isAnswered = this.#place.kind === 'elsewhere'
     // A server at another place than the address is no fault, as long as others hold it.
@@ -142,12 +148,25 @@ export class ApiAddressKeeper {
   }
 }
 
-function roleIn({ chain, self }: NodeView): { readonly isActive: boolean; readonly isServer: boolean } {
+function roleIn({ chain, self }: Pick<NodeView, 'chain' | 'self'>): {
+  readonly isActive: boolean
+  readonly isServer: boolean
+} {
   const plan = chain.newest?.plan
   return {
     isActive: plan?.header.phase === 'active',
     isServer: plan !== undefined && assignmentOf(plan.body, self)?.role === 'control-plane',
   }
+}
+
+/** The addresses that the other servers announce. */
+function otherServers(view: NodeView): readonly string[] {
+  return view.membership.members
+    .filter(
+      ({ record: { nodeId } }) =>
+        nodeId !== view.self && roleIn({ chain: view.chain, self: nodeId }).isServer,
+    )
+    .flatMap(({ record }) => record.endpoints.flatMap((endpoint) => multiaddrHost(endpoint) ?? []))
 }
 
 function nameOf({ chain }: NodeView, id: string): string {

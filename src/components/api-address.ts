@@ -6,6 +6,7 @@ import { askLocal } from '../adapters/k3s/local-https.ts'
 import type { ApiAddressConfig } from '../config/index.ts'
 import { serverUrl } from '../core/k3s/files.ts'
 import type { ApiAddress, RunProgram, ServiceManager } from '../core/ports.ts'
+import { readIfThere } from '../files.ts'
 
 /** The address that the servers share, held by one whose API answers the administrator. */
 export function sharedApiAddress(
@@ -13,12 +14,21 @@ export function sharedApiAddress(
   config: ApiAddressConfig,
   root: string,
 ): ApiAddress {
-  const api = new KubeApi(layoutUnder(root), '127.0.0.1')
+  const layout = layoutUnder(root)
+  const api = new KubeApi(layout, '127.0.0.1')
+  // The k3s of another site answers /ping too.
+  const answersAt = async (address: string): Promise<boolean> => {
+    const ca =
+      (await readIfThere(join(layout.tls, 'server-ca.crt'))) ??
+      (await readIfThere(join(layout.agent, 'server-ca.crt')))
+    if (ca === undefined) return false
+    return (await askLocal({ url: `${serverUrl(address)}/ping`, ca, isAnyName: true }))?.status === 200
+  }
   return createApiAddress(
     {
       ...components,
       isApiReady: async () => (await api.ask('server', { path: '/readyz' }))?.status === 200,
-      answersAt: async (address) => (await askLocal({ url: `${serverUrl(address)}/ping` }))?.status === 200,
+      answersAt,
     },
     { ...config, directory: join(root, '/run/muster/api-address') },
   )

@@ -1,6 +1,7 @@
 import { parseAddress } from '../core/addresses/ip.ts'
 import { contains, parsePrefix } from '../core/addresses/prefix.ts'
 import type { ClusterSpec } from '../core/model/spec.ts'
+import type { OwnK3sBlock } from './schema/muster.ts'
 import type { Stated, Statements } from './statements.ts'
 import { agreed, stated } from './statements.ts'
 
@@ -11,6 +12,8 @@ export interface ApiAddressConfig {
   readonly bits: number | undefined
   /** The network interface that gets it; undefined: the one whose network the address is in. */
   readonly device: string | undefined
+  /** Id of its VRRP group; left out: derived from the address. */
+  readonly vrrpId?: number
 }
 
 /** What a configuration says about the address. */
@@ -30,18 +33,25 @@ export interface ApiAddressKeys {
 
 /** Reads the address from muster's own keys and from those of Kairos. */
 export function readApiAddress(
-  own: { readonly api_address?: string | undefined; readonly api_interface?: string | undefined } | undefined,
+  own: Pick<OwnK3sBlock, 'api_address' | 'api_interface' | 'api_vrrp_id'> | undefined,
   kairos: ApiAddressKeys,
   statements: Statements,
 ): ApiAddressReading {
   const said = agreed(statements, stated('muster.k3s.api_address', own?.api_address), kairos.address)
   const device = agreed(statements, stated('muster.k3s.api_interface', own?.api_interface), kairos.device)
+  const vrrp = own?.api_vrrp_id === undefined ? {} : { vrrpId: own.api_vrrp_id }
+  if (said === undefined && 'vrrpId' in vrrp)
+    statements.warning(
+      'muster.k3s.api_vrrp_id',
+      'has no effect without `api_address`',
+      'Add `api_address`, or remove this key.',
+    )
   if (said === undefined) return { config: undefined, name: '', path: '' }
   const { path, value } = said
   const [address = '', bitsText] = value.split('/')
   if (parseAddress(address) !== undefined && (bitsText === undefined || parsePrefix(value) !== undefined)) {
     const bits = bitsText === undefined ? undefined : Number(bitsText)
-    return { config: { address, bits, device: device?.value }, name: address, path }
+    return { config: { address, bits, device: device?.value, ...vrrp }, name: address, path }
   }
   if (path === 'muster.k3s.api_address') {
     statements.error(path, 'is not an IP address', "Write a free one of the machines' network: `192.0.2.10`.")

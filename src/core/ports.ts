@@ -220,9 +220,11 @@ export interface ApiAddress {
   readonly address: string
   /**
    * Takes part in holding the address, as long as the API of this machine answers. Call it every second: without these
-   * calls, the address soon goes to another server. Resolves with what prevents this machine from holding it.
+   * calls, the address soon goes to another server. Resolves with what prevents this machine from holding it, or
+   * disturbs it.
+   * @param servers addresses of the other servers, to tell them from other devices that answer for the address
    */
-  takePart(): Promise<ApiAddressObstacle | undefined>
+  takePart(servers?: readonly string[]): Promise<ApiAddressObstacle | undefined>
   /** Gives the address away at once, and takes no part any more. Idempotent. */
   giveAway(): Promise<void>
   find(): Promise<ApiAddressPlace>

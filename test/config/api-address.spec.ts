@@ -9,6 +9,7 @@ const ofK3s = (keys: string): ConfigReading => read(`muster: {k3s: {${keys}}}\n`
 it.each([
   ['api_address: 192.0.2.10', { address: '192.0.2.10', bits: undefined, device: undefined }],
   ['api_address: "fd12::10"', { address: 'fd12::10', bits: undefined, device: undefined }],
+  ['api_address: 192.0.2.10, api_vrrp_id: 77', { address: '192.0.2.10', vrrpId: 77 }],
   ['api_address: 192.0.2.10/24, api_interface: eth1', { address: '192.0.2.10', bits: 24, device: 'eth1' }],
 ])('`%s` is an address, and a name of the API', (keys, apiAddress) => {
   const { config, diagnostics } = ofK3s(keys)

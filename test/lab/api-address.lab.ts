@@ -1,9 +1,10 @@
-// Proves that one server holds the address of the API, that another one takes it within seconds when the first loses its
-// power or its agent, and that nobody holds it without a quorum of etcd. A worker asks there with the administrator's
-// kubeconfig, as kubectl would.
+// Proves that no server takes the address of the API from another device, that one holds it once it is free, that another
+// one takes it within seconds when the first loses its power or its agent, and that nobody holds it without a quorum of
+// etcd. A worker asks there with the administrator's kubeconfig, as kubectl would.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { isAlive } from '../../src/lab/processes.ts'
+import { runInside } from '../../src/lab/namespaces.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { type Said, statuses, timeFactor, until, withLab } from '../support/site.ts'
 import { apiAnswers, apiAddress, holdersOf } from './support/api-address.ts'
@@ -17,6 +18,9 @@ const note = isRoot ? skipNote : ' (SKIPPED: needs root)'
 it.skipIf(isSkipped || !isRoot)(`one address of the API moves between three servers${note}`, async () => {
   const config = labConfig('{expect: 4}', `  k3s: {api_address: ${apiAddress}}\n`)
   await withLab({ name: 'api-address', nodes: 4, config }, async (lab) => {
+    const router = (verb: string): Promise<string> =>
+      runInside({ ...lab.state, groups: [] }, ['ip', 'address', verb, `${apiAddress}/32`, 'dev', 'lab0'])
+    await router('add')
     const awaited = await lab.await('active', { timeoutMs: 240_000 * timeFactor })
     expect(awaited.lacking).toEqual([])
     const roles = await statuses(lab)
@@ -24,6 +28,15 @@ it.skipIf(isSkipped || !isRoot)(`one address of the API moves between three serv
     const [worker = ''] = withRole(roles, 'worker')
     const { stdout: kubeconfig } = await lab.exec(servers[0]!, ['muster', 'kubeconfig'])
     expect(kubeconfig).toContain(`https://${apiAddress}:6443`)
+
+    await allReady(lab)
+    await until(lab, 'the servers say that the router has the address', 30, (said) =>
+      servers.every((host) => said.get(host)?.conditions.some(({ reason }) => reason === 'AddressInUse')),
+    )
+    // keepalived would take it after three advertisement intervals.
+    await sleep(6_000)
+    expect(await holdersOf(lab)).toEqual([])
+    await router('del')
 
     /** Waits until one server holds the address and the worker reaches the API there. */
     const held = async (seconds: number, by: readonly string[]): Promise<string> => {

@@ -88,7 +88,8 @@ describe('three servers without a spare', () => {
     const before = [`${address4} 2379`, `${address4Of(1)} 6443`, ...Object.keys({ ...pods, ...nodePorts })]
     expect(await fromH3()).toEqual(expect.arrayContaining(before))
     const key = join(lab.state.directory, 'operator.key')
-    expect(await lab.exec('h1', ['muster', 'ban', 'h3', '--key', key])).toMatchObject({ code: 0 })
+    const { code, stderr } = await lab.exec('h1', ['muster', 'ban', 'h3', '--key', key])
+    expect(code, stderr).toBe(0)
     await becomes(lab, fromH3, [])
     expect((await kube(lab, 'GET', '/api/v1/nodes')).status).toBe(200)
   })

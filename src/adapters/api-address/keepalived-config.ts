@@ -7,6 +7,8 @@ export interface KeepalivedWishes {
   readonly bits: number | undefined
   /** The network interface. */
   readonly device: string
+  /** Left out: it follows from the address. */
+  readonly vrrpId?: number
   /** Command that succeeds while this machine may hold the address. */
   readonly check: string
 }
@@ -17,7 +19,8 @@ export interface KeepalivedWishes {
  * it is (`nopreempt`). It is not asked for `enable_script_security`: where it mistrusts the owner of the shell, it would
  * leave out the check, and hold the address without it.
  */
-export function keepalivedConfig({ address, bits, device, check }: KeepalivedWishes): string {
+export function keepalivedConfig(wishes: KeepalivedWishes): string {
+  const { address, bits, device, check } = wishes
   return `# Written by muster.
 global_defs {
   vrrp_version 3
@@ -34,7 +37,7 @@ vrrp_instance api {
   state BACKUP
   nopreempt
   interface ${device}
-  virtual_router_id ${routerId(address)}
+  virtual_router_id ${vrrpIdOf(wishes)}
   priority 100
   advert_int 1
   virtual_ipaddress {
@@ -58,9 +61,9 @@ function isSourceOtherwise(address: string, bits: number | undefined): boolean {
 }
 
 /**
- * The number of the group that shares the address, from 1 to 255. It differs for 255 addresses in a row, so that clusters
- * on one link rarely have the same. If they do, keepalived ignores the other one, because its address is another one.
+ * The number of the group that shares the address, from 1 to 255. The default differs for 255 addresses in a row, so that
+ * clusters on one link rarely have the same.
  */
-function routerId(address: string): number {
-  return Number((parseAddress(address)?.value ?? 0n) % 255n) + 1
+export function vrrpIdOf({ address, vrrpId }: Pick<KeepalivedWishes, 'address' | 'vrrpId'>): number {
+  return vrrpId ?? Number((parseAddress(address)?.value ?? 0n) % 255n) + 1
 }

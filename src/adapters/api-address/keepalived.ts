@@ -11,9 +11,12 @@ import type {
   ServiceManager,
 } from '../../core/ports.ts'
 import { errorText } from '../../errors.ts'
+import { findOtherDevice } from './conflict.ts'
 import { deviceFor, placeOf } from './device.ts'
-import { cidrOf, keepalivedConfig } from './keepalived-config.ts'
+import { cidrOf, keepalivedConfig, vrrpIdOf } from './keepalived-config.ts'
 import { addressesBeside } from './neighbours.ts'
+import { inUse, noInterface, notInstalled, notRoot, taken, vrrpIdInUse } from './obstacles.ts'
+import { filterOtherGroups, removeVrrpFilter } from './vrrp-filter.ts'
 
 /** What `createApiAddress` needs. */
 export interface ApiAddressComponents {
@@ -21,7 +24,7 @@ export interface ApiAddressComponents {
   readonly exec: RunProgram
   /** Whether the API of this machine answers, and has read from a majority of etcd. */
   readonly isApiReady: () => Promise<boolean>
-  /** Whether an API answers at this address. */
+  /** Whether an API of this cluster answers at this address. */
   readonly answersAt: (address: string) => Promise<boolean>
 }
 
@@ -30,6 +33,7 @@ export interface ApiAddressInit {
   readonly address: string
   readonly bits: number | undefined
   readonly device: string | undefined
+  readonly vrrpId?: number
   /** For the files of keepalived. They need not survive a reboot. */
   readonly directory: string
 }
@@ -48,10 +52,14 @@ const retryMs = 10_000
 /** How often a service that runs is started again, in case that somebody has stopped it. */
 const restartMs = 30_000
 
+/** Pause between two duplicate address detections, by the result of the last one. */
+const detectMs = { free: 30_000, inUse: 5_000 }
+
 /**
  * Lets keepalived move the address between the servers by VRRP (RFC 5798). keepalived runs as a service and outlives the
  * agent. Each second it compares the uptime of the machine with a limit in the file `until`, which `takePart` moves on
- * while the API answers. So the address also leaves a server whose agent died or hangs.
+ * while the API answers. So the address also leaves a server whose agent died or hangs. The limit is not moved while
+ * a device outside the cluster has the address.
  */
 export function createApiAddress(components: ApiAddressComponents, init: ApiAddressInit): ApiAddress {
   return new Keepalived(components, init)
@@ -61,10 +69,16 @@ class Keepalived implements ApiAddress {
   readonly #components: ApiAddressComponents
   readonly #init: ApiAddressInit
   /** The configuration that keepalived was started with. `away`: it is stopped. Undefined: nobody knows yet. */
-  #started: { readonly text: string; readonly atMs: number } | 'away' | undefined
+  #started: { readonly text: string; readonly device: string; readonly atMs: number } | 'away' | undefined
   #failure: { readonly obstacle: ApiAddressObstacle; readonly untilMs: number } | undefined
   /** Uptime of the machine at the last good answer of the API. */
   #readyAt = Number.NEGATIVE_INFINITY
+  /** The last duplicate address detection. `againAtMs` is infinite while the next one runs. */
+  #detected:
+    | { readonly device: string; conflict: ApiAddressObstacle | undefined; againAtMs: number }
+    | undefined
+  /** Senders of another VRRP group with the same id. */
+  #otherGroup: readonly string[] = []
 
   constructor(components: ApiAddressComponents, init: ApiAddressInit) {
     this.#components = components
@@ -75,14 +89,42 @@ class Keepalived implements ApiAddress {
     return this.#init.address
   }
 
-  async takePart(): Promise<ApiAddressObstacle | undefined> {
+  async takePart(servers: readonly string[] = []): Promise<ApiAddressObstacle | undefined> {
     const obstacle = await this.#run()
     if (obstacle !== undefined) return obstacle
+    const conflict = await this.#conflict(servers)
+    if (conflict !== undefined) {
+      await this.#allowUntil(0)
+      return conflict
+    }
     const askedAt = await uptime()
     const isReady = await this.#components.isApiReady()
     if (isReady) this.#readyAt = askedAt
     await this.#allowUntil(this.#readyAt + (isReady ? silenceSecondsMax : failureSecondsMax))
-    return undefined
+    if (this.#otherGroup.length === 0) return undefined
+    return vrrpIdInUse(this.address, vrrpIdOf(this.#init), this.#otherGroup)
+  }
+
+  /** Detection takes seconds. It is awaited before the address is first taken, and later runs in the background. */
+  async #conflict(servers: readonly string[]): Promise<ApiAddressObstacle | undefined> {
+    if (typeof this.#started !== 'object') return undefined
+    const { address } = this
+    const { device } = this.#started
+    const known = this.#detected?.device === device ? this.#detected : undefined
+    const detected = (this.#detected = known ?? { device, conflict: undefined, againAtMs: 0 })
+    if (performance.now() < detected.againAtMs) return detected.conflict
+    detected.againAtMs = Number.POSITIVE_INFINITY
+    const detect = async (): Promise<void> => {
+      // Without a result, the last one stands.
+      await findOtherDevice(this.#components, { address, device, servers }).then(
+        (mac) => (detected.conflict = mac === undefined ? undefined : inUse(address, device, mac)),
+        () => undefined,
+      )
+      detected.againAtMs = performance.now() + detectMs[detected.conflict === undefined ? 'free' : 'inUse']
+    }
+    const detection = detect()
+    if (known === undefined && placeOf(address, networkInterfaces()) === undefined) await detection
+    return detected.conflict
   }
 
   async giveAway(): Promise<void> {
@@ -92,11 +134,13 @@ class Keepalived implements ApiAddress {
     if (state !== 'absent') {
       await this.#allowUntil(0)
       await services.stop(unit)
+      await removeVrrpFilter(exec)
       // Only a keepalived that was killed leaves its address behind.
       const left = placeOf(this.address, networkInterfaces())
       if (left?.cidr === cidrOf(this.#init)) await exec(['ip', 'addr', 'del', left.cidr, 'dev', left.device])
     }
     this.#started = 'away'
+    this.#detected = undefined
   }
 
   async find(): Promise<ApiAddressPlace> {
@@ -123,8 +167,8 @@ class Keepalived implements ApiAddress {
     if (running?.text === text && performance.now() < running.atMs + restartMs) return undefined
     this.#failure = undefined
     try {
-      const obstacle = await this.#start(text)
-      if (obstacle === undefined) this.#started = { text, atMs: performance.now() }
+      const obstacle = await this.#start(text, device)
+      if (obstacle === undefined) this.#started = { text, device, atMs: performance.now() }
       return obstacle
     } catch (error) {
       const message = `keepalived cannot be started on this server: ${errorText(error)}`
@@ -134,8 +178,8 @@ class Keepalived implements ApiAddress {
     }
   }
 
-  async #start(text: string): Promise<ApiAddressObstacle | undefined> {
-    const { services } = this.#components
+  async #start(text: string, device: string): Promise<ApiAddressObstacle | undefined> {
+    const { services, exec } = this.#components
     const program = findProgram('keepalived')
     if (program === undefined) return notInstalled
     if (await isOrdinaryUser()) return notRoot
@@ -144,6 +188,11 @@ class Keepalived implements ApiAddress {
       return taken(this.address)
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })
     await writeFile(this.#path('check'), checkScript(this.#path('until')))
+    // Senders that were noted for another id are no longer of interest.
+    const before = await readFile(this.#path('keepalived.conf'), 'utf8').catch(() => text)
+    if (before !== text) await removeVrrpFilter(exec)
+    const group = { address: this.address, device, vrrpId: vrrpIdOf(this.#init) }
+    this.#otherGroup = await filterOtherGroups(exec, group)
     await writeFile(this.#path('keepalived.conf'), text)
     await services.start({
       name: unit,
@@ -206,39 +255,4 @@ function findProgram(name: string): string | undefined {
         return false
       }
     })
-}
-
-const notInstalled: ApiAddressObstacle = {
-  reason: 'KeepalivedMissing',
-  message: 'keepalived is not installed on this server, so it cannot hold the address of the API.',
-  hint: 'On Debian: apt install keepalived.',
-}
-
-const notRoot: ApiAddressObstacle = {
-  reason: 'NotRoot',
-  message:
-    'keepalived can watch the API only as root of the machine, so this server cannot hold its address.',
-  hint: 'Run the agent, or the lab that it belongs to, as root.',
-}
-
-function noInterface(address: string, device: string | undefined): ApiAddressObstacle {
-  return device === undefined
-    ? {
-        reason: 'NoInterface',
-        message: `No network interface of this server is in the network of ${address}, the address of the API.`,
-        hint: 'Choose an address of the network in which the servers are, or name the network interface as `muster.k3s.api_interface`.',
-      }
-    : {
-        reason: 'NoInterface',
-        message: `This server has no network interface ${device} with an address, to hold ${address}.`,
-        hint: 'Correct `muster.k3s.api_interface`: `ip addr` lists the interfaces.',
-      }
-}
-
-function taken(address: string): ApiAddressObstacle {
-  return {
-    reason: 'AddressTaken',
-    message: `${address} is this server's own address, so it cannot move to another one.`,
-    hint: 'Choose a free address as `muster.k3s.api_address`, the same on all machines.',
-  }
 }

@@ -19,6 +19,8 @@ export interface LocalRequest {
   readonly cert?: string
   readonly key?: string
   readonly ca?: string
+  /** Accepts a certificate of `ca` whatever names it has. */
+  readonly isAnyName?: true
   /** The header of this name. */
   readonly authorization?: string
 }
@@ -61,6 +63,7 @@ function ask(question: LocalRequest): Promise<LocalAnswer | undefined> {
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
     ...(ca === undefined ? {} : { ca }),
+    ...(question.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
     headers: {
       // Without its length, the body of a DELETE would be taken for another request.
       ...(body === undefined

@@ -24,6 +24,7 @@ export interface OwnK3sBlock {
   external_ip?: string | undefined
   api_address?: string | undefined
   api_interface?: string | undefined
+  api_vrrp_id?: number | undefined
   api_from?: string[] | undefined
   routed_from?: string[] | undefined
   version?: string | undefined
@@ -160,6 +161,11 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
     api_interface: text(
       'The network interface for `api_address`. Default: the one whose network the address is in. Only for this machine.',
       'eth0',
+    ),
+    api_vrrp_id: whole(
+      1,
+      255,
+      'The VRRP id (`virtual_router_id`) for `api_address`. No other VRRP group on the network may use it. Default: derived from the address.',
     ),
     api_from: texts(
       'Who may reach the Kubernetes API and the kubelet of this machine, besides the machines of the cluster (`members`) and their pods: networks or addresses. Default: everybody. Only for this machine.',

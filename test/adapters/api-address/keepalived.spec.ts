@@ -13,6 +13,8 @@ import type { ApiAddress, RunProgram, ServiceUnit } from '../../../src/core/port
 
 vi.mock('node:os', async (original) => ({ ...(await original<typeof os>()), networkInterfaces: vi.fn() }))
 
+vi.mock('node:timers/promises', () => ({ setTimeout: async () => undefined }))
+
 const link = (cidr: string): NetworkInterfaceInfo =>
   ({ address: cidr.split('/')[0], cidr, internal: false }) as NetworkInterfaceInfo
 
@@ -22,6 +24,8 @@ let started: ServiceUnit[] = []
 let stopped = 0
 let serviceState: 'absent' | 'running' = 'absent'
 let isApiReady = true
+let isOurApi = true
+let vrrpSenders = ''
 let ran: string[] = []
 let neighbours: object[] = []
 
@@ -36,6 +40,8 @@ beforeEach(() => {
   stopped = 0
   serviceState = 'absent'
   isApiReady = true
+  isOurApi = true
+  vrrpSenders = ''
   ran = []
   neighbours = []
 })
@@ -47,11 +53,12 @@ afterEach(() => {
 })
 
 const exec: RunProgram = async (argv) => {
+  if (argv[0] === 'nft') return { exitCode: 0, stdout: vrrpSenders, stderr: '' }
   ran.push(argv.join(' '))
   return { exitCode: 0, stdout: JSON.stringify(neighbours), stderr: '' }
 }
 
-function create(init: { address?: string; device?: string } = {}): ApiAddress {
+function create(init: { address?: string; device?: string; vrrpId?: number } = {}): ApiAddress {
   const services = {
     start: async (unit: ServiceUnit) => {
       started.push(unit)
@@ -60,7 +67,7 @@ function create(init: { address?: string; device?: string } = {}): ApiAddress {
     stop: async () => void (stopped += 1),
     state: async (name: string) => ({ name, state: serviceState, pid: undefined, restarts: 0, detail: '' }),
   }
-  const components = { services, exec, isApiReady: async () => isApiReady, answersAt: async () => true }
+  const components = { services, exec, isApiReady: async () => isApiReady, answersAt: async () => isOurApi }
   return createApiAddress(components, {
     address: '192.0.2.10',
     bits: undefined,
@@ -102,6 +109,28 @@ describe('a server', () => {
     isApiReady = false
     await create().takePart()
     expect(mayHold()).toBe(false)
+  })
+
+  it('may not hold it while a device outside the cluster has it', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    neighbours = [{ dst: '192.0.2.10', dev: 'eth0', lladdr: '02:00:00:00:00:fe' }]
+    isOurApi = false
+    const address = create()
+    const message = expect.stringContaining('02:00:00:00:00:fe on eth0')
+    expect(await address.takePart()).toMatchObject({ reason: 'AddressInUse', message })
+    expect(mayHold()).toBe(false)
+    neighbours = []
+    vi.advanceTimersByTime(10_000)
+    await vi.waitFor(async () => expect(await address.takePart()).toBeUndefined())
+    expect(mayHold()).toBe(true)
+  })
+
+  it('uses the VRRP id that is set, and reports another group with that id', async () => {
+    vrrpSenders = 'elements = { 192.0.2.254 timeout 10m expires 9m59s }'
+    const message = expect.stringContaining('(192.0.2.254) uses id 77')
+    expect(await create({ vrrpId: 77 }).takePart()).toMatchObject({ reason: 'VrrpIdInUse', message })
+    expect(readFileSync(join(directory, 'run/keepalived.conf'), 'utf8')).toContain('virtual_router_id 77\n')
+    expect(mayHold()).toBe(true)
   })
 
   it('starts keepalived anew when the address belongs to another network interface', async () => {
