@@ -133,6 +133,7 @@ async function run(
       configAlone({ site: own.site, look: () => look(), startAgain: () => again.abort() })
     const system = new ReleaseKeeper({
       installations,
+      distribution,
       pieces: components.pieces,
       run: components.run,
       node: {

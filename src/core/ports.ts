@@ -141,6 +141,8 @@ export interface Distribution {
   run(step: K3sStep): Promise<K3sStepResult>
   /** Observes the machine, the local API and etcd. Does not throw if one of them is not there yet. */
   observe(): Promise<K3sObservation>
+  /** Before the machine restarts: makes another server the leader of etcd, if this one is. Never throws. */
+  handOver?(): Promise<void>
   /** The administrator's kubeconfig with this server address; undefined if there is none. */
   kubeconfig(serverUrl: string): Promise<string | undefined>
   /** Undefined: there is no working binary. Empty: it has not said its version yet. */

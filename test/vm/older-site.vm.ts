@@ -12,7 +12,7 @@ import { isoOf, versionOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
 import { reached, vmStatuses } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
-import { longestSilence, observers } from './support/observer.ts'
+import { electionSecondsMax, longestSilence, observers } from './support/observer.ts'
 import { releasedSource } from '../lab/support/release.ts'
 import { releasedIso } from './support/released-iso.ts'
 import { becomesGood, readSlots, restart, runningVersion, withMedium } from './support/slots.ts'
@@ -68,6 +68,7 @@ it.skipIf(iso === undefined)(
         process.stdout.write(
           `the order took ${doneAt - orderedAt} s, and etcd was silent for at most ${silence} s\n`,
         )
+        expect(silence).toBeLessThan(electionSecondsMax * timeFactor)
       }
       await withInstalledVms({ name: 'older', nodes: 3, iso: iso ?? '', more }, test, releasedSource())
     } finally {

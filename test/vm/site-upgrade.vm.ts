@@ -11,16 +11,10 @@ import { isoOf, type VariantName, versionOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
 import { reached, vmStatuses, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
-import { longestSilence, observers } from './support/observer.ts'
+import { electionSecondsMax, longestSilence, observers } from './support/observer.ts'
 import { readSlots, runningVersion, withMedium } from './support/slots.ts'
 
 const names = ['m1', 'm2', 'm3']
-
-/**
- * Longest silence of etcd, in seconds: an election, whose time-out is 20 s on emulated machines, and once more if the vote
- * is split.
- */
-const electionSecondsMax = 60
 
 it.skipIf(isSkipped)(
   `one order brings three machines to another image, and a bad one halts by itself${skipNote}`,

@@ -3,7 +3,7 @@ import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/statement.ts'
 import { readIfThere } from '../../files.ts'
 import type { LeaderMove } from './etcd-leader.ts'
-import { moveLeader } from './etcd-leader.ts'
+import { acceptsPeers, moveLeader } from './etcd-leader.ts'
 import type { K3sLayout } from './layout.ts'
 import type { LocalAnswer } from './local-https.ts'
 import { askLocal } from './local-https.ts'
@@ -42,6 +42,24 @@ export class EtcdGateway {
   async alarms(): Promise<readonly EtcdAlarm[] | undefined> {
     const status = await this.#status()
     return status === undefined ? undefined : (status.errors ?? []).flatMap(parseAlarm)
+  }
+
+  /**
+   * If this machine's member leads etcd, makes another voter the leader. Call it before a planned restart: otherwise
+   * nothing can be written until etcd elects a new leader. Never throws: a failure costs only that election.
+   */
+  async handOver(): Promise<void> {
+    await this.#handOver().catch(() => undefined)
+  }
+
+  async #handOver(): Promise<void> {
+    const { leader, header } = (await this.#status()) ?? {}
+    if (leader === undefined || leader !== header?.member_id) return
+    const own = BigInt(leader).toString(16)
+    const voters = ((await this.members()) ?? []).filter(({ id, learner }) => id !== own && !learner)
+    // etcd refuses writes while it waits for its successor, so that one must be up. Rejects if none is.
+    const { id } = await Promise.any(voters.map((voter) => acceptsPeers(voter.address).then(() => voter)))
+    await this.#post('/maintenance/transfer-leadership', { targetID: BigInt(`0x${id}`).toString() })
   }
 
   /** Removes a member by its hexadecimal id. Resolves with the reason of a refusal, or undefined once it is gone. */

@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { connect } from 'node:http2'
+import { createConnection } from 'node:net'
 
 /** A change of etcd's leader. */
 export interface LeaderMove {
@@ -39,6 +41,19 @@ export async function moveLeader({ leaderUrl, newLeader, ca, cert, key }: Leader
     call.resume()
     call.end(frameOf(newLeader))
   })
+}
+
+const peerPort = 2380
+const connectTimeoutMs = 2_000
+
+/** Resolves if etcd listens at this address, and rejects otherwise. */
+export async function acceptsPeers(address: string): Promise<void> {
+  const socket = createConnection({ host: address, port: peerPort })
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(connectTimeoutMs) })
+  } finally {
+    socket.destroy()
+  }
 }
 
 /** The gRPC frame of `MoveLeaderRequest { uint64 targetID = 1 }`: not compressed, its length, and the message. */

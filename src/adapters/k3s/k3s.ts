@@ -160,7 +160,10 @@ class K3sDriver implements Distribution {
         const unit = this.#unit(step.role, step.direct)
         const other = step.role === 'agent' ? units.server : units.agent
         await services.stop(other)
-        if (changed || step.restart) await services.stop(unit.name)
+        if (changed || step.restart) {
+          await this.#etcd.handOver()
+          await services.stop(unit.name)
+        }
         if (step.role !== 'agent') await dropAgentBalancer(this.#layout)
         if (!(await this.#isAnythingAlive())) await this.#unpacked.tidy()
         if (this.#init.delaysShutdown === true) await writeKubeletShutdown(this.#layout)
@@ -224,6 +227,7 @@ class K3sDriver implements Distribution {
 
   /** Stops k3s for good, with all its pods. A mere restart is part of `start`. */
   async #stop(): Promise<void> {
+    await this.#etcd.handOver()
     await this.#components.services.stop(units.server)
     await this.#components.services.stop(units.agent)
     await endPods(this.#init.root, Object.values(units))
@@ -327,6 +331,10 @@ class K3sDriver implements Distribution {
     if (state.state !== 'running') return false
     const answer = await askLocal({ url: `http://${this.#loopback}:${kubeletHealthPort}/healthz` })
     return answer?.status === 200
+  }
+
+  handOver(): Promise<void> {
+    return this.#etcd.handOver()
   }
 
   async kubeconfig(serverUrl: string): Promise<string | undefined> {

@@ -3,6 +3,7 @@ import type { Hash } from '../../core/model/ids.ts'
 import type { ReleaseState, SystemIntent, SystemReport } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import type {
+  Distribution,
   Installations,
   Installed,
   MachineSystem,
@@ -47,6 +48,8 @@ export interface ReleaseKeeperInit {
   readonly pieces: PieceExchange
   /** Drains this machine's own node before a restart. */
   readonly node: Pick<OwnNode, 'restart' | 'stay'>
+  /** Hands the lead of etcd to another server before a restart. */
+  readonly distribution?: Pick<Distribution, 'handOver'>
   readonly run: RunProgram
   readonly logger: Logger
   readonly time: Time
@@ -236,6 +239,7 @@ export class ReleaseKeeper implements MachineSystem {
       logger.info({ reason: 'Restarting' }, `starts again with what is rolled out. ${message}`)
       this.#isRestarting = true
       try {
+        if (installations.keepsPods !== true) await this.#init.distribution?.handOver?.()
         await installations.restart(releases)
         return 0
       } catch (error) {

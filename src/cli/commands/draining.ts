@@ -44,8 +44,8 @@ export async function leaveDrained(invocation: Invocation, isAwaited: boolean): 
 }
 
 /**
- * Restarts this machine. Before that, moves its pods to other machines, and prints what that waits for. An agent that
- * does not answer does not keep a machine from its restart. Returns 1 if the command was interrupted.
+ * Restarts this machine. Before that, moves its pods to other machines, prints what that waits for, and hands the lead of
+ * etcd over. An agent that does not answer does not keep a machine from its restart. Returns 1 if the command was interrupted.
  * @param check throws if the machine must not restart now; called before the drain and after it
  */
 export async function restartDrained(
@@ -64,6 +64,8 @@ export async function restartDrained(
     await stay(invocation)
     return 1
   }
+  const { handOverEtcdLead } = await import('../../components/etcd-lead.ts')
+  await handOverEtcdLead(rootOf(invocation))
   const { endWith } = await import('../../os/install/commands.ts')
   await endWith('reboot', rootOf(invocation))
   return 0

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
 import type { Invocation } from '../command.ts'
@@ -19,14 +20,17 @@ export type OlderState =
   /** The machine tried it, and went back. */
   | { readonly kind: 'rejected'; readonly reason: string }
 
-/** The archive lies where there is room; whatever an interrupted try left is written over. */
+/**
+ * The archive lies where there is room; whatever an interrupted try left is written over. It is synced as it arrives:
+ * etcd shares the disk, and would have to wait for the whole of it.
+ */
 const receive = `file=/persist/muster-upgrade.tar
 trap 'rm -f "$file"' EXIT
 trap 'exit 1' HUP INT TERM
 mountpoint -q /persist || { echo "its data partition is not mounted" >&2; exit 1; }
 left=$(df -B1 --output=avail /persist | tail -n1)
 [ "$left" -gt "$1" ] || { echo "there is no room for $1 bytes on /persist" >&2; exit 1; }
-cat >"$file"
+dd of="$file" bs=4M iflag=fullblock oflag=dsync status=none
 [ "$(stat -c %s "$file")" = "$1" ] || { echo "the image did not arrive whole" >&2; exit 1; }
 muster upgrade --source "file:$file"`
 
@@ -37,10 +41,32 @@ muster upgrade --source "file:$file"`
 const restart = `directory=/run/muster-upgrade
 mkdir -p "$directory" && tar -xf - -C "$directory" && muster upgrade --source "dir:$directory" --reboot`
 
-/** The note lets the new image know that pods may come again. A node that a person cordoned gets none. */
+/**
+ * The note lets the new image know that pods may come again. A node that a person cordoned gets none. A pod without a
+ * controller stays, as in any other drain for a restart: kubectl would evict nothing because of it, or with `--force`
+ * delete it permanently. kubectl can leave pods out only by a label.
+ */
 const drain = `[ "$(kubectl get node "$1" -o 'jsonpath={.spec.unschedulable}')" = true ] ||
   kubectl annotate --overwrite node "$1" muster/drained=restart >/dev/null
-kubectl drain "$1" --ignore-daemonsets --delete-emptydir-data --timeout="$2s"`
+bare=$(kubectl get pods --all-namespaces --field-selector "spec.nodeName=$1" \\
+  -o 'jsonpath={range .items[*]}{.metadata.namespace}/{.metadata.name}/{.metadata.ownerReferences[*].controller} {end}' |
+  tr ' ' '\\n' | grep -E '/(false)?$')
+label() {
+  for pod in $bare; do
+    pod=\${pod%/*}
+    kubectl label --overwrite --namespace "\${pod%/*}" pod "\${pod#*/}" "$1" >/dev/null 2>&1
+  done
+}
+label muster/stays=restart
+kubectl drain "$1" --ignore-daemonsets --delete-emptydir-data --pod-selector '!muster/stays' --timeout="$2s"
+code=$?
+label muster/stays-
+exit $code`
+
+/** One request to the JSON gateway of the machine's etcd. */
+const etcd = `cd /var/lib/rancher/k3s/server/tls/etcd &&
+curl --silent --show-error --fail --max-time 30 --noproxy '*' --cacert server-ca.crt --cert client.crt --key client.key \\
+  --data "$2" "https://127.0.0.1:2382/v3/$1"`
 
 const release = `[ "$(kubectl get node "$1" -o 'jsonpath={.metadata.annotations.muster/drained}')" = restart ] || exit 0
 kubectl annotate node "$1" muster/drained- >/dev/null; kubectl uncordon "$1"`
@@ -49,6 +75,20 @@ kubectl annotate node "$1" muster/drained- >/dev/null; kubectl uncordon "$1"`
 const check = `sh -c "$1" || { code=$?; exit $((code == 255 ? 1 : code)); }`
 
 const releaseMsMax = 20_000
+const burstBytes = 64 * 1_024
+
+/** What is read of etcd's answers. Ids are decimal text. */
+interface EtcdStatus {
+  readonly header: { readonly member_id: string }
+  readonly leader?: string
+}
+interface EtcdMembers {
+  readonly members: readonly {
+    readonly ID: string
+    readonly peerURLs: readonly [string]
+    readonly isLearner?: true
+  }[]
+}
 
 /** A machine whose muster takes no part in a roll-out. */
 export class OlderMachine {
@@ -73,17 +113,61 @@ export class OlderMachine {
     return { kind: own.some(({ next }) => next) ? 'staged' : 'lacks' }
   }
 
-  /** Copies an image there, and has it written to the free slot. */
-  async install(image: ImageArchive, onProgress: (share: number) => void): Promise<void> {
+  /** Whether ssh logs in this way. */
+  async isReachable(): Promise<boolean> {
+    try {
+      return (await this.#run('true')).code === 0
+    } catch (error) {
+      if (error instanceof MusterError && error.code === 'ERR_SSH') return false
+      throw error
+    }
+  }
+
+  /** Copies an image there, no faster than `bytesPerSecond`, and has it written to the free slot. */
+  async install(
+    image: ImageArchive,
+    bytesPerSecond: number,
+    onProgress: (share: number) => void,
+  ): Promise<void> {
+    const { signal } = this.#invocation
     const counted = async function* (): AsyncGenerator<Uint8Array> {
       let sent = 0
       for await (const part of image.whole()) {
-        yield part
-        sent += part.byteLength
-        onProgress(sent / image.bytes)
+        for (let at = 0; at < part.byteLength; at += burstBytes) {
+          const burst = part.subarray(at, at + burstBytes)
+          yield burst
+          sent += burst.byteLength
+          onProgress(sent / image.bytes)
+          // After each burst, so that time lost on a busy link is never made up for.
+          if (Number.isFinite(bytesPerSecond))
+            await sleep((1_000 * burst.byteLength) / bytesPerSecond, undefined, { signal })
+        }
       }
     }
     await this.#must(receive, [String(image.bytes)], counted())
+  }
+
+  /**
+   * If this machine leads etcd, hands the lead to the first of these servers that is a voter. Returns why that failed;
+   * empty if it did not.
+   * @param successors overlay addresses
+   */
+  async handOver(successors: readonly string[]): Promise<string> {
+    const ask = async <T>(path: string, body: object): Promise<T> =>
+      JSON.parse((await this.#must(etcd, [path, JSON.stringify(body)])).stdout) as T
+    try {
+      const { leader, header } = await ask<EtcdStatus>('maintenance/status', {})
+      if (leader !== header.member_id) return ''
+      const { members } = await ask<EtcdMembers>('cluster/member/list', {})
+      const [next] = successors.flatMap((address) =>
+        members.filter(({ peerURLs, isLearner }) => !isLearner && new URL(peerURLs[0]).hostname === address),
+      )
+      if (next !== undefined) await ask('maintenance/transfer-leadership', { targetID: next.ID })
+      return ''
+    } catch (error) {
+      if (!(error instanceof MusterError)) throw error
+      return String(error.details['detail'] ?? error.message)
+    }
   }
 
   /** Restarts the machine into the image. Returns why it must wait; undefined: it restarts. */

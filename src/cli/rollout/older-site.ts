@@ -1,7 +1,9 @@
+import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MemberItem, MemberList, StatusResource } from '../../agent/api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { Pace } from '../../core/model/rollout.ts'
+import { multiaddrHost } from '../../core/overlay/path.ts'
 import { awaitedServers, isOpen } from '../../core/planner/outlook.ts'
 import { are, listed } from '../../core/status/phrases.ts'
 import { clockText } from '../../core/status/rollout.ts'
@@ -55,6 +57,10 @@ const patience: Patience = {
   away: 3_600_000,
 }
 const drainSeconds = 300
+/** etcd shares the overlay, and the overlay of 0.1.0 drops its heartbeats when a copy fills it. */
+const overlayBytesPerSecond = 2 * 1_024 * 1_024
+/** Most addresses of a machine that are tried for the copy: each may take 20 s. */
+const lanAddressesMax = 3
 
 const readyPhases: readonly string[] = ['k3s-ready', 'k3s-outdated']
 /** Phases in which a machine has come as far as it will without help. */
@@ -148,16 +154,9 @@ class OlderSite {
         case 'rejected':
           await machine.release(name)
           throw halted(name, state.reason)
-        case 'lacks': {
-          this.#say(`${name} gets image ${version}.`)
-          let told = 0
-          await machine.install(this.#image, (share) => {
-            const percent = Math.floor(share * 4) * 25
-            if (percent > told) this.#say(`${name} has ${percent} % of the image.`)
-            told = percent
-          })
+        case 'lacks':
+          await this.#install(one, machine)
           continue
-        }
         case 'staged':
           if (now - restartedAt < this.#times.goingDown) break
           await this.#restart(one, machine)
@@ -175,6 +174,36 @@ class OlderSite {
       }
       await this.#pause(this.#times.look)
     }
+  }
+
+  /** Copies the image beside the overlay if possible. The host key is known by now, from a login over the overlay. */
+  async #install(one: MemberItem, machine: OlderMachine): Promise<void> {
+    const { name } = one
+    this.#say(`${name} gets image ${this.#image.manifest.version}.`)
+    await this.#handOver(one, machine)
+    let told = 0
+    const onProgress = (share: number): void => {
+      const percent = Math.floor(share * 4) * 25
+      if (percent > told) this.#say(`${name} has ${percent} % of the image.`)
+      told = percent
+    }
+    for (const address of lanAddressesOf(one)) {
+      const direct = this.#reach(one, address)
+      if (await direct.isReachable()) return direct.install(this.#image, Number.POSITIVE_INFINITY, onProgress)
+    }
+    const rate = `${overlayBytesPerSecond / 1_024 ** 2} MiB/s`
+    this.#say(`SSH reaches ${name} only over the overlay, which etcd shares: the copy is limited to ${rate}.`)
+    await machine.install(this.#image, overlayBytesPerSecond, onProgress)
+  }
+
+  /** Moves the lead of etcd away from a server, if possible to one that is upgraded already. */
+  async #handOver({ name, nodeId, role }: MemberItem, machine: OlderMachine): Promise<void> {
+    if (role !== 'control-plane') return
+    const successors = (await this.#see()).machines
+      .filter((one) => one.role === 'control-plane' && one.nodeId !== nodeId && isWell(one))
+      .toSorted((a, b) => b.level - a.level)
+    const fault = await machine.handOver(successors.map(({ address4 }) => address4))
+    if (fault !== '') this.#say(`Could not move the lead of etcd away from ${name}: ${fault}.`)
   }
 
   /** How far a machine is; undefined: it does not answer, which a restart explains. */
@@ -217,6 +246,7 @@ class OlderSite {
           isDrained = true
           continue
         }
+        if (wait === undefined) await this.#handOver(one, machine)
         wait ??= await machine.restart(this.#image)
         if (wait === undefined) break
         this.#say(`${name} is next to restart. It waits: ${wait}.`)
@@ -236,8 +266,6 @@ class OlderSite {
     const { machines, isActive } = await this.#see()
     if (!isActive) return 'the cluster is not active'
     const servers = machines.filter((one) => one.role === 'control-plane')
-    const isWell = ({ liveness, phase }: MemberItem): boolean =>
-      liveness === 'alive' && readyPhases.includes(phase)
     if (role === 'control-plane') {
       const unwell = servers.filter((one) => one.nodeId !== nodeId && !isWell(one)).map((one) => one.nodeId)
       const awaited = awaitedServers(servers.length, unwell, without)
@@ -262,8 +290,8 @@ class OlderSite {
     if (fault !== '') this.#say(`${name} is not drained: ${fault}.`)
   }
 
-  #reach({ name, nodeId, address4 }: MemberItem): OlderMachine {
-    const destination = wayThrough(this.#invocation, { name, nodeId, address: address4 })
+  #reach({ name, nodeId, address4 }: MemberItem, lanAddress?: string): OlderMachine {
+    const destination = wayThrough(this.#invocation, { name, nodeId, address: address4 }, lanAddress)
     return new OlderMachine(destination, this.#invocation)
   }
 
@@ -298,6 +326,19 @@ class OlderSite {
     if (line !== this.#said) this.#invocation.terminal.stderr.write(`${line}\n`)
     this.#said = line
   }
+}
+
+function isWell({ liveness, phase }: MemberItem): boolean {
+  return liveness === 'alive' && readyPhases.includes(phase)
+}
+
+/** The addresses that a machine announces outside the overlay, IPv4 first. They become arguments of ssh. */
+function lanAddressesOf({ endpoints, address4, address6 }: MemberItem): readonly string[] {
+  const hosts = new Set(endpoints.flatMap((endpoint) => multiaddrHost(endpoint) ?? []))
+  return [...hosts]
+    .filter((host) => isIP(host) !== 0 && !/^fe80:|%/i.test(host) && host !== address4 && host !== address6)
+    .toSorted((a, b) => isIP(a) - isIP(b))
+    .slice(0, lanAddressesMax)
 }
 
 function unsettled(names: string): MusterError {

@@ -15,15 +15,18 @@ export interface ClusterMachine {
 /**
  * The way to another machine of the cluster, over its overlay. The machine that a command talks to is in it: with
  * `--host`, ssh goes through that one (as with `ssh -J`), as the same user and with the same settings.
+ * @param lanAddress connects to this address instead. Anybody could have it, so the host key must be known already.
  */
 export function wayThrough(
   { farAgent, flags, terminal: { environment } }: Pick<Invocation, 'farAgent' | 'flags' | 'terminal'>,
-  { name, nodeId, address }: ClusterMachine,
+  { name, nodeId, address: overlayAddress }: ClusterMachine,
+  lanAddress?: string,
 ): Destination {
+  const address = lanAddress ?? overlayAddress
   const key = flags.text('ssh-key')
   const settings = [
     // Only the machine with this identity has this address in the overlay, so its first key is the right one.
-    ['StrictHostKeyChecking', 'accept-new'],
+    ['StrictHostKeyChecking', lanAddress === undefined ? 'accept-new' : 'yes'],
     ['HostKeyAlias', `muster-${nodeId}`],
     ...(key === undefined ? [] : [['IdentityFile', optionValue(key)]]),
     ...(farAgent === undefined
@@ -33,7 +36,7 @@ export function wayThrough(
           ['Port', '22'],
           [
             'ProxyCommand',
-            `ssh -o LogLevel=ERROR -W ${address}:22 ${farAgent.sshArguments.map(quoted).join(' ')}`,
+            `ssh -o LogLevel=ERROR -W ${address.includes(':') ? quoted(`[${address}]`) : address}:22 ${farAgent.sshArguments.map(quoted).join(' ')}`,
           ],
         ]),
   ]

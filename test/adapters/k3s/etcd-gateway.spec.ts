@@ -1,4 +1,4 @@
-// Proves that etcd keeps a leader while one is removed, and that its alarms are seen: real etcd processes on loopback addresses, whose election
+// Proves that etcd keeps a leader while one restarts or is removed, and that its alarms are seen: real etcd processes on loopback addresses, whose election
 // time-out is longer than the test.
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -39,7 +39,7 @@ async function statusOf(host: Host): Promise<{ readonly own: string; readonly le
 }
 
 it.skipIf(!can)(
-  `a leader that is removed hands over to the server that removes it${can ? '' : ` (NOT RUN: ${missingTools} missing)`}`,
+  `a leader hands over before a restart, and to the server that removes it${can ? '' : ` (NOT RUN: ${missingTools} missing)`}`,
   { timeout: longMs },
   async () => {
     await using site = new Site()
@@ -55,8 +55,19 @@ it.skipIf(!can)(
     const { own } = await statusOf(leader)
     expect((await statusOf(remover)).leader).toBe(own)
 
-    const layout = { ...layoutUnder(''), tls: join(remover.data, 'server/tls') }
-    const gateway = new EtcdGateway(layout, remover.address)
+    const gatewayOf = (host: Host): EtcdGateway =>
+      new EtcdGateway({ ...layoutUnder(''), tls: join(host.data, 'server/tls') }, host.address)
+    const gateway = gatewayOf(remover)
+    await gateway.handOver()
+    expect((await statusOf(leader)).leader, 'a follower changes nothing').toBe(own)
+    await gatewayOf(leader).handOver()
+    const { leader: successor } = await statusOf(leader)
+    expect([(await statusOf(remover)).own, (await statusOf(other)).own]).toContain(successor)
+    await post(successor === (await statusOf(other)).own ? other : remover, 'transfer-leadership', {
+      targetID: own,
+    })
+    await until('it leads again', async () => (await statusOf(remover)).leader === own)
+
     // etcd refuses until its members have been connected for some seconds.
     await until('it is removed', async () => (await gateway.remove(BigInt(own).toString(16))) === undefined)
     const after = await statusOf(remover)

@@ -35,6 +35,7 @@ beforeEach(async () => {
   program('ssh', ssh)
   program('muster', muster)
   program('kubectl', 'echo "$NAME: kubectl $1 $2" >>"$HOME_OF_ALL/log"; [ "$1" != get ] || echo ""')
+  program('curl', curl)
   program('mountpoint', 'exit 0')
   program('id', 'echo 0')
   vi.stubEnv('PATH', [join(home, 'bin'), process.env['PATH']].join(delimiter))
@@ -55,12 +56,14 @@ function program(name: string, script: string): void {
 
 /** The machine is the one whose address is asked for; its disks and its /run are below its own directory. */
 const ssh = `echo "$@" | head -n1 >>"$HOME_OF_ALL/ssh"
-for last; do case $last in *@10.144.0.*) NAME=$(sed -n "\${last##*.}p" "$HOME_OF_ALL/names");; esac; done
+for last; do case $last in *@10.144.0.*|*@192.0.2.*) at=$last; NAME=$(sed -n "\${last##*.}p" "$HOME_OF_ALL/names");; esac; done
 export NAME; own=$HOME_OF_ALL/$NAME
+case $at in *@192*) [ ! -e "$own/no-lan" ] || { echo "Host key verification failed." >&2; exit 255; };; esac
+case $last in *'dd of='*) echo "$at $(echo "$@" | grep -o 'StrictHostKeyChecking=[a-z-]*')" >"$own/copied";; esac
 [ ! -e "$own/closed" ] || { echo "Permission denied (publickey)." >&2; exit 255; }
 # On a busy computer, ssh ends long after it has said why.
 [ ! -e "$own/down" ] || { cat "$own/down" >&2; rm "$own/down"; sleep 0.5; exit 255; }
-exec sh -c "$(printf %s "$last" | sed "s#/persist#$own/persist#g; s#/run/#$own/run/#g")"`
+exec sh -c "$(printf %s "$last" | sed "s#/persist#$own/persist#g; s#/run/#$own/run/#g; s#/var/lib/rancher[a-z3/]*#$own#")"`
 
 /** What muster 0.1.0 does with an image: \`staged\` and \`runs\` are files of the machine. */
 const muster = `own=$HOME_OF_ALL/$NAME
@@ -82,6 +85,14 @@ case "$1 $4" in
   [ ! -e "$own/late" ] || mv "$own/late" "$own/down";;
 esac`
 
+/** etcd's gateway: the member of mN has the id N, and the file `leader` says who leads. */
+const curl = `for url; do [ "$before" != --data ] || data=$url; before=$url; done
+case $url in
+*/status) echo "{\\"header\\":{\\"member_id\\":\\"\${NAME#m}\\"},\\"leader\\":\\"$(cat "$HOME_OF_ALL/leader" 2>/dev/null)\\"}";;
+*/list) echo '${JSON.stringify({ members: [3, 2, 1].map((n) => ({ ID: `${n}`, peerURLs: [`https://10.144.0.${n}:2380`] })) })}';;
+*) echo "$NAME: \${url##*/} $data" >>"$HOME_OF_ALL/log"; echo {};;
+esac`
+
 const has = (name: Name, mark: string): boolean => existsSync(join(home, name, mark))
 const mark = (name: Name, what: string, text = ''): void => writeFileSync(join(home, name, what), text)
 
@@ -101,6 +112,7 @@ function members(): object {
     self: name === 'm1',
     role: name.startsWith('w') ? 'worker' : 'control-plane',
     address4: `10.144.0.${index + 1}`,
+    endpoints: [`/ip4/192.0.2.${index + 1}/tcp/4001`, '/ip4/$(reboot)/tcp/4001'],
     liveness: has(name, 'off') ? 'dead' : 'alive',
     phase: has(name, 'unwell') ? 'k3s-starting' : 'k3s-ready',
     level: levelOf(name),
@@ -174,6 +186,32 @@ it('upgrades one machine after another, servers first, and leaves nothing there'
   expect(readFileSync(join(home, 'ssh'), 'utf8')).toMatch(
     /^.*HostKeyAlias=muster-id-\S+ admin@10\.144\.0\.\d .*$/m,
   )
+})
+
+it('moves the lead of etcd to an upgraded server before the copy, and again before the restart', async () => {
+  writeFileSync(join(home, 'leader'), '2')
+  const [copy, drain, restart] = steps('m2')
+  const move = 'm2: transfer-leadership {"targetID":"1"}'
+  expect((await upgrade()).log).toEqual([
+    move,
+    copy,
+    drain,
+    move,
+    restart,
+    ...steps('m3'),
+    ...steps('w4', 'm1'),
+  ])
+})
+
+it('copies over the LAN to a known host key, and otherwise slowly over the overlay', async () => {
+  mark('m3', 'no-lan')
+  const { code, said } = await upgrade()
+  expect(code).toBe(0)
+  expect(['m2', 'm3'].map((name) => readFileSync(join(home, name, 'copied'), 'utf8'))).toEqual([
+    'admin@192.0.2.2 StrictHostKeyChecking=yes\n',
+    'admin@10.144.0.3 StrictHostKeyChecking=accept-new\n',
+  ])
+  expect(said.match(/^.*limited to 2 MiB\/s.$/gm)).toEqual([expect.stringContaining('m3')])
 })
 
 it('goes on where it was: what is done or staged is not done again', async () => {

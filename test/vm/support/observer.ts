@@ -1,6 +1,12 @@
 import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { mustExec } from './machines.ts'
 
+/**
+ * Longest silence of etcd, in seconds: an election, whose time-out is 20 s on emulated machines, and once more if the vote
+ * is split.
+ */
+export const electionSecondsMax = 60
+
 /** Where each machine notes the seconds since 1970 at which its etcd answered. */
 const notes = '/persist/answered'
 
