@@ -1,14 +1,15 @@
 // Proves on three servers without a spare that neither a banned server nor a computer on the LAN reaches the cluster, by
 // any address or route. The lab's switch is that computer. Pods, services and NodePorts need a real k3s.
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect } from 'vitest'
+import { newNetwork } from '../../src/agent/api/operator.ts'
 import { address4Of, address6Of, gateway, hostDevice } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { runInside } from '../../src/lab/namespaces.ts'
 import type { Knock } from '../support/knock.ts'
 import { realK3s, statuses, timeFactor } from '../support/site.ts'
-import { labConfig } from './support/config.ts'
 import { eventually, kube, listOf, nodesReady } from './support/kubernetes.ts'
 import { podsReachEachOther, startWeb } from './support/pods.ts'
 import { oneLab } from './support/scenarios.ts'
@@ -16,7 +17,13 @@ import { oneLab } from './support/scenarios.ts'
 type Knocks = Record<string, Knock>
 
 const real = 'the contract double has no pods and no kube-proxy'
-const k3s = `  k3s:
+const { token, operatorKey } = newNetwork({ name: 'lab' })
+const config = `#cloud-config
+muster:
+  token: ${token}
+  bootstrap: {expect: 3}
+  control_plane: 3
+  k3s:
     api_from: [members, 10.77.0.3, "fd77::3"]
     cluster_cidr: 10.42.0.0/16,fd42::/56
     service_cidr: 10.43.0.0/16,fd43::/112
@@ -28,7 +35,7 @@ const nodePort = 30_080
 const knock = fileURLToPath(new URL('../support/knock.ts', import.meta.url))
 
 describe('three servers without a spare', () => {
-  const scenario = oneLab({ name: 'outsiders', nodes: 3, config: labConfig('{expect: 3}', k3s) })
+  const scenario = oneLab({ name: 'outsiders', nodes: 3, config })
   /** Ports of k3s on h1 and h2, at every address that they have. */
   const nodes: Knocks = {}
   const pods: Knocks = {}
@@ -88,6 +95,7 @@ describe('three servers without a spare', () => {
     const before = [`${address4} 2379`, `${address4Of(1)} 6443`, ...Object.keys({ ...pods, ...nodePorts })]
     expect(await fromH3()).toEqual(expect.arrayContaining(before))
     const key = join(lab.state.directory, 'operator.key')
+    writeFileSync(key, `${operatorKey.privateKeyText}\n`, { mode: 0o600 })
     const { code, stderr } = await lab.exec('h1', ['muster', 'ban', 'h3', '--key', key])
     expect(code, stderr).toBe(0)
     await becomes(lab, fromH3, [])

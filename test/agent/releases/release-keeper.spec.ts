@@ -155,8 +155,9 @@ describe('a restart', () => {
     rig.want({ turn: 7 })
     await rig.time.pass(3_000)
     expect(rig.last).toMatchObject({ state: 'ready', turn: 7 })
-    expect(rig.restarts).toEqual([])
+    expect([rig.restarts, rig.handOvers]).toEqual([[], []])
     await rig.time.pass(2_000)
+    expect(rig.handOvers).toEqual([0])
     expect(rig.restarts).toEqual([{ id: image.id, isAllowed: true }])
     // Nothing is taken back any more, and the core is told so.
     rig.want({ turn: null })

@@ -67,6 +67,8 @@ export class Rig implements Installations, PieceExchange {
   result: () => Promise<ProgramResult> = async () => ({ exitCode: 0, stdout: '', stderr: '' })
   wanted: SystemIntent | undefined
   /** What the machine restarted into, and whether it was asked to, and had said that it would. */
+  /** For each handover of etcd's lead: how many restarts came before it. */
+  handOvers: number[] = []
   restarts: { readonly id: string; readonly isAllowed: boolean }[] = []
 
   constructor(disk: Disk = newDisk()) {
@@ -80,6 +82,7 @@ export class Rig implements Installations, PieceExchange {
     this.keeper = new ReleaseKeeper({
       installations: this,
       pieces: this,
+      distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,
       time: this.time,
       logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
