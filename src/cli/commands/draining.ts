@@ -64,8 +64,6 @@ export async function restartDrained(
     await stay(invocation)
     return 1
   }
-  const { handOverEtcdLead } = await import('../../components/etcd-lead.ts')
-  await handOverEtcdLead(rootOf(invocation))
   const { endWith } = await import('../../os/install/commands.ts')
   await endWith('reboot', rootOf(invocation))
   return 0

@@ -1,5 +1,6 @@
 import { chmod, open, readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { handOverEtcdLead } from '../../components/etcd-lead.ts'
 import type { InstallerComponents } from '../../components/installer.ts'
 import { createInstaller } from '../../components/installer.ts'
 import type { AgentConfig, Diagnostic } from '../../config/index.ts'
@@ -367,6 +368,7 @@ export async function isMember(root: string): Promise<boolean> {
 export async function endWith(afterwards: InstallOptions['afterwards'], root: string): Promise<void> {
   const systemctl = systemctlOf(root)
   if (afterwards === 'nothing' || (root !== '' && !(await exists(systemctl)))) return
+  await handOverEtcdLead(root)
   const { run } = createInstaller()
   const { exitCode } = await run([systemctl, afterwards])
   if (exitCode !== 0) await run([systemctl, afterwards, '--force'])
