@@ -8,7 +8,9 @@ import { isOwnedFlag, isServerFlag } from './k3s-flags.ts'
 // the tokens and the directory of the data on the command line. So most of what an earlier k3s has left does no harm.
 
 /** Short names of flags, which are keys too. */
-const shortNames: Readonly<Record<string, string>> = { d: 'data-dir', i: 'node-ip', s: 'server', t: 'token' }
+const shortNames: ReadonlyMap<string, string> = new Map(
+  Object.entries({ d: 'data-dir', i: 'node-ip', s: 'server', t: 'token' }),
+)
 
 /** Flags that muster sets itself, and an agent knows as well. */
 const sharedOwnedFlags: ReadonlySet<string> = new Set(
@@ -92,6 +94,6 @@ function settingsIn({ path, text }: K3sFile): readonly Setting[] {
   return Object.entries(content).map(([key, value]: [string, unknown]) => {
     const name = key.replace(/\+$/, '')
     const last: unknown = Array.isArray(value) ? value.at(-1) : value
-    return { path, name: shortNames[name] ?? name, value: String(last ?? ''), isLater }
+    return { path, name: shortNames.get(name) ?? name, value: String(last ?? ''), isLater }
   })
 }

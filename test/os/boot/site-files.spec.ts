@@ -125,6 +125,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['a drop-in that is no YAML', one(dropIn, 'debug: true\n node-label: a=b'), /^error: not valid YAML/],
   ['a drop-in that is a command line', one(dropIn, '--debug'), /^error: not a map/],
   ['labels as a map', one(dropIn, 'node-label:\n  a: b'), /^error: .*not a map/],
+  ['a key that every object has', one(dropIn, 'constructor: a'), /^warning: muster knows no k3s flag/],
   ['a mistyped key', one(dropIn, 'node-labels: [a=b]'), /^warning: .*`node-label`/],
   [
     'a key that muster replaces',
