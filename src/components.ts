@@ -66,6 +66,8 @@ export interface ComponentsInit {
   readonly keys: NetworkKeys
   /** Of the token. The state may have newer ones. */
   readonly secret: Uint8Array
+  /** Of the token in the file that a rollout has replaced, if there is one. */
+  readonly previousSecret?: Uint8Array | undefined
   /** Prefix of all paths; empty on a machine, a directory for a host of the lab. */
   readonly root: string
   /** What runs k3s: systemd, or the agent itself with plain processes. */
@@ -166,7 +168,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       { reason: 'Identity', nodeId: self, boot: boot.counter },
       `${opened.created ? 'a new identity' : 'the identity of before'}: ${shortId(self)}`,
     )
-    const secrets = secretsAtStart(stored.values.secrets, hex(init.secret))
+    const secrets = secretsAtStart(
+      stored.values.secrets,
+      hex(init.secret),
+      hex(init.previousSecret ?? init.secret),
+    )
     const host = machine.facts.hostname
     const services =
       init.services === 'process'

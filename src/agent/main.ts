@@ -86,6 +86,7 @@ async function run(
     config,
     keys,
     secret: token.secret,
+    previousSecret: (await own.site.previousToken(keys.networkId))?.secret,
     root: options.root,
     services: options.services,
     k3sPath: options.k3sPath ?? config.k3s.path,

@@ -15,6 +15,7 @@ import type { Release } from '../core/model/rollout.ts'
 import type { Installed } from '../core/ports.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { parseToken } from '../core/token/text.ts'
+import type { NetworkToken } from '../core/token/token.ts'
 import { MusterError } from '../errors.ts'
 import { isCode, isMissing, namesIn } from '../files.ts'
 import { createTextFile } from '../os/disk/text-file.ts'
@@ -80,6 +81,14 @@ export class SiteConfig {
   async own(): Promise<ConfigSource | undefined> {
     const sources = await this.#places.sources()
     return siteFileOf(sources) ?? sources.find(({ path }) => path === this.#places.path)
+  }
+
+  /** The token in the file that a rollout has last replaced, if it is of this network. */
+  async previousToken(networkId: Hash): Promise<NetworkToken | undefined> {
+    const own = await this.own()
+    const text = own && (await this.#places.open(`${own.path}.former`).load())
+    const token = text === undefined ? undefined : tokenIn(text)
+    return token && keysOf(token, tokenPrimitives).networkId === networkId ? token : undefined
   }
 
   async records(): Promise<ConfigRecords> {
@@ -246,6 +255,13 @@ export function placesOfErrors(diagnostics: readonly Diagnostic[]): string {
 /** The id of a configuration: the digest of its text in the form in which it travels. */
 export function digestOf(text: string): Hash {
   return createHash('sha256').update(siteText(text)).digest('hex')
+}
+
+/** The token that a site's file has in it; undefined: none that can be read. */
+export function tokenIn(text: string): NetworkToken | undefined {
+  const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token
+  const parsed = written === undefined ? undefined : parseToken(written, tokenPrimitives)
+  return parsed?.ok === true ? parsed.token : undefined
 }
 
 /** Id of the network of a token; undefined: it cannot be read. */

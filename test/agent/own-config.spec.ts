@@ -9,6 +9,7 @@ import { newNetwork } from '../../src/agent/api/operator.ts'
 import type { SiteConfigResource } from '../../src/agent/api/resources.ts'
 import { openOwnConfig } from '../../src/agent/own-config.ts'
 import { configRelease } from '../../src/components/config-release.ts'
+import { networkOf } from '../../src/components/site-config.ts'
 import { canNetns, createNetLab, timeFactor } from '../support/netns.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
@@ -16,6 +17,22 @@ const { token } = newNetwork({ name: 'test' })
 const textOf = (port: number): string =>
   `muster: {token: ${token}, bootstrap: {single: true}, listen: {port: ${port}}, k3s: {enabled: false}}\n`
 const listener = `require('node:net').createServer().listen(4720, '::', () => console.log('{}'))`
+
+it('knows the token of the file that a rollout has replaced, if it is of the same network', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'muster-own-config-'))
+  try {
+    mkdirSync(join(root, 'etc/muster'), { recursive: true })
+    writeFileSync(join(root, 'etc/muster/site.yaml'), textOf(4710), { mode: 0o600 })
+    const { site } = await openOwnConfig({ configFiles: [], root })
+    expect(await site.previousToken(networkOf(token)!)).toBeUndefined()
+    const { release, pieces } = configRelease(`${textOf(4710)}# changed\n`, 'today')
+    await site.prepare(release, pieces.get(release.id)!)
+    expect(await site.previousToken(networkOf(token)!)).toMatchObject({ name: 'test' })
+    expect(await site.previousToken('0'.repeat(64))).toBeUndefined()
+  } finally {
+    rmSync(root, { recursive: true, force: true })
+  }
+})
 
 describe.skipIf(!canNetns)('an agent (skipped without root and network namespaces)', () => {
   it(

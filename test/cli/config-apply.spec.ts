@@ -58,6 +58,17 @@ it('brings the file to one machine, orders it for all, and keeps the image', asy
   expect(site.orders).toHaveLength(1)
 })
 
+it('warns of a token that was rotated, in the file that it prints and in one that it applies', async () => {
+  const warnings = async () =>
+    [await site.agent.run('config', 'site'), await apply(before, '--dry-run')].filter(({ stderr }) =>
+      stderr.includes('was rotated'),
+    )
+  site.token = token
+  expect(await warnings()).toEqual([])
+  site.token = newNetwork({ name: 'site' }).token
+  expect(await warnings()).toHaveLength(2)
+})
+
 it('does not order an image again that has failed', async () => {
   const system = { version: '0.2.0', imageId: 'a1'.repeat(8), configId: '', roomBytes: 1 }
   const items = [machine('h1'), machine('h2', { progress: 'refused', system })]

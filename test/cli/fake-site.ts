@@ -52,6 +52,8 @@ export function machine(name: string, change: Partial<RolloutItem> = {}): Rollou
 
 /** The agent of a site of five machines, whose voters carry out each order at once. */
 export class FakeSite {
+  /** The token with which machines join now. */
+  token = ''
   readonly agent = new FakeAgent()
   readonly key: string = join(this.agent.directory, 'operator.key')
   rollout: RolloutResource = {
@@ -104,6 +106,7 @@ export class FakeSite {
       '/v1/rollout': () => this.rollout,
       '/v1/site-config': () => this.siteConfig,
       '/v1/spec': () => this.spec,
+      '/v1/token': () => ({ token: this.token }),
       '/v1/order': () => {
         const { body } = this.agent.requests.findLast(({ url }) => url === '/v1/order')!
         const signed = Buffer.from((JSON.parse(body) as OrderRequest).signed, 'hex')

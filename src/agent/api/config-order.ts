@@ -1,5 +1,6 @@
 import { configBytesMax } from '../../components/config-release.ts'
-import { networkOf } from '../../components/site-config.ts'
+import { tokenPrimitives } from '../../components/keys.ts'
+import { networkOf, tokenIn } from '../../components/site-config.ts'
 import type { AgentConfig, SiteChange } from '../../config/index.ts'
 import {
   isSameForMember,
@@ -10,6 +11,7 @@ import {
 } from '../../config/index.ts'
 import type { ClusterSpec } from '../../core/model/spec.ts'
 import { checkSpecChange } from '../../core/planner/spec-change.ts'
+import { parseToken } from '../../core/token/text.ts'
 import { MusterError } from '../../errors.ts'
 import { loadToken, specOf } from '../token-config.ts'
 import type { SpecResource } from './resources.ts'
@@ -66,6 +68,12 @@ export function judgeSiteConfig(text: string, present: PresentConfig): ConfigOut
     restartsAgents: restartsFor('agent'),
     asked,
   }
+}
+
+/** Whether a site's file has another secret than the token with which machines join now. */
+export function hasEndedToken(text: string, current: string): boolean {
+  const [written, valid] = [tokenIn(text), parseToken(current, tokenPrimitives)]
+  return written !== undefined && valid.ok && Buffer.compare(written.secret, valid.token.secret) !== 0
 }
 
 function configOf(text: string, reader: 'machine' | 'agent' = 'agent'): AgentConfig | undefined {

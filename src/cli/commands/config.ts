@@ -6,6 +6,7 @@ import { formatTable } from '../../table.ts'
 import { ask, rootOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag, type Positional } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
+import { warnOfEndedToken } from '../ended-token.ts'
 import { formatOf, printResource } from '../render.ts'
 import { paceFlags, timeoutFlag, withoutFlag } from '../rollout/flags.ts'
 import { configFlags } from './agent.ts'
@@ -71,6 +72,7 @@ docs/changing.md. \`muster upgrade status|pause|resume|abort\` are for this orde
     run: async (invocation) => {
       const { text } = await ask<SiteConfigResource>(invocation, '/v1/site-config')
       invocation.terminal.stdout.write(text)
+      await warnOfEndedToken(invocation, text)
     },
   },
   {

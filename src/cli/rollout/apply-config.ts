@@ -14,6 +14,7 @@ import { ask, socketOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
 import type { Invocation } from '../command.ts'
+import { warnOfEndedToken } from '../ended-token.ts'
 import { requireOperatorKey } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { type SpecChange, specChanges } from '../spec-changes.ts'
@@ -44,6 +45,7 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const spec = await ask<SpecResource>(invocation, '/v1/spec')
   const { text: before } = await ask<SiteConfigResource>(invocation, '/v1/site-config')
   const outlook = judgeSiteConfig(text, { text: before, spec, level: present.level })
+  await warnOfEndedToken(invocation, text)
   const preview = previewOf(outlook, spec, present, without)
   if (key === undefined) {
     await printResource(terminal, formatOf(invocation), preview, (view) => previewText(preview, view))

@@ -69,6 +69,6 @@ function refuseBan(
   const serving = servers.filter(isThere).length
   if (header.phase !== 'active' || serving >= majorityOf(servers.length)) return undefined
   const names = subjects.map((id) => assignmentOf(body, id)?.name ?? id).join(', ')
-  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers, and stops: the API could not write until etcd is reset to one member (docs/security.md). With --force, it is done all the same`
+  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers, and stops: the API could not write until etcd is reset to one member (docs/operating.md). With --force, it is done all the same`
   return { reason: 'NoEtcdMajority', message }
 }

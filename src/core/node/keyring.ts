@@ -96,7 +96,9 @@ export class Keyring {
     const [newest = ''] = named
     const lacks = (id: NodeId): boolean =>
       members.get(id)?.record.specKeys['secret'] !== newest.slice(0, shownDigits)
-    this.#open(plan, (id) => lacks(id) && id !== this.#context.init.self)
+    // A banned server stays in the plan until it can be replaced, and never gets the secret.
+    const { banned } = accessOf(plan.body)
+    this.#open(plan, (id) => lacks(id) && id !== this.#context.init.self && !banned.includes(id))
     const secret = this.#secrets.find((one) => this.#digestOf(one) === newest)
     if (secret === undefined) return
     // Before the plan names it, only those get it who make the plan.

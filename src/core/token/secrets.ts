@@ -22,9 +22,15 @@ export function withSecret(secret: string, former: readonly string[]): readonly 
 /**
  * The secrets to start with, in hex, the present one first. If this node has ever had the token's secret, what it keeps is
  * as new or newer. Otherwise the operator has written a new token into the site's file.
+ * @param ofPrevious the secret in the file that a rollout has replaced. muster 0.2.0 did not store the one with which a node
+ * joined, so it may be nowhere else
  */
-export function secretsAtStart(stored: unknown, ofToken: string): readonly string[] {
-  if (stored === undefined) return [ofToken]
+export function secretsAtStart(
+  stored: unknown,
+  ofToken: string,
+  ofPrevious: string = ofToken,
+): readonly string[] {
+  if (stored === undefined) return [...new Set([ofToken, ofPrevious])]
   const { secrets } = decodeTree(keptCodec, stored)
   return secrets.includes(ofToken) ? secrets : withSecret(ofToken, secrets)
 }

@@ -222,3 +222,61 @@ describe('version skew', () => {
     },
   )
 })
+
+describe('who may join', () => {
+  it.each(['approve', 'voucher'] as const)(
+    'with admission %s: not the token alone, and no node that was installed again',
+    (admission) => {
+      const pass = voucherFor(3)
+      // Host 3 is a machine of the site with a new key, host 4 a stranger with the token.
+      const cluster = three((index) => (index < 4 ? { admission: 'voucher', pass: pass(index) } : {}), 5)
+      order(cluster, 0, { kind: 'access', serial: 1, ...accessSettingsOf(accessIn(cluster)), admission })
+      cluster.run(5_000)
+      const before = planOf(cluster)
+      for (const host of [3, 4]) cluster.start(host)
+      cluster.run(60_000)
+      expect(planOf(cluster)).toBe(before)
+      for (const host of [3, 4])
+        expect(cluster.view(host)).toMatchObject({ chain: { headers: [] }, door: { isTurnedAway: true } })
+      expect(
+        cluster
+          .view(0)
+          .door.guests.map(({ nodeId }) => nodeId)
+          .toSorted(),
+      ).toEqual(idsOf(3, 4))
+    },
+  )
+
+  it('a new token reaches a node that was off, and then the previous one ends', () => {
+    const [first, second] = ['11'.repeat(32), '22'.repeat(32)]
+    const cluster = three(() => ({ secrets: [first] }))
+    cluster.kill(2)
+    const secret = operator.digest('muster/secret/1', { secret: second })
+    order(
+      cluster,
+      0,
+      { kind: 'access', serial: 1, ...accessSettingsOf(accessIn(cluster)), secret },
+      { secret: second },
+    )
+    cluster.run(20_000)
+    expect(cluster.hosts[0]!.secrets).toEqual([second, first])
+    cluster.start(2)
+    cluster.run(30_000)
+    expect(cluster.hosts.map(({ secrets }) => secrets)).toEqual([[second], [second], [second]])
+  })
+
+  it('a new token ends the previous one although a banned server is still in the plan', () => {
+    const [first, second] = ['11'.repeat(32), '22'.repeat(32)]
+    const cluster = three(() => ({ secrets: [first] }))
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(2) })
+    const secret = operator.digest('muster/secret/1', { secret: second })
+    order(
+      cluster,
+      0,
+      { kind: 'access', serial: 1, ...accessSettingsOf(accessIn(cluster)), secret },
+      { secret: second },
+    )
+    cluster.run(30_000)
+    expect(cluster.hosts.map(({ secrets }) => secrets)).toEqual([[second], [second], undefined])
+  })
+})

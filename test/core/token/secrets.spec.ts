@@ -19,6 +19,11 @@ describe('the secrets at the start', () => {
     }
   })
 
+  it('include that of the replaced file only if none is on the disk', () => {
+    expect(secretsAtStart(undefined, founding, second)).toEqual([founding, second])
+    expect(secretsAtStart({ secrets: [third, founding] }, founding, second)).toEqual([third, founding])
+  })
+
   it('begin with that of a token that is new here', () => {
     expect(secretsAtStart({ secrets: [second, founding] }, third)).toEqual([third, second, founding])
   })
