@@ -65,7 +65,7 @@ it.skipIf(isSkipped)(
       // What systemd had read before the configuration was there, and takes for mounted: the path persists.
       const mounted = ['df', '--output=source', '/var/lib/longhorn']
       expect(await mustExec(lab, 'm1', mounted)).toMatch(/\n\/dev\/vda\n$/)
-      expect(await mustExec(lab, 'm1', ['cat', '/proc/sys/kernel/panic'])).toBe('10\n')
+      expect(await mustExec(lab, 'm1', ['cat', '/proc/sys/kernel/panic'])).toBe('11\n')
       must('cmp', otherDisk, untouched)
     })
   },
@@ -75,7 +75,7 @@ it.skipIf(isSkipped)(
 const ownFile = `#cloud-config
 write_files:
   - {path: /etc/fstab, content: "LABEL=somebody /var/lib/longhorn ext4 ro,noload 0 0"}
-  - {path: /etc/sysctl.d/90-site.conf, content: "kernel.panic=10"}
+  - {path: /etc/sysctl.d/90-site.conf, content: "kernel.panic=11"}
 `
 
 /** As large as the machine's own, and with a file system on the whole device. */
