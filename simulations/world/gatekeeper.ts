@@ -1,5 +1,11 @@
 import type { AccessSettings, Admission, Voucher } from '../../src/core/model/access.ts'
-import { accessOf, accessSettingsOf, admitClaim, voucherClaim, writePass } from '../../src/core/model/access.ts'
+import {
+  accessOf,
+  accessSettingsOf,
+  admitClaim,
+  voucherClaim,
+  writePass,
+} from '../../src/core/model/access.ts'
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
@@ -78,6 +84,7 @@ export class Gatekeeper {
   /** Since when each node is outside. */
   readonly #outside = new Map<NodeId, number>()
   #isWatching = false
+  #wasHasty = false
   /** The key with which the operator signs now. */
   #key: Identity
   #desk = 0
@@ -146,13 +153,21 @@ export class Gatekeeper {
   /** Lets the second key order as well, and then the first one no more. */
   replaceKey(on: Machine, isHasty = false): void {
     const second = this.#keys.all[1].id
-    this.#step(on, ({ operators }) => ({ operators: [...new Set([...operators, second])].toSorted() }), isHasty)
+    this.#step(
+      on,
+      ({ operators }) => ({ operators: [...new Set([...operators, second])].toSorted() }),
+      isHasty,
+    )
     this.#step(on, () => ({ operators: [second] }), isHasty)
   }
 
   /** Frees the addresses of a banned node. */
   unblock(id: NodeId, on: Machine): void {
-    this.#step(on, ({ unblocked = [] }) => ({ unblocked: [...new Set([...unblocked, id])].toSorted() }), false)
+    this.#step(
+      on,
+      ({ unblocked = [] }) => ({ unblocked: [...new Set([...unblocked, id])].toSorted() }),
+      false,
+    )
   }
 
   /** Bans whom these words mean, as far as this machine can say that. */
@@ -195,6 +210,7 @@ export class Gatekeeper {
 
   #step(on: Machine, step: Step, isHasty: boolean): void {
     const plan = planOf(on)
+    this.#wasHasty ||= isHasty
     if (!isHasty) {
       this.#desk = on.index
       this.#steps.push(step)
@@ -281,7 +297,8 @@ export class Gatekeeper {
       this.#stepTakenAt = Number.NEGATIVE_INFINITY
       return
     }
-    if (this.#site.timeline.now >= this.#stepTakenAt + againMs) this.#request(desk, plan, step, requests.access)
+    if (this.#site.timeline.now >= this.#stepTakenAt + againMs)
+      this.#request(desk, plan, step, requests.access)
   }
 
   /** Signs a change of what this node reports, as the command line does. */
@@ -294,10 +311,21 @@ export class Gatekeeper {
     if (wanted.admission !== 'open' && wanted.secret === secret)
       for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, desk)
     const known = this.secrets.get(change.secret ?? '')
-    const request = { kind: 'access', ...aboutOf(plan), serial: settings.serial + 1, ...wanted, ...binding } as const
+    const request = {
+      kind: 'access',
+      ...aboutOf(plan),
+      serial: settings.serial + 1,
+      ...wanted,
+      ...binding,
+    } as const
     const inherited = [pending, request].flatMap((one) => (one && this.intents.get(this.keyOf(one))) ?? [])
     this.intents.set(this.keyOf(request), [...inherited, ...Object.keys(change)])
-    this.#give(desk, requestId, request, known === undefined || desk.secrets.includes(known) ? {} : { secret: known })
+    this.#give(
+      desk,
+      requestId,
+      request,
+      known === undefined || desk.secrets.includes(known) ? {} : { secret: known },
+    )
   }
 
   /** The key of a request in `intents`. */
@@ -339,6 +367,9 @@ export class Gatekeeper {
     const isClosed = newest === undefined || accessOf(newest.body).admission !== 'open'
     // A live system needs no more than a token that counts.
     if (isLive(plan, machine.index) || isAssigned) return
+    // `operator remove` admits the members again with the key that is left. A hasty operator has not waited for that.
+    if (isClosed && this.#wasHasty && desk !== undefined && newest !== undefined)
+      for (const { nodeId } of newest.body.assignments) this.#letIn(nodeId, desk)
     // The order may be given on the machine itself or on another one.
     if (isClosed) this.#letIn(id, machine.index % 2 === 0 ? machine : (desk ?? machine))
   }
