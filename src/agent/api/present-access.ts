@@ -42,7 +42,7 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
       fingerprint: door.fingerprint,
       isLetIn: door.isLetIn && !door.isTurnedAway && door.fault === undefined,
     },
-    guests: door.guests,
+    guests: door.guests.map(({ voucherUntil: _, ...guest }) => guest),
     banned: door.banned.map((nodeId) => ({
       nodeId,
       name: nameOf(nodeId),

@@ -376,7 +376,8 @@ export class Door {
     const guests = [...this.#guests].map(([nodeId, { record, since }]): WaitingGuest => {
       const hostname = record?.facts.hostname ?? ''
       const fault = this.#faultOf(record) ?? 'no-pass'
-      return { nodeId, fingerprint: fingerprintOf(nodeId, crypto), hostname, since, fault }
+      const voucherUntil = record && shownPass(record)?.voucher?.until
+      return { nodeId, fingerprint: fingerprintOf(nodeId, crypto), hostname, since, fault, voucherUntil }
     })
     return {
       admission: this.#rule.admission,

@@ -126,7 +126,7 @@ function notLetIn(
   { view, clock }: CharterInput,
 ): CharterResult {
   const record = membersById(view).get(node)?.record
-  const who = `${record?.facts.hostname ?? shortId(node)} cannot bootstrap the cluster`
+  const who = `Node ${record?.facts.hostname ?? shortId(node)} cannot bootstrap the cluster`
   const refused = { kind: 'refused', reason: 'NotLetIn' } as const
   const admit = 'it in with `muster admit`, or put another voucher into the files of all machines.'
   if (fault !== 'voucher-over') {

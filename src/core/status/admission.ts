@@ -31,9 +31,14 @@ function admit(fingerprint: string): string {
 }
 
 /** Both dates of a node's expired voucher, and what to do about a wrong clock. */
-function expiry({ view, clock }: StatusInput, nodeId: NodeId): string {
+function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): string {
   const record = membersById(view).get(nodeId)?.record
-  return `${expirySentence(record && shownPass(record)?.voucher?.until, clock)} ${clockHint}`
+  const until = shown ?? (record && shownPass(record)?.voucher?.until)
+  const hint =
+    until !== undefined && clock <= until
+      ? "A member's clock is past that date: `muster why` on the members shows their clocks."
+      : clockHint
+  return `${expirySentence(until, clock)} ${hint}`
 }
 
 /** Who comes into the cluster, and who waits outside. */
@@ -51,7 +56,8 @@ export function admission(input: StatusInput): ConditionDraft {
   if (guest === undefined)
     return draft('Admission', 'true', 'Guarded', 'Only machines that the operator lets in join.')
   const late = guests.find(({ fault }) => fault === 'voucher-over')
-  const hint = late === undefined ? strangerHint : `${expiry(input, late.nodeId)} ${strangerHint}`
+  const hint =
+    late === undefined ? strangerHint : `${expiry(input, late.nodeId, late.voucherUntil)} ${strangerHint}`
   if (guests.length === 1) {
     const name = nameOf(guest)
     const message = `${name} ${whyOutside[guest.fault]}. If its console shows ${guest.fingerprint}, ${admit(guest.fingerprint)} lets it in.`

@@ -41,11 +41,12 @@ export function phaseOf(input: StatusInput): StatusPhase {
   return k3s?.installed === true ? 'k3s' : 'install'
 }
 
-/** How many machines are in the plan or heard of, and how many of them are alive. */
+/** How many machines are in the plan or heard of, without banned ones, and how many of them are alive. */
 function countMembers(input: StatusInput): NodeStatus['members'] {
   const present = missedOrHere(input)
   const placed = input.plan?.plan.body.assignments.map(({ nodeId }) => nodeId) ?? []
   const known = new Set([...placed, ...present.map(({ record }) => record.nodeId)])
+  for (const id of input.door.banned) if (id !== input.self) known.delete(id)
   const alive = present.filter(({ record, liveness }) => record.nodeId === input.self || liveness === 'alive')
   return { known: known.size, alive: alive.length }
 }

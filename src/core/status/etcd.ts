@@ -81,6 +81,21 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const spare = left - majorityOf(servers.length)
   if (spare > 0)
     return draft('EtcdRedundant', 'true', 'Spare', `etcd tolerates the loss of ${counted(spare, 'server')}.`)
+  // What is left of three servers after a ban. Unlike one server, this is no size that a site is meant to have.
+  const isOneShort =
+    serversOf(body.assignments).length === 2 && servers.length === 2 && body.spec.controlPlane > 2
+  if (away.length === 0 && isOneShort && body.assignments.some(({ nodeId }) => nodeId === self)) {
+    const hint = view.members.some((member) => isSpare(member, plan.plan))
+      ? 'A worker becomes the third server automatically.'
+      : 'Add a machine that can be a server: it becomes the third one automatically.'
+    return draft(
+      'EtcdRedundant',
+      'false',
+      'TwoServers',
+      'etcd has two servers, and loses quorum if either fails.',
+      hint,
+    )
+  }
   if (away.length === 0 || servers.length === 1) {
     const message = `A control plane of ${counted(servers.length, 'server')} tolerates no loss; the spec asks for ${body.spec.controlPlane}.`
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)

@@ -130,6 +130,8 @@ export interface Guest {
   readonly since: Instant
   /** Why it does not come in. */
   readonly fault: PassFault
+  /** When its voucher expires, in seconds since 1970; left out: it shows none. */
+  readonly voucherUntil?: number | undefined
 }
 
 /** Who may come in, as this node sees it. */

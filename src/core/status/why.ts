@@ -44,24 +44,17 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
     types.flatMap((type) => failed.filter((one) => one.type === type))
   const others = failed.filter(({ type }) => !obstacles.includes(type) && !afterthoughts.includes(type))
   const told = new Set<string>()
-  // A wait for a lockout would only repeat it.
-  const isLockedOut = failed.some(({ type }) => type === 'AccessGranted')
-  const waits = status.waiting.filter((wait) => !isLockedOut || wait.for !== 'admission')
+  const first = ofTypes(obstacles).flatMap((one) => explained(one, told))
   const lines = [
-    ...ofTypes(obstacles).flatMap((one) => explained(one, told)),
-    ...waits.map((wait) => awaited(wait, status, now)),
+    ...first,
+    ...status.waiting.filter(({ message }) => !told.has(message)).map((wait) => awaited(wait, status, now)),
     ...[...others, ...ofTypes(afterthoughts)].flatMap((one) => explained(one, told)),
   ]
-  if (lines.length === 0) {
-    const departure = status.conditions.find(({ type }) => type === 'Departed')
-    lines.push(
-      departure !== undefined
-        ? `Nothing. ${departure.message} ${departure.hint}`
-        : status.ready
-          ? 'Nothing: this node is ready.'
-          : 'No obstacle is known.',
-    )
-  }
+  const departure = status.conditions.find((one) => one.type === 'Departed' && one.status === 'true')
+  // What a node that has left still sees of the cluster does not concern it.
+  if (departure !== undefined)
+    lines.unshift(`${lines.length === 0 ? 'Nothing. ' : ''}${departure.message} ${departure.hint}`)
+  if (lines.length === 0) lines.push(status.ready ? 'Nothing: this node is ready.' : 'No obstacle is known.')
   return status.bootstrap.mode === 'auto' && status.plan === undefined ? [...lines, autoCaveat] : lines
 }
 

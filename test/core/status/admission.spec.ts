@@ -50,10 +50,10 @@ it('a member says who waits outside, what to compare, and what to do about stran
   expect(why(statusOf(one), one.now)).toEqual([
     'Admission: edge7 is not let in. If its console shows 1-2, `muster admit 1-2 --key FILE` lets it in. If you do not know the machine, somebody has your token: `muster token rotate` ends that.',
   ])
-  const guests = [guest('edge7', '1-2'), guest('', '3-4', 'voucher-over')]
-  const two = inputOf(running(), { door: { ...closed, guests } })
+  const guests = [guest('edge7', '1-2'), { ...guest('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
+  const two = inputOf(running(), { door: { ...closed, guests }, clock: 200_000 })
   expect(why(statusOf(two), two.now)[0]).toMatch(
     /^Admission: 2 machines wait to be let in: edge7 \(1-2\), \w+ \(3-4\)\. If the console of one/,
   )
-  expect(why(statusOf(two), two.now)[0]).toContain("this machine's clock shows 1970-01-01")
+  expect(why(statusOf(two), two.now)[0]).toMatch(/valid until 1970-01-02 .* clock shows 1970-01-03 /)
 })

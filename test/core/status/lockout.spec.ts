@@ -22,7 +22,18 @@ it('the members miss no banned node, and only ask for another server', () => {
   const input = afterBan(node(3))
   expect(condition(input, 'PeersTrusted')?.status).toBe('true')
   expect(condition(input, 'PeersFound')?.message).toBe('Connected to 1 of 1 known peer.')
+  expect(statusOf(input).members).toEqual({ known: 2, alive: 2 })
   expect(tell(input)).toMatch(/^EtcdRedundant: .* Add a machine that can be a server[^\n]*$/)
+})
+
+it('the two servers that etcd is left with raise an alarm', () => {
+  const input = afterBan(node(3))
+  const plan = structuredClone(input.plan)!
+  Object.assign(
+    plan.plan.body.assignments.find(({ nodeId }) => nodeId === node(3))!,
+    { role: 'worker' },
+  )
+  expect(tell({ ...input, plan })).toMatch(/^EtcdRedundant: etcd has two servers.* Add a machine/)
 })
 
 it('a majority that was banned is not looked for on the network', () => {

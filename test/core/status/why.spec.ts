@@ -43,6 +43,21 @@ describe('why', () => {
     },
   )
 
+  it('begins with the departure of a node that has left, whatever else is false', () => {
+    const site = running(3)
+    const left = {
+      type: 'Departed',
+      status: 'true',
+      reason: '',
+      message: 'Left.',
+      hint: 'Stop.',
+      since: 0,
+    } as const
+    site.set(node(2), { liveness: 'dead' })
+    const status = statusOf(inputOf(site))
+    expect(why({ ...status, conditions: [...status.conditions, left] }, 0)[0]).toBe('Left. Stop.')
+  })
+
   it('names the journal of a k3s that is restarted for ever, on servers and on workers', () => {
     const site = running(4)
     const worker = site.plan?.body.assignments.find(({ role }) => role === 'worker')?.nodeId
