@@ -43,7 +43,9 @@ export function specAgreed(input: StatusInput): ConditionDraft {
       ),
     )
     const changed = [...keys].filter((key) => mine.specKeys[key] !== record.specKeys[key])
-    for (const key of changed.length === 0 ? ['the spec'] : changed) {
+    // Once there is a plan, only the operator's key changes who may join, and an admitted machine needs no such setting.
+    const relevant = changed.filter((key) => key !== 'admission' || input.plan === undefined)
+    for (const key of changed.length === 0 ? ['the spec'] : relevant) {
       differing.set(key, [...(differing.get(key) ?? []), name(record.nodeId)])
     }
   }
@@ -60,7 +62,7 @@ export function specAgreed(input: StatusInput): ConditionDraft {
     'SpecDiffers',
     `Configurations differ from this machine's: ${detail.join('; ')}.${settled ? ' The certified plan applies, not the files.' : ''}`,
     settled
-      ? 'Make the files match the plan, or change the plan with `muster spec apply`.'
+      ? 'Give all machines the same file (`muster config apply`). Only `muster spec set` and `muster spec apply` change the plan.'
       : 'Give all machines the same configuration: otherwise they do not found a cluster together.',
   )
 }

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest'
 import type { DoorView, Guest } from '../../../src/core/status/types.ts'
 import { node } from '../planner/site.ts'
-import { condition, inputOf, running, statusOf } from './support.ts'
+import { condition, edited, inputOf, running, statusOf } from './support.ts'
 import { why } from '../../../src/core/status/why.ts'
 
 const fingerprint = '0123-4567-89ab-cdef'
@@ -43,6 +43,14 @@ it('a member says what a machine with an old token needs', () => {
     message: expect.stringContaining(detail),
     hint: expect.stringMatching(/`muster token show`/),
   })
+})
+
+it('an admitted machine whose file has only the token disagrees with nobody', () => {
+  const site = running()
+  const { specKeys } = site.view().members.find(({ record }) => record.nodeId === node(2))!.record
+  const view = edited(site.view(), node(2), { specHash: 'other', specKeys: { ...specKeys, admission: 'ab' } })
+  expect(condition(inputOf(site, { view }), 'SpecAgreed')?.status).toBe('true')
+  expect(condition(inputOf(site, { view, plan: undefined }), 'SpecAgreed')?.status).toBe('false')
 })
 
 it('a member says who waits outside, what to compare, and what to do about strangers', () => {
