@@ -229,9 +229,9 @@ export class Machine {
     if (turns.idle && turns.nextDeadline() > local) {
       return this.#wake(Math.max(this.#worldTime(turns.nextDeadline()), timeline.now + roundingMs))
     }
-    if (turns.idle) this.#countIdle()
     this.turnedAt = local
     try {
+      if (turns.idle) this.#countIdle()
       this.#carryOut(turns.take(local), 0)
     } catch (error) {
       this.#world.broke(this, error)

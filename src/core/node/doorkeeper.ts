@@ -65,7 +65,8 @@ export class Doorkeeper {
     const banned = door.ban(statements)
     if (banned.length > 0) membership.ban(banned, now)
     door.tellNetwork()
-    if (door.isUnwatched(statements)) return
+    // The keyring may still be handing out the secret of a request that was dropped.
+    if (door.isUnwatched(statements) && !keyring.isHandingOut) return
     for (const peer of door.promoted()) this.#welcome(peer)
     for (const peer of reach.connected) if (!door.isGuest(peer) && !door.isInside(peer)) this.#showOut(peer)
     door.settle(statements)

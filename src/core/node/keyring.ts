@@ -41,6 +41,11 @@ export class Keyring {
     return this.#told
   }
 
+  /** Whether a connected node lacked a secret when `settle` last ran. */
+  get isHandingOut(): boolean {
+    return this.#isLacking
+  }
+
   /** Digests of all secrets that this node has. */
   get digests(): readonly Hash[] {
     return this.#secrets.map((secret) => this.#digestOf(secret))
