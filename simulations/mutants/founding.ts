@@ -167,6 +167,7 @@ export const foundingMutants: readonly Mutant[] = [
     replace: `const higher = (message.newest?.plan.header.generation ?? -1) >= chain.headers.length
     const foreign = message.headers[0]?.header.clusterId !== chain.newest?.plan.header.clusterId
     const held = chain.newest === undefined || (higher && foreign) ? this.#base(message.headers) : chain`,
+    also: [{ file: 'src/core/node/vet.ts', find: 'if (gap !== undefined) return gap', replace: '' }],
     breaks: ['S11'],
     exposure: twoClusters,
     seedsMax: 200,

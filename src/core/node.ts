@@ -409,7 +409,7 @@ export class ClusterNode {
       isQuiet &&= output.kind === 'send' || output.kind === 'changed'
       switch (output.kind) {
         case 'send':
-          if (!this.#door.isShutOut(output.to)) this.#outbox.send(output.to, output.message)
+          if (this.#door.maySend(output.to, output.message)) this.#outbox.send(output.to, output.message)
           break
         case 'changed': {
           const { record } = output.current

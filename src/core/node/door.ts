@@ -149,9 +149,9 @@ export class Door {
     )
   }
 
-  /** Whether a node is outside although its record is known: its pass has ended since. It gets no probes and no gossip. */
-  isShutOut(id: NodeId): boolean {
-    return this.isClosed && this.#sources.record(id) !== undefined && !this.isInside(id)
+  /** Whether membership may send this. A node whose pass has ended since gets no probes and no gossip, whoever asks for it. */
+  maySend(to: NodeId, { kind }: Message): boolean {
+    return kind === 'hello' || kind === 'records-request' || this.isInside(to)
   }
 
   isGuest(id: NodeId): boolean {
