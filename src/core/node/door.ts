@@ -373,7 +373,9 @@ export class Door {
     const { self, crypto } = init
     const refused = this.isClosed ? withoutPlace(this.#plan, members, init, moment.clock) : []
     const refusal = this.#plan === undefined ? this.#refusal : undefined
-    const guests = [...this.#guests].map(([nodeId, { record, since }]): WaitingGuest => {
+    // A node that has left stays connected until its agent is stopped, and does not ask to join.
+    const asking = [...this.#guests].filter(([, { record }]) => record?.left !== true)
+    const guests = asking.map(([nodeId, { record, since }]): WaitingGuest => {
       const hostname = record?.facts.hostname ?? ''
       const fault = this.#faultOf(record) ?? 'no-pass'
       const voucherUntil = record && shownPass(record)?.voucher?.until

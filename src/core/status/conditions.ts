@@ -295,7 +295,8 @@ function overlayReady(input: StatusInput): ConditionDraft {
   if (overlay === undefined)
     return draft('OverlayReady', 'unknown', 'NotStarted', 'The overlay has not been started.')
   const addressed = plan?.plan.body.assignments.some((one) => one.nodeId === self) === true
-  if (!overlay.up && !addressed)
+  // The members drop the packets of a node that has lost its place.
+  if (!addressed && (!overlay.up || plan !== undefined))
     return draft('OverlayReady', 'unknown', 'NoAddress', 'The overlay starts when this node has an address.')
   const silent = overlay.peers.filter(({ id, isSilent }) => isSilent && connected.includes(id))
   const port = input.view.members.find(({ record }) => record.nodeId === self)?.record.overlayPort

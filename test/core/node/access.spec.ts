@@ -73,8 +73,11 @@ describe('a site with a voucher for four machines', () => {
     expect(cluster.run(120_000, () => !members(cluster, other).includes(leaver))).toBe(true)
     // It learns that it has left.
     expect(cluster.run(30_000, () => !members(cluster, leaver).includes(leaver))).toBe(true)
+    cluster.run(10_000)
+    expect(cluster.view(other).door.guests).toEqual([])
     leave(true)
     cluster.run(60_000)
+    expect(cluster.view(other).door.guests).toMatchObject([{ fault: 'used-before' }])
     expect(members(cluster, other)).not.toContain(leaver)
     expect(order(cluster, other, { kind: 'admit', subject: virtualId(leaver), serial: 2_000 })).toMatchObject(
       {

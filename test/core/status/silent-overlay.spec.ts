@@ -26,4 +26,7 @@ it('names those from whom nothing comes through the overlay although they are co
     hint: expect.stringContaining('UDP'),
   })
   expect(readiness([peer(2, true), peer(3, false)], [node(3)])).toMatchObject({ status: 'true' })
+  // No firewall is to blame if this node has lost its place.
+  const retired = inputOf(site, { self: node(9), overlay: { ...overlay, peers: [peer(2, true)] } })
+  expect(condition(retired, 'OverlayReady')).toMatchObject({ status: 'unknown' })
 })

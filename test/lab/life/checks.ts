@@ -23,7 +23,7 @@ import { lacksServer, type Outside, type Site } from './site.ts'
 type Check = (site: Site, said: Said) => Promise<readonly string[]> | readonly string[]
 
 /** How often a long wait prints what it waits for. */
-const reportMs = 60_000
+const reportMs = 90_000
 
 /** Waits until all checks hold at once; the expensive ones run only when those before them hold. Returns the members' reports. */
 export async function settled(site: Site, seconds = 180): Promise<Said> {
@@ -175,7 +175,7 @@ function screensAreTrue(site: Site, said: Said): Promise<readonly string[]> {
     const explained = unless(why.startsWith('Nothing') === isWell, `status and why disagree: ${why}`)
     const outside = site.outside.get(host)
     if (outside !== undefined) {
-      const isTold = outsideTexts[outside.why].test(why) && !/cable|Correct `expect`/.test(why)
+      const isTold = outsideTexts[outside.why].test(why) && !/cable|drops UDP|Correct `expect`/.test(why)
       const isApart = status.plan === null || status.plan.clusterId === site.clusterId
       return [
         ...explained,
