@@ -367,7 +367,7 @@ export class Execution {
       overlayUp: around.overlayUp,
       barred: around.barred,
       replaced: this.#isReplaced,
-      ...(isRestartDue ? everybody(around.view) : { aliveNodes: noticed.aliveServers, peers: [] }),
+      ...(isRestartDue ? everybody(around.view, noticed) : { aliveNodes: noticed.aliveServers, peers: [] }),
       renewalAnnounced: this.#renewsAt !== undefined && now >= this.#renewsAt,
       busy: this.#busy || now < this.#retry.at,
     })
@@ -448,9 +448,15 @@ function withoutList(decision: K3sDecision): K3sDecision {
 }
 
 /** All members, for a unit that waits for its turn among them. */
-function everybody({ members }: MembershipView): Pick<K3sInput, 'aliveNodes' | 'peers'> {
+function everybody(
+  { members }: MembershipView,
+  { aliveServers }: Noticed,
+): Pick<K3sInput, 'aliveNodes' | 'peers'> {
   return {
-    aliveNodes: members.filter((member) => member.liveness === 'alive').map((member) => member.record.nodeId),
+    aliveNodes: members
+      // A server that is leaving still serves, and without a spare it does so for a long time.
+      .filter(({ liveness, record }) => liveness === 'alive' || aliveServers.includes(record.nodeId))
+      .map((member) => member.record.nodeId),
     peers: members.map(({ record }) => ({
       id: record.nodeId,
       phase: record.phase,
