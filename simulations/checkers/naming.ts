@@ -8,6 +8,9 @@ import type { Violations } from './violations.ts'
 /** A machine has this many turns to name a peer: if it is busy, it handles the refusal only in its next turn. */
 const turnsToName = 2
 
+/** Refusals that a node forgets when it admits the peer after all. */
+const endWithAdmission: ReadonlySet<string> = new Set(['ProtocolVersion', 'NotAdmitted', 'ForeignNetwork'])
+
 /**
  * S9, S12: what machines say of others. A peer that sent garbage or speaks another version is named by the machine that
  * refused it. An honest node with one disk, which was never restored, is not accused of two votes, as long as only one
@@ -27,7 +30,7 @@ export function namingChecker(world: () => World, violations: Violations): Watch
     const left = waiting.filter(
       ({ peer, code }) =>
         !refusals.some((one) => one.peer === peer && one.code === code) &&
-        !(code === 'ProtocolVersion' && connected.includes(peer)),
+        !(endWithAdmission.has(code) && connected.includes(peer)),
     )
     for (const one of left) {
       one.turns += 1
@@ -52,7 +55,7 @@ export function namingChecker(world: () => World, violations: Violations): Watch
       const id = from.identity?.id
       pending.set(
         to.index,
-        waiting.filter(({ peer, code }) => peer !== id || code !== 'ProtocolVersion'),
+        waiting.filter(({ peer, code }) => peer !== id || !endWithAdmission.has(code)),
       )
     },
     stopping: (machine) => pending.delete(machine.index),

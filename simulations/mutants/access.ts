@@ -113,7 +113,7 @@ export const accessMutants: readonly Mutant[] = [
     find: "return { kind: 'admit', networkId, subject: nodeId, serial }",
     replace: "return { kind: 'admit', networkId, subject: nodeId.slice(0, 1), serial }",
     breaks: ['S19'],
-    exposure: besieged(),
+    exposure: besieged({}, { vouched: 9 }),
     seedsMax: 10,
   },
   {

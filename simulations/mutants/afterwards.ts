@@ -246,6 +246,11 @@ export const afterwardsMutants: readonly Mutant[] = [
         find: 'if (said.some(({ statement }) => isToCarryOut(statement))) return repeatMs',
         replace: 'void isToCarryOut',
       },
+      {
+        file: 'src/core/node/words.ts',
+        find: ' && !isSettingsRequest(signed.statement)) return',
+        replace: ') return',
+      },
     ],
     breaks: ['L3'],
     exposure: {

@@ -1,5 +1,5 @@
 import { thenBears } from './afterwards.ts'
-import { foundOn } from './found-sites.ts'
+import { foundOn, like } from './found-sites.ts'
 import type { Exposure, Mutant } from './mutant.ts'
 import { nobodyAsks } from './removals.ts'
 
@@ -232,8 +232,18 @@ export const k3sMutants: readonly Mutant[] = [
     find: 'return members.some((member) => member.address === address && !member.learner)',
     replace: "return address === ''",
     breaks: ['L2'],
-    exposure: foundOn('flags-wait-for-an-addition-2113625'),
-    seedsMax: 1,
+    exposure: like('flags-wait-for-an-addition-2113625'),
+    seedsMax: 60,
+  },
+  {
+    name: 'flags-wait-for-a-leaver',
+    bug: 'a server that cannot leave yet counts as down, so no other one restarts',
+    file: 'src/core/node/execution.ts',
+    find: ' || aliveServers.includes(record.nodeId))',
+    replace: ')',
+    breaks: ['L2'],
+    exposure: like('flags-wait-for-a-leaver-800623'),
+    seedsMax: 60,
   },
   {
     name: 'joins-again-at-once',

@@ -110,19 +110,29 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   )
 }
 
-/** L7: while most voters are off, the operator replaces its key, and then the secret. Both changes are applied. */
+/** L7: while most voters are off, the operator removes its first key, and then replaces the secret. Both are applied. */
 export function requestsFollowEachOther(site: TrialSite, time: TrialTime): TrialOutcome {
   const { world, plan } = site
   const [asked, ...absent] = (plan?.header.voters ?? []).flatMap((voter) => site.holder(voter) ?? [])
-  if (plan === undefined || asked === undefined || absent.length === 0 || levelOf(plan.header) === 1) return notMade
+  if (plan === undefined || asked === undefined || absent.length === 0 || levelOf(plan.header) === 1)
+    return notMade
   const before = accessOf(plan.body).secret
+  // The key that stays signs both: a request dies with the key that signed it.
+  const second = world.keys.all[1].id
+  world.gatekeeper.addKey(asked)
+  if (
+    !waitUntil(time, handedOutWithinMs, () =>
+      accessOf(asked.core?.glance().chain.newest?.plan.body ?? plan.body).operators.includes(second),
+    )
+  )
+    return notMade
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
   world.gatekeeper.replaceKey(asked, true)
   if (!time.advance(time.now() + cutOffWithinMs)) return notMade
   world.gatekeeper.rotate(asked, true)
   const areApplied = (): boolean => {
     const { operators, secret } = accessOf(site.plan!.body)
-    return secret !== before && operators.join() === world.keys.all[1].id
+    return secret !== before && operators.join() === second
   }
   return waitUntil(time, outWithinMs, areApplied)
     ? { kind: 'well', seen: 'both requests applied' }

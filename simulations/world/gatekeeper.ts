@@ -150,15 +150,20 @@ export class Gatekeeper {
     this.#step(on, () => ({ secret: digest }), isHasty)
   }
 
-  /** Lets the second key order as well, and then the first one no more. */
-  replaceKey(on: Machine, isHasty = false): void {
+  /** Lets the second key sign as well. */
+  addKey(on: Machine, isHasty = false): void {
     const second = this.#keys.all[1].id
     this.#step(
       on,
       ({ operators }) => ({ operators: [...new Set([...operators, second])].toSorted() }),
       isHasty,
     )
-    this.#step(on, () => ({ operators: [second] }), isHasty)
+  }
+
+  /** Adds the second key, and then removes the first one. */
+  replaceKey(on: Machine, isHasty = false): void {
+    this.addKey(on, isHasty)
+    this.#step(on, () => ({ operators: [this.#keys.all[1].id] }), isHasty)
   }
 
   /** Frees the addresses of a banned node. */

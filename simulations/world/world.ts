@@ -115,7 +115,7 @@ export class World {
     })
     this.network = new SimulatedNetwork(plan, this.timeline, [...machines, ...this.strangers.endpoints], {
       ...overheard(machines, this.strangers, this.liars, this.#watch),
-      hasChoice: (a, b) => this.k3s.hasChoice(a, b) && !this.#areVoters(a, b),
+      hasChoice: (a, b) => this.k3s.hasChoice(a, b) && !this.#needEachOther(a, b),
     })
     this.k3s = new K3sSite({
       timeline: this.timeline,
@@ -364,7 +364,9 @@ export class World {
     this.bootAfter(machine, 1_000)
   }
 
-  #areVoters(...indices: readonly number[]): boolean {
+  /** Voters need each other, and a node without a plan needs the answers of the voters. */
+  #needEachOther(...indices: readonly number[]): boolean {
+    if (indices.some((index) => this.machines[index]?.core?.generation === -1)) return true
     return indices.every((index) => {
       const { core, identity } = this.machines[index] as Machine
       return core?.glance().chain.newest?.plan.header.voters.includes(identity?.id ?? '') === true
