@@ -72,9 +72,7 @@ function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
   const { evidence, spec } = after.body
   const [was, is] = [accessSettings(before), accessSettings(after)]
   const isOrdered = evidence.some(
-    ({ statement }) =>
-      statement.kind === 'access' &&
-      sameData(accessSettings(statement), is),
+    ({ statement }) => statement.kind === 'access' && sameData(accessSettings(statement), is),
   )
   if (!sameData(was, is) && !isOrdered)
     flaws.push(['S21', `who may come in or order becomes ${JSON.stringify(is)}, and nobody ordered that`])
@@ -106,7 +104,8 @@ function banFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
 
 /** The access settings of a plan or a request, in one form. */
 export function accessSettings(of: ClusterPlan | AccessSettings): Required<AccessSettings> {
-  const settings: AccessSettings = 'body' in of ? (of.body.access ?? { ...open, operators: operatorsOf(of) }) : of
+  const settings: AccessSettings =
+    'body' in of ? (of.body.access ?? { ...open, operators: operatorsOf(of) }) : of
   const { admission, operators, secret, unblocked = [] } = settings
   return { admission, operators, secret, unblocked }
 }

@@ -129,14 +129,18 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       for (const write of writes) checkWrite(machine, write)
     },
     effect: (machine, effect) => {
-      if (effect.kind === 'overlay' && machine.release === 'current') overlays.set(machine.index, effect.intent.peers)
+      if (effect.kind === 'overlay' && machine.release === 'current')
+        overlays.set(machine.index, effect.intent.peers)
       if (effect.kind === 'secrets') checkSecrets(machine, effect.secrets)
       if (effect.kind === 'send') checkProposal(machine, effect.message)
     },
     settled: (machine) => {
       learn(machine)
       const { strangers, gatekeeper } = world()
-      if (gatekeeper.ordered.size > 0 && overlays.get(machine.index)?.some(({ id }) => isBanned(machine, id)) === true)
+      if (
+        gatekeeper.ordered.size > 0 &&
+        overlays.get(machine.index)?.some(({ id }) => isBanned(machine, id)) === true
+      )
         broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
       if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + gatekeeper.ordered.size === 0)
         return

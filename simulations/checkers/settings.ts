@@ -25,7 +25,12 @@ export function settingsChecker(world: () => World, violations: Violations, cove
           violations.add('S22', now, index, `follows a plan with ${what} that no operator has signed`)
         if (held?.header.generation !== plan.header.generation - 1) continue
         for (const field of unintended(held, plan, world(), coverage))
-          violations.add('S21', now, index, `a request changes \`${field}\`, which the operator meant to keep`)
+          violations.add(
+            'S21',
+            now,
+            index,
+            `a request changes \`${field}\`, which the operator meant to keep`,
+          )
       }
     },
   }
@@ -44,7 +49,9 @@ function unsignedIn(plan: ClusterPlan, { keys, gatekeeper, plan: site }: World):
     accessSettings({ admission: site.admission ?? 'open', operators: [keys.all[0].id], secret: '' }),
     ...requests.flatMap((request) => (request.kind === 'access' ? [accessSettings(request)] : [])),
   ]
-  const rollouts = [undefined, ...requests.filter((request) => request.kind === 'rollout')].map(rolloutSettings)
+  const rollouts = [undefined, ...requests.filter((request) => request.kind === 'rollout')].map(
+    rolloutSettings,
+  )
   return [
     ...(isAmong(spec, specs) ? [] : ['a spec']),
     ...(isAmong(access, accesses) ? [] : ['access settings']),
@@ -54,13 +61,20 @@ function unsignedIn(plan: ClusterPlan, { keys, gatekeeper, plan: site }: World):
 }
 
 /** The access settings that a bound request changes although its signer only repeated them. */
-function unintended(before: ClusterPlan, after: ClusterPlan, { gatekeeper }: World, coverage: Coverage): readonly string[] {
+function unintended(
+  before: ClusterPlan,
+  after: ClusterPlan,
+  { gatekeeper }: World,
+  coverage: Coverage,
+): readonly string[] {
   const request = after.body.evidence.map(({ statement }) => statement).find((one) => one.kind === 'access')
   if (request?.bases === undefined) return []
   if (request.bases.length > 1) coverage.count('request built on a pending one')
   const meant = gatekeeper.intents.get(gatekeeper.keyOf(request)) ?? []
   const [was, is] = [accessSettings(before), accessSettings(after)]
-  return (Object.keys(is) as (keyof typeof is)[]).filter((field) => !sameData(was[field], is[field]) && !meant.includes(field))
+  return (Object.keys(is) as (keyof typeof is)[]).filter(
+    (field) => !sameData(was[field], is[field]) && !meant.includes(field),
+  )
 }
 
 function isAmong(value: unknown, all: readonly unknown[]): boolean {

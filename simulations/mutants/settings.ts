@@ -12,10 +12,20 @@ function site(faults: Plan['faults'], fixed: Partial<Plan> = {}): Exposure {
 }
 
 /** Most voters certify a plan that no operator has signed, and an empty one on top of it. */
-const conspiracy: Plan['faults'] = [0, 1, 2].map((node) => ({ kind: 'lie', at: 45_000, forMs: 60_000, node, how: 'conspire' }))
+const conspiracy: Plan['faults'] = [0, 1, 2].map((node) => ({
+  kind: 'lie',
+  at: 45_000,
+  forMs: 60_000,
+  node,
+  how: 'conspire',
+}))
 
 /** A machine without a plan meets them. */
-const newcomer = site([...conspiracy, { kind: 'wipe', at: 50_000, forMs: 5_000, node: 4 }, { kind: 'cut', at: 50_000, forMs: 50_000, from: [3], to: [4], oneWay: false }])
+const newcomer = site([
+  ...conspiracy,
+  { kind: 'wipe', at: 50_000, forMs: 5_000, node: 4 },
+  { kind: 'cut', at: 50_000, forMs: 50_000, from: [3], to: [4], oneWay: false },
+])
 
 /** One side of a cut takes two requests, the other side applies a third one. */
 const crossedRequests = site([
@@ -33,7 +43,13 @@ export const settingsMutants: readonly Mutant[] = [
     file: 'src/core/node/vet.ts',
     find: 'if (gap !== undefined) return gap',
     replace: '',
-    also: [{ file: 'src/core/planner/judge.ts', find: '(provenance && judgeReplay(provenance, plan, crypto))', replace: 'undefined' }],
+    also: [
+      {
+        file: 'src/core/planner/judge.ts',
+        find: '(provenance && judgeReplay(provenance, plan, crypto))',
+        replace: 'undefined',
+      },
+    ],
     breaks: ['S22'],
     exposure: site(conspiracy),
     seedsMax: 5,
@@ -45,7 +61,10 @@ export const settingsMutants: readonly Mutant[] = [
     find: 'if (body.provenance === undefined && !isTainted) return undefined',
     replace: 'if (body.provenance === undefined) return undefined',
     breaks: ['S22'],
-    exposure: site(conspiracy, { level: 2, network: { delayMs: [1, 1], tail: 0, tailMs: [0, 0], loss: 0, duplicate: 0, stale: 0 } }),
+    exposure: site(conspiracy, {
+      level: 2,
+      network: { delayMs: [1, 1], tail: 0, tailMs: [0, 0], loss: 0, duplicate: 0, stale: 0 },
+    }),
     seedsMax: 5,
   },
   {

@@ -41,7 +41,10 @@ export function withConspiracy(plan: Plan, random: Random): Plan {
   const all = plan.boots.map((_, index) => index)
   const at = Math.floor((random.unit() * plan.horizonMs) / 2)
   const liars = random.sample(all, Math.floor(plan.nodes / 2) + 1)
-  return withFaults(plan, liars.map((node) => ({ kind: 'lie', at, forMs: plan.horizonMs, node, how: 'conspire' })))
+  return withFaults(
+    plan,
+    liars.map((node) => ({ kind: 'lie', at, forMs: plan.horizonMs, node, how: 'conspire' })),
+  )
 }
 
 function withFaults(plan: Plan, more: readonly Fault[]): Plan {

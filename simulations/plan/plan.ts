@@ -165,7 +165,13 @@ export const faultSchema = z.discriminatedUnion('kind', [
     whom: z.array(z.union([node, z.enum(['leader', 'server', 'initialiser'])])).min(1),
   }),
   /** The operator says who may come in from now on. */
-  z.object({ kind: z.literal('admission'), at: ms, node, admission: z.enum(['open', 'approve', 'voucher']), isHasty }),
+  z.object({
+    kind: z.literal('admission'),
+    at: ms,
+    node,
+    admission: z.enum(['open', 'approve', 'voucher']),
+    isHasty,
+  }),
   /** The operator gives the network another secret. */
   z.object({ kind: z.literal('rotate'), at: ms, node, isHasty }),
   /**

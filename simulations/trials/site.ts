@@ -126,7 +126,9 @@ export class TrialSite {
     const done = this.plan?.body.operatorSerial ?? 0
     const open = [...accepted].filter(([serial]) => serial > done)
     const isValid = (serial: number): boolean =>
-      [...keys.requests.keys()].every((one) => one.kind !== 'spec' || one.serial !== serial || !this.isVoid(one))
+      [...keys.requests.keys()].every(
+        (one) => one.kind !== 'spec' || one.serial !== serial || !this.isVoid(one),
+      )
     return open.find(([serial, id]) => this.keeps(id) && isValid(serial))?.[0]
   }
 

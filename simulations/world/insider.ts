@@ -82,11 +82,22 @@ export class Insider {
   /** A newer version of its own record, which claims a plan far ahead of the cluster's. */
   #claimed(message: Message): readonly Message[] {
     const { self } = this.#spoils
-    const records = message.kind === 'gossip' ? message.records : message.kind === 'hello' ? [message.record] : []
+    const records =
+      message.kind === 'gossip' ? message.records : message.kind === 'hello' ? [message.record] : []
     const own = records.find(({ record }) => record.nodeId === self.id)?.record
     if (own === undefined || own.plan.generation < 0) return []
-    const record = { ...own, sequence: own.sequence + 1, plan: { ...own.plan, generation: own.plan.generation + 1_000 } }
-    return [{ kind: 'gossip', records: [{ record, signature: self.crypto.sign('muster/record/1', record) }], claims: [] }]
+    const record = {
+      ...own,
+      sequence: own.sequence + 1,
+      plan: { ...own.plan, generation: own.plan.generation + 1_000 },
+    }
+    return [
+      {
+        kind: 'gossip',
+        records: [{ record, signature: self.crypto.sign('muster/record/1', record) }],
+        claims: [],
+      },
+    ]
   }
 
   /** Opens the door with the key that the operator has replaced. */
@@ -172,7 +183,10 @@ export class Insider {
     }
     const victim = assignments.find(({ nodeId }) => nodeId !== self.id && !access.banned.includes(nodeId))
     const banned = victim && [...access.banned, victim.nodeId].toSorted()
-    const taken = way === 1 || banned === undefined ? { operators: ['ab'.repeat(32)], serial: access.serial + 1 } : { banned }
+    const taken =
+      way === 1 || banned === undefined
+        ? { operators: ['ab'.repeat(32)], serial: access.serial + 1 }
+        : { banned }
     return { ...body, ...passes, access: { ...access, ...taken } }
   }
 }

@@ -17,11 +17,19 @@ export interface Reported<Kind extends Settings['kind']> {
 }
 
 /** One group of settings, as a running node with this plan reports it to the command line. */
-export function reportedBy<Kind extends Settings['kind']>({ core, identity }: Machine, plan: ClusterPlan, kind: Kind): Reported<Kind> {
+export function reportedBy<Kind extends Settings['kind']>(
+  { core, identity }: Machine,
+  plan: ClusterPlan,
+  kind: Kind,
+): Reported<Kind> {
   const applied = settingsIn(plan.body, kind)
   const pending: SettingsRequest | undefined = pendingRequest(core!.view(), kind, applied.serial)?.statement
   const settings = (pending ?? applied) as Reported<Kind>['settings']
   const earlier = pending === undefined ? [] : pending.bases
   const isBound = levelOf(plan.header) > 2 && earlier !== undefined && earlier.length < basesMax
-  return { settings, pending, binding: isBound ? { bases: [...earlier, settingsDigest(settings, identity!.crypto)] } : {} }
+  return {
+    settings,
+    pending,
+    binding: isBound ? { bases: [...earlier, settingsDigest(settings, identity!.crypto)] } : {},
+  }
 }
