@@ -135,6 +135,12 @@ const catalogue = {
     hint: 'Sign with a key that stays: `muster operator remove {key} --key OTHER-KEY`.',
     exitCode: 1,
   },
+  ERR_NOT_TOKEN_KEY: {
+    message:
+      "This needs the operator key that the site's token names, {key}…: a new machine trusts no other until it has joined.",
+    hint: 'Sign with that key. If it is lost, remove it first (`muster operator remove {key} --key FILE`): then the token names another one.',
+    exitCode: 1,
+  },
   ERR_NOT_CONFIRMED: {
     message: 'The request was not signed, because you did not confirm it.',
     hint: 'If it had settings or nodes that you do not know, that node may be compromised: run the command with another --host, and compare.',

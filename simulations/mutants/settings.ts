@@ -101,7 +101,7 @@ export const settingsMutants: readonly Mutant[] = [
     name: 'address-stays-blocked',
     bug: 'the address of a banned node stays blocked after the operator has freed it',
     file: 'src/core/node/blocked-addresses.ts',
-    find: '.filter((id) => !unblocked.includes(id))',
+    find: ' && !unblocked.includes(id)',
     replace: '',
     breaks: ['L7'],
     exposure: thenBears('ban'),

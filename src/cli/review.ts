@@ -28,9 +28,15 @@ export async function reviewSettings(
       : told.has(key) && JSON.stringify(before) === JSON.stringify(to)
   })
   const lines = repeated.map(({ key, to }) => `${key}: ${JSON.stringify(to)}`)
+  // A node can also lie by omission: the request would reset the flags of k3s, drop a key, or undo a rotation.
+  const rest = {
+    spec: 'every other setting has its default',
+    access: 'no other operator key, and no other token',
+    rollout: undefined,
+  }[request.kind]
   const heading =
     'The request repeats these settings as the node reports them, and the cluster cannot check that:'
-  if (show(invocation, heading, lines)) await confirm(invocation)
+  if (show(invocation, heading, rest === undefined ? lines : [...lines, rest])) await confirm(invocation)
 }
 
 /** The values that differ from those of a new cluster. */
@@ -60,7 +66,8 @@ export async function showNodes(
   return show(invocation, heading, lines)
 }
 
-function show({ farAgent, terminal }: Invocation, heading: string, lines: readonly string[]): boolean {
+/** Prints what a request has from the remote node. Returns whether there was anything. */
+export function show({ farAgent, terminal }: Invocation, heading: string, lines: readonly string[]): boolean {
   if (farAgent === undefined || lines.length === 0) return false
   terminal.stderr.write(`${heading}\n${lines.map((line) => `  ${printable(line)}\n`).join('')}`)
   return true

@@ -126,7 +126,7 @@ export function kubeletFlagFault(name: string, value: string): ValueFault | unde
   if (absentFlags.has(name)) return { message, suggestion: dropIn }
   // Another version may have it.
   return {
-    message: `muster knows no kubelet flag \`--${name}\`: the kubelet exits at a flag that it lacks`,
+    message: `unknown kubelet flag \`--${name}\`: the kubelet exits at a flag that it lacks`,
     suggestion: dropIn,
     severity: 'warning',
   }

@@ -477,7 +477,7 @@ export class ClusterNode {
         overlayUp: this.#reach.overlay?.up === true,
         initialised: this.#words.initialised(),
         connected: this.#reach.connected,
-        barred: this.#door.barredAddresses(this.#membership.view()),
+        barred: this.#door.barredAddresses(this.#membership.view(), this.#words.all()),
       },
       this.#moment.now,
     )

@@ -18,10 +18,14 @@ const token: NetworkToken = {
   bootstrapPeers: [],
 }
 
-function shown(secrets: readonly string[], operators?: readonly string[]): NetworkToken {
+function shown(secrets: readonly string[], operators?: readonly string[], admittedBy?: string): NetworkToken {
   const body = { operatorKey: first, access: { ...firstAccess(first, 'open'), operators } }
   const newest = operators === undefined ? undefined : { plan: { body } }
-  const view = { secrets, chain: { newest } } as unknown as NodeView
+  const view = {
+    secrets,
+    chain: { newest },
+    own: { specKeys: admittedBy ? { pass: `1.${admittedBy}.00` } : {} },
+  } as unknown as NodeView
   const parsed = parseToken(presentToken(view, token).token, tokenPrimitives)
   if (!parsed.ok) throw new Error(parsed.detail)
   return parsed.token
@@ -40,4 +44,7 @@ it('has the new secret, in the same network', () => {
 
 it('names an operator that is left: machines follow no cluster that does not know the one in their token', () => {
   expect(shown([], [second]).operatorKey).toBe(second)
+  // Of several, the one that signed the passes of the members.
+  const third = 'ef'.repeat(32)
+  expect(shown([], [second, third], third).operatorKey).toBe(third)
 })

@@ -229,3 +229,59 @@ describe('an operator key', () => {
     expect(orders()).toHaveLength(1)
   })
 })
+
+describe('one command after another', () => {
+  const second = 'ab'.repeat(32)
+
+  it('a key that the token does not name cannot replace the passes of the members', async () => {
+    access = { ...access, operators: [operatorKey.publicKey, second], tokenKey: second }
+    expect(await sign('admission', 'approve')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('ERR_NOT_TOKEN_KEY'),
+    })
+    expect(orders()).toEqual([])
+    expect((await sign('admit', print)).stderr).toContain('trusts only the key in its token, abababababab')
+  })
+
+  it.each([
+    [second, ['access', 'admit']],
+    [operatorKey.publicKey, ['access']],
+  ])(
+    'the members that are not banned are admitted again only if the key of the token is removed',
+    async (tokenKey, kinds) => {
+      const banned = [{ nodeId: idOf('h2'), name: 'h2' }]
+      access = { ...access, operators: [operatorKey.publicKey, second], tokenKey, banned }
+      expect(await sign('operator', 'remove', second)).toMatchObject({ code: 0 })
+      expect(orders().map(({ kind }) => kind)).toEqual(kinds)
+    },
+  )
+
+  it('a rotation that another request displaced fails, and prints no token', async () => {
+    agent.answer({
+      '/v1/access': () => ({ ...access, applied: access.serial + orders().length }),
+      '/v1/token': { token },
+      '/v1/order': { accepted: true },
+    })
+    expect(await sign('token', 'rotate')).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining('another change came first'),
+    })
+  })
+
+  it('a ban names the addresses of its node, or says that none is known', async () => {
+    const items = [
+      { nodeId: idOf('h2'), name: 'h2', endpoints: ['/ip4/192.0.2.2/tcp/7946'] },
+      { nodeId: idOf('h3'), name: 'h3', endpoints: [], liveness: 'unknown' },
+    ]
+    agent.answer({
+      '/v1/access': () => ({ ...access, level: 3, banned: orders().length > 0 ? items : [] }),
+      '/v1/members': { items },
+      '/v1/order': { accepted: true },
+    })
+    expect((await sign('ban', 'h2', 'h3')).stderr).toMatch(
+      /cut off\nThis node has not heard of h3 .* no address to block/,
+    )
+    expect(orders()).toMatchObject([{ addresses: { [idOf('h2')]: ['192.0.2.2'] } }])
+  })
+})

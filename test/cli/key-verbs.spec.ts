@@ -162,7 +162,14 @@ describe('an order', () => {
     const operators = [network.operatorKey.publicKey]
     const items = ['h1', 'h2'].map((name) => ({ nodeId: name, role: 'worker' }))
     agent.answer({
-      '/v1/access': () => ({ admission: 'open', operators, serial: 0, applied: orders(), secret: '' }),
+      '/v1/access': () => ({
+        admission: orders() > 2 ? 'approve' : 'open',
+        operators,
+        serial: 0,
+        applied: orders(),
+        secret: '',
+        banned: [],
+      }),
       '/v1/members': { items },
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
@@ -208,7 +215,11 @@ describe('an order', () => {
         self: { isLetIn: true },
         ...{ admission: 'open', guests: [], banned: [], vouchers: [], secret: '', now: 0 },
         ...{ networkId: 'ab'.repeat(32), epoch: 0, clusterId: 'cd'.repeat(16) },
-        ...{ operators, serial: 0, applied: orders() },
+        ...{
+          operators: orders() > 0 ? [network.operatorKey.publicKey] : operators,
+          serial: 0,
+          applied: orders(),
+        },
       }),
       '/v1/order': { accepted: true, reason: '', message: '' },
     })

@@ -38,6 +38,9 @@ let says: Record<string, unknown>
 const posted = (): readonly string[] =>
   agent.requests.flatMap(({ url, body }) => (url === '/v1/order' ? [JSON.parse(body).signed] : []))
 
+const decoded = (hex: string) => decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex')).statement
+const lastRequest = () => decoded(posted().at(-1)!)
+
 beforeEach(async () => {
   agent = new FakeAgent()
   await agent.listen()
@@ -61,7 +64,9 @@ beforeEach(async () => {
     ...resource,
     ...says,
     // Each request is applied immediately, so that no command waits.
-    ...(posted().length > 0 ? { applied: 9, operatorSerial: 9, spec: { ...spec, controlPlane: 5 } } : {}),
+    ...(posted().length > 0
+      ? { ...lastRequest(), applied: 9, operatorSerial: 9, spec: { ...spec, controlPlane: 5 } }
+      : {}),
   })
   const guests = [{ nodeId: virtualId(2), hostname: 'new', fingerprint: fingerprint(virtualId(1)) }]
   agent.answer({
@@ -89,7 +94,7 @@ async function run(words: string, typed?: string) {
     { stdin, stdout, stderr, environment: {} },
     new AbortController().signal,
   )
-  const signed = posted().map((hex) => decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex')).statement)
+  const signed = posted().map(decoded)
   return {
     code,
     signed,
@@ -144,6 +149,15 @@ it('a request builds on a pending one only if this key signed that', async () =>
   ]) {
     says = { level: 3, serial: 2, operators: [own], pending, ...lie }
     expect(await run('token rotate', '\n')).toMatchObject({ code: 1, signed: [] })
+  }
+})
+
+it('a node that reports the defaults, or the highest serial, gets no signature unseen', async () => {
+  for (const words of ['spec set controlPlane=5', 'admission open']) {
+    says = { level: 2, spec: defaultSpec, operators: [own], admission: 'approve' }
+    expect(await run(words, '\n')).toMatchObject({ code: 1, signed: [] })
+    says = { level: 2, serial: 2 ** 53 - 2, operatorSerial: 2 ** 53 - 2 }
+    expect(await run(words)).toMatchObject({ code: 1, signed: [] })
   }
 })
 

@@ -30,17 +30,21 @@ export function admitOrder(key: KeyFile, present: AccessResource, subject: NodeI
   })
 }
 
-/** Puts machines out at once and for good. */
+/**
+ * Bans nodes immediately and permanently.
+ * @param addresses of each of them, as far as they are known
+ */
 export async function banOrder(
   key: KeyFile,
   present: AccessResource,
-  subjects: readonly NodeId[],
+  addresses: Readonly<Record<NodeId, readonly string[]>>,
   isForced: boolean,
 ): Promise<OrderRequest> {
   const order = await signed(key, present, {
     kind: 'ban',
     ...about(present),
-    subjects: [...new Set(subjects)].toSorted(),
+    subjects: Object.keys(addresses).toSorted(),
+    ...(present.level > 2 ? { addresses } : {}),
   })
   return isForced ? { ...order, force: true } : order
 }
@@ -66,13 +70,14 @@ export function accessOrder(
   )
 }
 
-/** An order for a new secret, and the token that has it. */
+/** A new secret of the network in hexadecimal, its digest, and the token that has it. */
 export interface Rotation {
-  readonly order: OrderRequest
+  readonly secret: string
+  readonly digest: string
   readonly token: string
 }
 
-/** Gives the network a new secret. Throws ERR_TOKEN_*. */
+/** Makes a new secret for the network. Throws ERR_TOKEN_*. */
 export async function rotation(key: KeyFile, present: AccessResource, token: string): Promise<Rotation> {
   const secret = newSecret()
   const hex = Buffer.from(secret).toString('hex')
@@ -80,9 +85,9 @@ export async function rotation(key: KeyFile, present: AccessResource, token: str
   // New nodes trust the key in their token, and only the operator keys are checked against the cluster.
   const { publicKey } = await key.open(present.operators)
   const operatorKey = present.operators.includes(before.operatorKey) ? before.operatorKey : publicKey
-  const order = await accessOrder(key, present, { secret: digest('muster/secret/1', { secret: hex }) })
   return {
-    order: { ...order, secret: hex },
+    secret: hex,
+    digest: digest('muster/secret/1', { secret: hex }),
     token: formatToken(rotated({ ...before, operatorKey }, secret, tokenPrimitives), tokenPrimitives),
   }
 }

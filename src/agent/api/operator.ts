@@ -197,6 +197,8 @@ export async function signedOrder(
   return { signed: Buffer.from(encodeCanonical(signed)).toString('hex') }
 }
 
+const unboundSerialMax = 2 ** 31
+
 /** Signs a request that changes settings: bound to those that the node reported, or else after the operator has seen it. */
 export async function signedSettings(
   key: string | KeyFile,
@@ -207,6 +209,11 @@ export async function signedSettings(
   const file = keyFileOf(key)
   const { privateKeyText, publicKey } = await file.open(operatorsOf(present))
   const bases = basesOf(reported, privateKeyText)
+  // Serials count requests. With the highest one, the settings could never change again.
+  if (bases === undefined && !(request.serial <= unboundSerialMax))
+    throw new MusterError('ERR_ORDER_REFUSED', {
+      detail: `the node reports ${request.serial - 1} earlier requests, which cannot be true`,
+    })
   if (bases === undefined) await file.review(request, reported.settings, publicKey)
   return signedOrder(file, present, bases === undefined ? request : { ...request, bases })
 }

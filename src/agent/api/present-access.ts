@@ -1,5 +1,5 @@
 import { tokenPrimitives } from '../../components/keys.ts'
-import { accessOf, accessSettingsOf } from '../../core/model/access.ts'
+import { accessOf, accessSettingsOf, shownPass } from '../../core/model/access.ts'
 import { levelOf } from '../../core/model/level.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
@@ -35,6 +35,7 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
     ...accessSettingsOf(pending?.statement ?? inForce),
     serial: pending?.statement.serial ?? access?.serial ?? 0,
     applied: access?.serial ?? 0,
+    tokenKey: tokenKeyOf(view, operatorKey),
     ...(pending && { inForce, pending: pending.signed }),
     self: {
       nodeId: self,
@@ -58,11 +59,17 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
 }
 
 /** The token with which machines join from now on: with the present secret, and a key that may sign orders. */
-export function presentToken({ secrets, chain }: NodeView, token: NetworkToken): TokenResource {
-  const [secret] = secrets
+export function presentToken(view: NodeView, token: NetworkToken): TokenResource {
+  const [secret] = view.secrets
   const isSame = secret === undefined || Buffer.from(token.secret).toString('hex') === secret
-  const { operators = [token.operatorKey] } = chain.newest ? accessOf(chain.newest.plan.body) : {}
-  const [operatorKey = token.operatorKey] = operators.includes(token.operatorKey) ? [] : operators
+  const operatorKey = tokenKeyOf(view, token.operatorKey)
   const present = { ...(isSame ? token : rotated(token, fromHex(secret), tokenPrimitives)), operatorKey }
   return { apiVersion, kind: 'NetworkToken', token: formatToken(present, tokenPrimitives) }
+}
+
+/** The operator key for new machines: that of this node's token or, once that was removed, the one that admitted the members. */
+function tokenKeyOf({ chain, own }: NodeView, ofToken: string): string {
+  const { operators = [] } = chain.newest ? accessOf(chain.newest.plan.body) : {}
+  const candidates = [ofToken, shownPass(own)?.pass.signer, ...operators]
+  return candidates.find((key) => key !== undefined && operators.includes(key)) ?? ofToken
 }

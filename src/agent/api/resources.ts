@@ -257,6 +257,8 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly applied: number
   /** Public keys that may sign orders. */
   readonly operators: readonly string[]
+  /** The one that the token names, which new machines trust. Left out before 0.3.0. */
+  readonly tokenKey?: string
   /** Digest of the network's secret; empty: the one of its founding. */
   readonly secret: string
   /** Banned nodes whose addresses are not blocked. Left out if there are none. */

@@ -1,29 +1,18 @@
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { KeyFile } from '../../agent/api/operator.ts'
-import type {
-  AccessResource,
-  MemberList,
-  OrderRequest,
-  OrderResource,
-  TokenResource,
-} from '../../agent/api/resources.ts'
+import type { AccessResource, MemberList, TokenResource } from '../../agent/api/resources.ts'
 import { sortedIds } from '../../core/model/ids.ts'
+import { addressesIn } from '../../core/node/blocked-addresses.ts'
 import { MusterError } from '../../errors.ts'
 import { readSavedText } from '../../saved-text.ts'
-import { ask, requireOperator, socketOf } from '../agent-access.ts'
+import { ask } from '../agent-access.ts'
 import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
-import { requireOperatorKey, signingFlags } from '../operator-key.ts'
+import { requireOperatorKey } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
-import { confirm, showNodes } from '../review.ts'
+import { confirm, show, showNodes } from '../review.ts'
 import { tellExposure } from '../tell-exposure.ts'
+import { admitMembers, begin, changeAccess, isTokenKey, orderFlags, poll, post } from './access-requests.ts'
 import { accessText } from './access-text.ts'
-import { noMajorityText } from './no-majority.ts'
-
-const orderFlags = { ...signingFlags, ...agentFlags }
-
-/** How long to wait until the voters have carried out an order. */
-const [carriedOutWithinMs, askIntervalMs] = [10_000, 250]
+import { operatorKeyCommands } from './operator-keys.ts'
 
 /** Commands that decide who belongs to the cluster. */
 export const accessCommands: readonly Command[] = [
@@ -63,6 +52,10 @@ lists those that wait). Compare the fingerprint: anybody with the token can have
         await post(invocation, await admitOrder(key, present, subject))
         stderr.write(`${invocation.words[index]} may come in\n`)
       }
+      if (!(await isTokenKey(key, present)))
+        stderr.write(
+          `warning: a new machine trusts only the key in its token, ${present.tokenKey?.slice(0, 12)}…: if it keeps waiting, admit it with that key\n`,
+        )
       stderr.write('`muster get members` shows when the plan has a place for it\n')
     },
   },
@@ -89,19 +82,32 @@ their keys. A stolen machine knows the token, and perhaps a voucher: unless you 
           guestOf(wanted, present, fingerprint, '`muster get members` and `muster access` list them'),
       )
       await showNodes(invocation, 'The request bans:', named(invocation, subjects))
-      await post(invocation, await banOrder(key, present, subjects, invocation.flags.isSet('force')))
+      const addresses = Object.fromEntries(
+        subjects.map((id) => [id, addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])]),
+      )
+      show(invocation, 'It blocks:', Object.values(addresses).flat())
+      await post(invocation, await banOrder(key, present, addresses, invocation.flags.isSet('force')))
       const { stderr } = invocation.terminal
-      const isOut = await carriedOut(invocation, ({ banned }) =>
+      const after = await poll(invocation, ({ banned }) =>
         subjects.every((id) => banned.some(({ nodeId }) => nodeId === id)),
       )
-      stderr.write(isOut ? `${invocation.words.join(', ')}: cut off\n` : 'the order was taken\n')
+      stderr.write(
+        after === undefined ? 'the request was accepted\n' : `${invocation.words.join(', ')}: cut off\n`,
+      )
+      for (const { name, nodeId } of named(invocation, subjects))
+        if (items.some((one) => one.nodeId === nodeId && one.liveness === 'unknown'))
+          stderr.write(
+            `This node has not heard of ${name} since it started, and knows no address to block. \`muster.k3s.api_from\` keeps it from the API.\n`,
+          )
       const isServer = items.some(({ nodeId, role }) => role === 'control-plane' && subjects.includes(nodeId))
       const hasSpare = items.some(
         ({ nodeId, role, liveness }) =>
           role === 'worker' && liveness === 'alive' && !subjects.includes(nodeId),
       )
       if (isServer && !hasSpare)
-        stderr.write('No worker can replace this server, and etcd counts it as down. Add a machine soon.\n')
+        stderr.write(
+          'No worker can replace this server, so the cluster may not survive another failure. Add a machine soon.\n',
+        )
       const knows = { open: 'the token', voucher: 'the token and perhaps a voucher', approve: undefined }
       const known = knows[(present.inForce ?? present).admission]
       if (known !== undefined)
@@ -120,15 +126,14 @@ the id of a banned node, or one of its addresses (\`muster access\` lists them).
     flags: orderFlags,
     examples: ['muster unblock edge-3 --key muster-operator.key'],
     run: async (invocation) => {
-      const { accessOrder } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       const nodes = invocation.words.flatMap((name) =>
         bannedOf(name, present).map((nodeId) => ({ name, nodeId })),
       )
       await showNodes(invocation, 'The request unblocks the addresses of:', nodes)
       const unblocked = sortedIds([...(present.unblocked ?? []), ...nodes.map(({ nodeId }) => nodeId)])
-      await post(invocation, await accessOrder(key, present, { unblocked }))
-      await awaitOrder(invocation, present, `${invocation.words.join(', ')}: unblocked`)
+      const done = `${invocation.words.join(', ')}: unblocked`
+      await changeAccess(invocation, key, present, { settings: { unblocked }, done })
     },
   },
   {
@@ -141,12 +146,16 @@ machines that have a voucher in their file (\`muster voucher new\`). Machines of
     flags: orderFlags,
     examples: ['muster admission voucher --key muster-operator.key'],
     run: async (invocation) => {
-      const { accessOrder } = await import('../../agent/api/admission.ts')
       const admission = invocation.words[0] as AccessResource['admission']
       const { key, present } = await begin(invocation)
-      if (admission !== 'open') await admitMembers(invocation, present)
-      await post(invocation, await accessOrder(key, present, { admission }))
-      await awaitOrder(invocation, present, `admission is ${admission}: ${nextSteps[admission]}`)
+      if (admission !== 'open') {
+        // These passes replace those of the members, and a new machine follows only members that its own key admitted.
+        if (!(await isTokenKey(key, present)))
+          throw new MusterError('ERR_NOT_TOKEN_KEY', { key: present.tokenKey?.slice(0, 12) ?? '' })
+        await admitMembers(invocation, present)
+      }
+      const done = `admission is ${admission}: ${nextSteps[admission]}`
+      await changeAccess(invocation, key, present, { settings: { admission }, done })
     },
   },
   {
@@ -181,14 +190,11 @@ the files and images of machines that are to join.`,
       const { rotation } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       const before = await ask<TokenResource>(invocation, '/v1/token')
-      const { order, token } = await rotation(key, present, before.token)
-      await post(invocation, order)
+      const { token, digest, secret } = await rotation(key, present, before.token)
+      const done =
+        'The old token lets nobody in any more. The new one goes into the files and images of machines that are to join;\nmembers have it already, whatever their files say.'
+      await changeAccess(invocation, key, present, { settings: { secret: digest }, secret, done })
       invocation.terminal.stdout.write(`${token}\n`)
-      await awaitOrder(
-        invocation,
-        present,
-        'The old token lets nobody in any more. The new one goes into the files and images of machines that are to join;\nmembers have it already, whatever their files say.',
-      )
     },
   },
   {
@@ -204,78 +210,8 @@ the files and images of machines that are to join.`,
       invocation.terminal.stdout.write(`${token}\n`)
     },
   },
-  ...(['add', 'remove'] as const).map(operatorCommand),
+  ...operatorKeyCommands,
 ]
-
-/** A second key that may sign, or a lost one that may not any more. */
-function operatorCommand(verb: 'add' | 'remove'): Command {
-  const isAdded = verb === 'add'
-  return {
-    path: ['operator', verb],
-    subject: 'agent',
-    summary: isAdded
-      ? 'Let a second operator key sign orders'
-      : 'Take the right to sign orders from a key that is lost or known to others',
-    description: isAdded
-      ? 'KEY is the file of a key, or its public half (`muster key show`).'
-      : 'KEY is the beginning that `muster access` shows, or the file of the key. Another key must sign: that proves that you\nstill have one.',
-    positionals: [{ name: 'KEY' }],
-    flags: orderFlags,
-    examples: [
-      isAdded
-        ? 'muster operator add second.key --key muster-operator.key'
-        : 'muster operator remove 3f9c0a7be512 --key second.key',
-    ],
-    run: async (invocation) => {
-      const { accessOrder } = await import('../../agent/api/admission.ts')
-      const [word = ''] = invocation.words
-      const { key, present } = await begin(invocation)
-      const subject = (isAdded ? undefined : knownKey(word, present)) ?? (await publicKeyOf(word))
-      const others = present.operators.filter((each) => each !== subject)
-      const operators = isAdded ? [...others, subject].toSorted() : others
-      if (!isAdded && others.length === present.operators.length)
-        throw usage(`${word} is no key that may sign: see \`muster access\``)
-      if (operators.length === 0) throw usage('this is the only key: add another one first')
-      // A mistyped `operator add` leaves a key that nobody has. Only a signature proves that a remaining key exists.
-      if (!operators.includes((await key.open(present.operators)).publicKey))
-        throw new MusterError('ERR_OPERATOR_SELF', { key: subject.slice(0, 12) })
-      await post(invocation, await accessOrder(key, present, { operators }))
-      await awaitOrder(invocation, present, `${operators.length} key(s) may sign orders`)
-      if (isAdded) return
-      // The passes that the removed key signed prove nothing to newcomers.
-      if (present.admission !== 'open') await admitMembers(invocation, { ...present, operators })
-      invocation.terminal.stderr.write(
-        'Machines that join need a token that names a key that is left: `muster token show` prints one.\n',
-      )
-    },
-  }
-}
-
-/** The operator's key, and who may come in now. Throws ERR_USAGE, ERR_NO_OPERATOR. */
-async function begin(invocation: Invocation): Promise<{ key: KeyFile; present: AccessResource }> {
-  const key = await requireOperatorKey(invocation)
-  const present = await ask<AccessResource>(invocation, '/v1/access')
-  const [operatorKey = 'none'] = present.operators
-  requireOperator({ operatorKey })
-  return { key, present }
-}
-
-/** Signs a pass for each member: newcomers follow only machines that the operator let in. */
-async function admitMembers(invocation: Invocation, present: AccessResource): Promise<void> {
-  const { admitOrder } = await import('../../agent/api/admission.ts')
-  const key = await requireOperatorKey(invocation)
-  const { items } = await ask<MemberList>(invocation, '/v1/members')
-  const members = items.filter(({ role, liveness }) => role !== '' && liveness !== 'left')
-  if (
-    await showNodes(
-      invocation,
-      'The request admits the nodes of the cluster, as this node reports them:',
-      members.map(({ nodeId, name, role }) => ({ nodeId, name: `${name} (${role})` })),
-    )
-  )
-    await confirm(invocation)
-  for (const { nodeId } of members) await post(invocation, await admitOrder(key, present, nodeId))
-}
 
 async function newVoucher(invocation: Invocation): Promise<void> {
   const { flags, terminal } = invocation
@@ -305,19 +241,6 @@ function dateOf(text: string): Date {
     throw usage(`--until must be a date such as 2027-01-31 or a time such as 30d, not '${text}'`)
   if (date.getTime() < Date.now()) throw usage(`--until ${text} has passed`)
   return date
-}
-
-/** A key that may sign, by the beginning that `muster access` shows: the file of a lost one is not there. */
-function knownKey(word: string, { operators }: AccessResource): string | undefined {
-  const beginning = word.replace(/…$/, '')
-  const known = operators.filter((key) => beginning.length >= 8 && key.startsWith(beginning))
-  return known.length === 1 ? known[0] : undefined
-}
-
-async function publicKeyOf(word: string): Promise<string> {
-  if (/^[0-9a-f]{64}$/.test(word)) return word
-  const { readOperatorKey } = await import('../../agent/api/operator.ts')
-  return (await readOperatorKey(word)).publicKey
 }
 
 /** A machine outside by its fingerprint, hostname or id. Throws ERR_USAGE. */
@@ -376,31 +299,6 @@ function memberOf(wanted: string, members: MemberList['items']): string | undefi
         )
   if (found.length > 1) throw usage(`${wanted} may be any of ${found.map(({ nodeId }) => nodeId).join(', ')}`)
   return found[0]?.nodeId
-}
-
-async function post(invocation: Invocation, body: OrderRequest): Promise<OrderResource> {
-  const { callAgent } = await import('../../agent/api/client.ts')
-  const { signal } = invocation
-  return callAgent<OrderResource>(socketOf(invocation), 'POST', '/v1/order', body, { signal })
-}
-
-async function awaitOrder(invocation: Invocation, before: AccessResource, done: string): Promise<void> {
-  const isDone = await carriedOut(invocation, ({ applied }) => applied > before.serial)
-  const pending = 'the voters have the order: it counts from their next plan on'
-  invocation.terminal.stderr.write(`${isDone ? done : ((await noMajorityText(invocation)) ?? pending)}\n`)
-}
-
-/** Whether the order is carried out soon. */
-async function carriedOut(
-  invocation: Invocation,
-  isDone: (access: AccessResource) => boolean,
-): Promise<boolean> {
-  const giveUpAt = performance.now() + carriedOutWithinMs
-  while (performance.now() < giveUpAt && !invocation.signal.aborted) {
-    if (isDone(await ask<AccessResource>(invocation, '/v1/access'))) return true
-    await sleep(askIntervalMs, undefined, { signal: invocation.signal }).catch(() => undefined)
-  }
-  return false
 }
 
 /** What to do after admission has changed. */

@@ -144,6 +144,8 @@ export interface BanStatement extends StatementBase {
   readonly kind: 'ban'
   /** Sorted. */
   readonly subjects: readonly NodeId[]
+  /** Where each of them was, for nodes that never had its record. From level 3 on. */
+  readonly addresses?: Readonly<Record<NodeId, readonly string[]>>
 }
 
 /** An operator's order: this machine may come in. It is the machine's pass (`Pass`). From level 2 on. */
@@ -203,6 +205,6 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
-  if ('bases' in statement || 'unblocked' in statement) return 3
+  if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
   return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1
 }

@@ -152,7 +152,10 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
     { kind: oneOf('access'), ...base, serial: count, ...accessSettings },
     { bases, unblocked },
   ),
-  ban: struct({ kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) }),
+  ban: structWith(
+    { kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) },
+    { addresses: dictionary(list(text(64), limits.endpointsMax), limits.bannedAtOnceMax) },
+  ),
   admit: struct({ kind: oneOf('admit'), networkId: hash, subject: id, serial: count }),
   rollout: structWith(
     { kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings },

@@ -10,6 +10,7 @@ import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
+import type { SignedStatement } from '../model/statement.ts'
 import { multiaddrHost } from '../overlay/path.ts'
 import type { NodeContext } from './outbox.ts'
 
@@ -55,10 +56,16 @@ export class BlockedAddresses {
     return this.#owners
   }
 
-  update(plan: ClusterPlan | undefined, banned: readonly NodeId[], view: MembershipView): void {
-    if (plan === undefined || banned.length === 0) return
+  /** @param statements those that are pending */
+  update(
+    plan: ClusterPlan | undefined,
+    banned: readonly NodeId[],
+    view: MembershipView,
+    statements: readonly SignedStatement[],
+  ): void {
+    if (plan === undefined || banned.length + this.#addresses.length === 0) return
     this.#updated.of(0, [plan, banned, view], () => {
-      const owners = this.#ownersUnder(plan, banned, view)
+      const owners = this.#ownersUnder(plan, banned, view, statements)
       const addresses = Object.keys(owners)
       if (sameData(owners, this.#owners) && sameData(addresses, this.#addresses)) return
       this.#owners = owners
@@ -67,12 +74,22 @@ export class BlockedAddresses {
     })
   }
 
-  #ownersUnder({ body }: ClusterPlan, banned: readonly NodeId[], view: MembershipView): Owners {
+  #ownersUnder(
+    { body }: ClusterPlan,
+    banned: readonly NodeId[],
+    view: MembershipView,
+    statements: readonly SignedStatement[],
+  ): Owners {
     const { unblocked = [] } = accessOf(body)
     const found = new Map(this.#addresses.map((address) => [address, this.#owners[address] ?? banned]))
     const members = membersById(view)
-    for (const id of banned)
-      for (const address of hostsOf(members.get(id))) found.set(address, [...(found.get(address) ?? []), id])
+    const add = (id: NodeId, addresses: readonly string[]): void => {
+      for (const address of addresses) found.set(address, [...(found.get(address) ?? []), id])
+    }
+    for (const id of banned) add(id, hostsOf(members.get(id)))
+    for (const { statement } of [...(body.provenance?.requests ?? []), ...statements])
+      if (statement.kind === 'ban')
+        for (const id of statement.subjects) add(id, statement.addresses?.[id] ?? [])
     // Only a running node of the cluster frees an address: any record can claim one.
     for (const member of view.members) {
       const { nodeId } = member.record
@@ -83,7 +100,10 @@ export class BlockedAddresses {
     const entries = sortedIds(found.keys())
       .map(
         (address) =>
-          [address, sortedIds(found.get(address)!).filter((id) => !unblocked.includes(id))] as const,
+          [
+            address,
+            sortedIds(found.get(address)!).filter((id) => banned.includes(id) && !unblocked.includes(id)),
+          ] as const,
       )
       .filter(([, ids]) => ids.length > 0)
     return Object.fromEntries(entries.slice(-blockedMax))
@@ -91,7 +111,11 @@ export class BlockedAddresses {
 }
 
 function hostsOf(member: MemberView | undefined): readonly string[] {
-  return (member?.record.endpoints ?? [])
-    .map((endpoint) => multiaddrHost(endpoint)?.split('%')[0] ?? '')
-    .filter((host) => parseAddress(host) !== undefined)
+  return addressesIn(member?.record.endpoints ?? [])
+}
+
+/** The IP addresses in a node's endpoints. */
+export function addressesIn(endpoints: readonly string[]): readonly string[] {
+  const hosts = endpoints.map((endpoint) => multiaddrHost(endpoint)?.split('%')[0] ?? '')
+  return sortedIds(hosts.filter((host) => parseAddress(host) !== undefined))
 }

@@ -288,8 +288,8 @@ export class Door {
   }
 
   /** The addresses of banned nodes that the firewall blocks, sorted. */
-  barredAddresses(view: MembershipView): readonly string[] {
-    this.#blocked.update(this.#plan, this.banned, view)
+  barredAddresses(view: MembershipView, statements: readonly SignedStatement[]): readonly string[] {
+    this.#blocked.update(this.#plan, this.banned, view, statements)
     return this.#blocked.addresses
   }
 

@@ -106,9 +106,11 @@ export class Keyring {
     this.#open(plan, (id) => lacks(id) && id !== this.#context.init.self && !banned.includes(id))
     const secret = this.#secrets.find((one) => this.#digestOf(one) === newest)
     if (secret === undefined) return
-    // Before the plan names it, only those get it who make the plan.
-    const isCertified = accessOf(plan.body).secret === newest
-    const audience = isCertified ? plan.body.assignments.map(({ nodeId }) => nodeId) : plan.header.voters
+    // Voters first, since they make the plan. Every node passes the request on, and later requests build on it, so the
+    // secret must not be lost while the request lives.
+    const audience = [
+      ...new Set([...plan.header.voters, ...plan.body.assignments.map(({ nodeId }) => nodeId)]),
+    ]
     const lacking = audience.filter((id) => connected.includes(id) && lacks(id))
     this.#isLacking = lacking.length > 0
     const { moment, outbox } = this.#context

@@ -218,7 +218,10 @@ function servesHere({ plan, self, halted }: Desk): boolean {
 function raiseLevel(desk: Desk, draft: Draft): Draft {
   const level = levelOf(desk.plan.header)
   if (level === levelMax) return draft
-  const levels = draft.assignments.map(({ nodeId }) => desk.levelFor(nodeId) ?? level)
+  // A banned server may stay in the plan until it is replaced, and is never upgraded.
+  const levels = draft.assignments.flatMap(({ nodeId }) =>
+    draft.access.banned.includes(nodeId) ? [] : (desk.levelFor(nodeId) ?? level),
+  )
   const common = Math.min(levelMax, ...levels)
   if (common <= level) return draft
   const done: readonly Deed[] = [...draft.done, { code: 'level-raised', level: common }]

@@ -109,7 +109,10 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   const members = membersById(view)
   const older = plan.plan.body.assignments.filter(({ nodeId }) => {
     const facts = members.get(nodeId)?.record.facts
-    return facts === undefined || announced(facts.version).level < levelMax
+    return (
+      !input.door.banned.includes(nodeId) &&
+      (facts === undefined || announced(facts.version).level < levelMax)
+    )
   })
   const names = listed(older.map(({ name }) => name))
   return draft(

@@ -2,7 +2,7 @@ import type { NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan, NodeAssignment } from '../model/plan.ts'
-import { newServerOf } from '../model/plan.ts'
+import { changeOf, newServerOf } from '../model/plan.ts'
 import { isReady } from '../planner/context.ts'
 import { serversOf, voterOf } from '../planner/evidence.ts'
 import { isSpare } from '../planner/spares.ts'
@@ -23,6 +23,24 @@ export function votingServers(
   const lists = view.members.filter(({ record }) => record.plan.generation >= header.generation)
   const isVoter = lists.some(({ record }) => voterOf(record.etcd, joining) !== undefined)
   return isVoter ? servers : servers.filter((one) => one !== joining)
+}
+
+/**
+ * Whether etcd has made the open change. A removal stays open until a replacement joins, which only the leader's planner
+ * says; the other nodes see it in the member lists of the servers.
+ */
+export function isChangeMade(
+  { view, planning }: Pick<StatusInput, 'view' | 'planning'>,
+  { header, body }: ClusterPlan,
+): boolean {
+  if (planning.some(({ code }) => code === 'even-servers')) return true
+  const change = changeOf(header)
+  if (change?.kind !== 'remove') return false
+  const members = membersById(view)
+  return serversOf(body.assignments).some(({ nodeId }) => {
+    const { etcd = [] } = members.get(nodeId)?.record ?? {}
+    return etcd.length > 0 && etcd.every(({ id }) => id !== change.etcdMemberId)
+  })
 }
 
 /** Whether enough servers are alive for the Kubernetes API. */

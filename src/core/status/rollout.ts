@@ -1,3 +1,4 @@
+import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { changeOf } from '../model/plan.ts'
 import type { Rollout } from '../model/rollout.ts'
@@ -5,6 +6,7 @@ import { hasTarget, rolloutOf } from '../model/rollout.ts'
 import type { RolloutWait } from '../planner/outlook.ts'
 import { outlookOf } from '../planner/outlook.ts'
 import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
+import { isChangeMade } from './etcd.ts'
 import { are, listed, namesOf } from './phrases.ts'
 import type { RolloutMachine, RolloutProgress } from './rollout-machine.ts'
 import { machineOf, targetText } from './rollout-machine.ts'
@@ -32,18 +34,21 @@ export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now
 const nothing: News = { state: 'none', reason: 'NothingOrdered', message: 'Nothing is rolled out.', hint: '' }
 
 export function rolloutNews(input: RolloutInput): RolloutNews {
-  const { plan, view, planning, now, clock } = input
+  const { plan, view, now, clock } = input
   if (plan === undefined) return { ...nothing, machines: [] }
   const { header, body } = plan.plan
   const { assignments } = body
   const rollout = rolloutOf(body)
-  const isMade = planning.some(({ code }) => code === 'even-servers')
+  const isMade = isChangeMade(input, plan.plan)
   const isChanging = changeOf(header) !== null && !isMade
   const { deadAfterMs } = body.spec.timers
   const situation = { header, assignments, rollout, view, now, deadAfterMs, clock, isChanging }
   const { next, wait, lacking } = outlookOf(situation)
   const others = assignments.map(({ nodeId }) => nodeId).filter((id) => !lacking.includes(id))
-  const machines = [...lacking, ...others].map((id) => machineOf(id, rollout, input))
+  const { banned } = accessOf(body)
+  const machines = [...lacking, ...others]
+    .filter((id) => !banned.includes(id))
+    .map((id) => machineOf(id, rollout, input))
   if (!hasTarget(rollout)) return { ...nothing, machines }
   const scene = { rollout, machines, lacking, name: namesOf(input), what: targetText(rollout) }
   return { ...(ended(scene) ?? underWay(scene, next, wait)), machines }

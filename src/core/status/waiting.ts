@@ -9,7 +9,7 @@ import { departed } from './agreement.ts'
 import { foundingWaits, proposalWait } from './founding-waits.ts'
 import { waitFor, type WaitingDraft } from './condition-log.ts'
 import { k3sHalt } from './conditions.ts'
-import { votingServers } from './etcd.ts'
+import { isChangeMade, votingServers } from './etcd.ts'
 import { rolloutWaits } from './rollout.ts'
 import type { StatusInput } from './types.ts'
 import { counted, listed, namesOf } from './phrases.ts'
@@ -120,7 +120,7 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
     waits.push(waitFor('grant', message, { retryAt: input.consensus.retryAt }))
   }
   const change = changeOf(header)
-  const isMade = input.planning.some(({ code }) => code === 'even-servers')
+  const isMade = isChangeMade(input, plan)
   // A former server that has its role back is in etcd already.
   if (change !== null && change.kind !== 'return' && !isMade) {
     const message =

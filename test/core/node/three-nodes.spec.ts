@@ -4,10 +4,14 @@ import { describe, expect, it } from 'vitest'
 import { presentAccess } from '../../../src/agent/api/present-access.ts'
 import { isUpToDate } from '../../../src/agent/nodes/care.ts'
 import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
+import { announce } from '../../../src/core/model/level.ts'
 import { settingsDigest, settingsIn } from '../../../src/core/model/settings.ts'
 import type { NodeInit } from '../../../src/core/node/node-view.ts'
 import { refuseRollout } from '../../../src/core/node/rollout-orders.ts'
 import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
+import { isChangeMade } from '../../../src/core/status/etcd.ts'
+import { rolloutNews } from '../../../src/core/status/rollout.ts'
+import { factsOf } from '../../../simulations/world/hardware.ts'
 import { type VirtualCluster, virtualCrypto, virtualId } from '../../support/virtual-cluster.ts'
 import {
   isActiveOn,
@@ -70,7 +74,14 @@ describe('a ban', () => {
     const cluster = three(undefined, 4)
     order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
     cluster.run(30_000)
+    expect(planOf(cluster)!.header.voters).toHaveLength(1)
     expect(planOf(cluster)!.header.voters).not.toContain(virtualId(1))
+    // Neither of the two waits for etcd, or for the banned node.
+    for (const host of [0, 2]) {
+      const { membership: view, planning, chain, now } = cluster.view(host)
+      expect(isChangeMade({ view, planning }, planOf(cluster)!)).toBe(true)
+      expect(rolloutNews({ view, planning, plan: chain.newest, now, clock: 0 }).machines).toHaveLength(2)
+    }
     cluster.start(3)
     expect(cluster.run(180_000, () => `${members(cluster)}` === '0,2,3')).toBe(true)
     const roles = () => planOf(cluster)!.body.assignments.map(({ role }) => role)
@@ -92,6 +103,24 @@ describe('a ban', () => {
     for (const host of [0, 2, 3])
       expect(blockedOn(host)).toMatchObject([{ nodeId: virtualId(1), addresses: [] }])
     expect(cluster.hosts[0]!.up).not.toContain(virtualId(1))
+  })
+
+  it('blocks its addresses on a server that joins after every record of the node is gone', () => {
+    const cluster = three(undefined, 4)
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1), addresses: { [virtualId(1)]: ['10.77.0.2'] } })
+    cluster.run(20_000)
+    restart(cluster, 0, 2)
+    cluster.start(3)
+    expect(cluster.run(60_000, () => isActiveOn(cluster, 3))).toBe(true)
+    expect(cluster.view(3).door.blocked).toEqual({ '10.77.0.2': idsOf(1) })
+  })
+
+  it('of a server with muster 0.2.0 lets the others reach level 3', () => {
+    const cluster = three((index) => ({ facts: factsOf(index, {}, announce('0', 2)) }))
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    for (const host of [0, 2]) cluster.tell(host, { kind: 'proven' })
+    expect(cluster.run(30_000, () => planOf(cluster)!.header.level === 3)).toBe(true)
+    expect(members(cluster)).toEqual([0, 1, 2])
   })
 
   it('of muster 0.2.0, whose state names no owners, keeps its addresses blocked', () => {
@@ -120,6 +149,25 @@ describe('a request about access', () => {
     expect(order(cluster, 0, { ...wish, bases: [digestIn(cluster)] })).toMatchObject({ accepted: true })
     cluster.run(10_000)
     expect(accessIn(cluster).operators).toEqual(foreign.operators)
+  })
+
+  it('for a new token is applied although the only voter that had it is gone', () => {
+    const [first, second] = ['11'.repeat(32), '22'.repeat(32)]
+    const cluster = three(() => ({ secrets: [first] }), 4)
+    cluster.start(3)
+    cluster.run(20_000)
+    for (const host of [1, 2]) cluster.kill(host)
+    const secret = operator.digest('muster/secret/1', { secret: second })
+    order(
+      cluster,
+      0,
+      { kind: 'access', serial: 1, ...accessSettingsOf(accessIn(cluster)), secret },
+      { secret: second },
+    )
+    cluster.run(10_000)
+    cluster.kill(0)
+    for (const host of [1, 2]) cluster.start(host)
+    expect(cluster.run(60_000, () => accessOf(planOf(cluster, 1)!.body).secret === secret)).toBe(true)
   })
 
   it('keeps the one that is pending, and the removed key signs nothing afterwards', () => {

@@ -111,7 +111,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['a taint without an effect', server('--node-taint=dedicated=db'), /^error: .*not a valid taint/],
   ['a mistyped kubelet flag', agent('--kubelet-arg=max-pod=200'), /^error: .*`max-pods`/],
   ['a removed kubelet flag', agent('--kubelet-arg=network-plugin=cni'), /^error: the kubelet has no flag/],
-  ['an unknown kubelet flag', agent('--kubelet-arg=quantum=1'), /^warning: muster knows no kubelet flag/],
+  ['an unknown kubelet flag', agent('--kubelet-arg=quantum=1'), /^warning: unknown kubelet flag/],
   ['a threshold with =', agent('--kubelet-arg=eviction-hard=memory.available=1Gi'), /^error: .*thresholds/],
   ['a component flag with a space', one(dropIn, 'kubelet-arg: [max-pods 200]'), /^error: .*`name=value`/],
   ['a switch that is no boolean', server('--secrets-encryption=yes'), /^error: .*`true` or `false`/],
@@ -125,7 +125,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['a drop-in that is no YAML', one(dropIn, 'debug: true\n node-label: a=b'), /^error: not valid YAML/],
   ['a drop-in that is a command line', one(dropIn, '--debug'), /^error: not a map/],
   ['labels as a map', one(dropIn, 'node-label:\n  a: b'), /^error: .*not a map/],
-  ['a key that every object has', one(dropIn, 'constructor: a'), /^warning: muster knows no k3s flag/],
+  ['a key that every object has', one(dropIn, 'constructor: a'), /^warning: unknown k3s flag/],
   ['a mistyped key', one(dropIn, 'node-labels: [a=b]'), /^warning: .*`node-label`/],
   [
     'a key that muster replaces',

@@ -82,7 +82,7 @@ function keyFault({ config }: Site, file: SiteFile, key: string, line: number): 
   const name = key.replace(/\+$/, '')
   if (!isKnownFlag(name) && name.length > 1) {
     const meant = isKnownFlag(name.replace(/^-+/, '')) ? name.replace(/^-+/, '') : meantFlag(name)
-    const message = `muster knows no k3s flag \`${name}\`: a server ignores an unknown flag, and a worker exits`
+    const message = `unknown k3s flag \`${name}\`: a server ignores an unknown flag, and a worker exits`
     return warningIn(file, line, message, meant === undefined ? undefined : `Did you mean \`${meant}\`?`)
   }
   if (name === 'data-dir')
