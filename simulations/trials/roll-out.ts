@@ -76,7 +76,7 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const nameOf = (node: NodeId): string => assignments.find(({ nodeId }) => nodeId === node)?.name ?? node
   const placeOf = (node: NodeId): number | undefined => {
     const machine = site.holder(node)
-    return machine !== undefined && site.machines.includes(machine) ? machine.index : undefined
+    return machine !== undefined && site.members.includes(machine) ? machine.index : undefined
   }
   const isAway = (node: NodeId): boolean => placeOf(node) === undefined
   const isUnwell = (node: NodeId): boolean => !world.k3s.observe(placeOf(node) ?? -1).ready

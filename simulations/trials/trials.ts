@@ -119,7 +119,7 @@ function leaderDies(site: TrialSite, time: TrialTime): TrialOutcome {
     const text = `no plan ${takenOverWithinMs / 1_000} s after the leader died, and a majority of voters is there`
     return { kind: 'broken', invariant: 'L6', text }
   }
-  const rest = site.machines.filter((machine) => machine.isOn)
+  const rest = site.members
   const isSpread = (): boolean => rest.every(({ disk }) => isOrdered((disk.document?.chain.length ?? 0) - 1))
   if (!waitUntil(time, spreadWithinMs, isSpread)) {
     const text = `a plan is not everywhere ${spreadWithinMs / 1_000} s after it was certified`
