@@ -7,7 +7,7 @@ import { majorityOf } from '../model/majority.ts'
 import { membersById } from '../model/member.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { multiaddrHost } from '../overlay/path.ts'
-import { admission, planTrusted } from './admission.ts'
+import { admission, isOutside, planTrusted } from './admission.ts'
 import {
   addressFree,
   allUpgraded,
@@ -36,8 +36,32 @@ import {
   sentence,
 } from './phrases.ts'
 
+/** Conditions that only a member can judge: no other node gets the members' gossip. */
+const ofMembers: ReadonlySet<string> = new Set([
+  'MembersHeard',
+  'HostnameUnique',
+  'SpecAgreed',
+  'RolledOut',
+  'VotersQuorum',
+  'EtcdQuorum',
+  'EtcdRedundant',
+])
+
 /** All conditions of a node, in the order in which they matter on its way to a ready k3s. */
 export function conditionsOf(input: StatusInput): readonly ConditionDraft[] {
+  const conditions = judgeAll(input)
+  const body = input.plan?.plan.body
+  if (body === undefined || body.assignments.some(({ nodeId }) => nodeId === input.self)) return conditions
+  const hasLeft = departed(input).length > 0
+  if (!hasLeft && !isOutside(input)) return conditions
+  return conditions.map((one) =>
+    ofMembers.has(one.type) || (hasLeft && one.type === 'PeersFound')
+      ? draft(one.type, 'unknown', 'NotAMember', 'This node is not a member of the cluster.')
+      : one,
+  )
+}
+
+function judgeAll(input: StatusInput): readonly ConditionDraft[] {
   const lockout = lockoutOf(input)
   return [
     identityTrusted(input),

@@ -57,6 +57,15 @@ it("one peer's word makes no node reset itself while another member is connected
   expect(tell(input)).not.toContain('reset')
 })
 
+it('a removed node that is not admitted again misses no voters: they only send it no gossip', () => {
+  const site = running(3)
+  for (const index of [1, 2, 3]) site.set(node(index), { liveness: 'dead' })
+  const input = inputOf(site, { self: node(9) })
+  expect(tell({ ...input, door: { ...input.door, fault: 'used-before' } })).toMatch(
+    /^This machine was in the cluster before[^\n]*$/,
+  )
+})
+
 it('a machine from an old ISO says that its token has ended, and nothing of `expect`', () => {
   const bootstrap = { mode: 'expect', expect: 5 } as const
   const told = tell(
