@@ -214,6 +214,18 @@ it('copies over the LAN to a known host key, and otherwise slowly over the overl
   expect(said.match(/^.*limited to 2 MiB\/s.$/gm)).toEqual([expect.stringContaining('m3')])
 })
 
+it('leaves a pod without a controller where it is, and drains the others', async () => {
+  const pods = '[ "$1 $2" != "get pods" ] || printf "shop/web-1/true default/debug/ "'
+  program('kubectl', `echo "$NAME: kubectl $*" >>"$HOME_OF_ALL/log"; ${pods}`)
+  for (const name of ['m3', 'w4'] as const) mark(name, 'runs')
+  const { log } = await upgrade()
+  expect(log.filter((line) => line.startsWith('m2: kubectl'))).toEqual([
+    'm2: kubectl label --overwrite --namespace default pod debug muster/stays=restart',
+    'm2: kubectl drain m2 --ignore-daemonsets --delete-emptydir-data --pod-selector !muster/stays --timeout=300s',
+    'm2: kubectl label --overwrite --namespace default pod debug muster/stays-',
+  ])
+})
+
 it('goes on where it was: what is done or staged is not done again', async () => {
   mark('m2', 'runs')
   mark('m3', 'staged')
