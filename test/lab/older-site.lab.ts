@@ -16,7 +16,8 @@ import { releasedProgram } from './support/release.ts'
 const isAble =
   !isSkipped && process.getuid?.() === 0 && existsSync('/usr/sbin/sshd') && releasedProgram() !== undefined
 const note = isAble ? '' : ' (SKIPPED: needs root, sshd and the history of this checkout)'
-const fixture = (name: string): string => fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url))
+const either = fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))
+const upgrader = fileURLToPath(new URL('fixtures/older-upgrade.ts', import.meta.url))
 
 const imageId = 'ab'.repeat(32)
 const fileBytes = 128 * 2 ** 20
@@ -47,7 +48,7 @@ interface EtcdStatus {
 }
 
 it.skipIf(!isAble)(`the API answers while servers with muster 0.1.0 are upgraded${note}`, async () => {
-  const program = [process.execPath, fixture('either-release')]
+  const program = [process.execPath, either]
   await withLab({ name: 'older-site', nodes: 3, startAgents: false, program }, async (lab) => {
     const bin = join(lab.state.directory, 'older')
     mkdirSync(bin)
@@ -79,14 +80,7 @@ it.skipIf(!isAble)(`the API answers while servers with muster 0.1.0 are upgraded
     const observer = new Observer(lab, said)
     try {
       const environment = [`PATH=${bin}:${process.env['PATH']}`, `MUSTER_SOCKET=${lab.socket('h1')}`]
-      const command = [
-        'env',
-        ...environment,
-        process.execPath,
-        fixture('older-upgrade'),
-        imageId,
-        `${fileBytes}`,
-      ]
+      const command = ['env', ...environment, process.execPath, upgrader, imageId, `${fileBytes}`]
       let failure = ''
       const upgrade = lab.exec('h1', command, '', { timeoutMs: 900_000 * timeFactor })
       void upgrade.then(({ stderr }) => (failure = stderr))

@@ -93,9 +93,12 @@ describe.skipIf(!canNetns)(`routes into the cluster${canNetns ? '' : ' (NOT RUN:
     batch(client, 'route add default via 192.0.2.2\nroute add ::/0 via fd77::2')
     batch(client, 'addr add fe80::66/64 dev eth0 nodad\naddr add 10.42.200.1/32 dev lo')
     on(worker, ['nft', '-f', '-'], kubeProxy)
-    await vi.waitFor(() => expect(reachedFrom(client)).toEqual(namesOf(all)), 10_000 * timeFactor)
   })
   afterAll(() => lab.close())
+
+  it('are all open without the rules', async () => {
+    await vi.waitFor(() => expect(reachedFrom(client)).toEqual(namesOf(all)), 10_000 * timeFactor)
+  })
 
   it('are closed by default, and what is published stays open', () => {
     load(rulesFor(open))
