@@ -103,6 +103,7 @@ export class LinkSetup {
     if (admission.kind === 'refused') {
       const detail = admission.by === 'us' ? admission.detail : `it refused us: ${admission.detail}`
       this.#init.refused(peer, connection.remoteAddr.toString(), admission.code, detail)
+      if (admission.by === 'us' && admission.code === 'NotAdmitted') await hungUp(connection, signal)
       await closeQuietly(connection)
       return
     }
@@ -135,6 +136,18 @@ export class LinkSetup {
     else this.#init.refused(peer, connection.remoteAddr.toString(), code, describe(error))
     void closeQuietly(connection)
   }
+}
+
+/**
+ * Waits until the peer closes the connection, which it does when it has read the verdict, or until the signal. A slow peer
+ * still writes when the verdict arrives: on a closed connection that fails, and it never learns why it was refused.
+ */
+async function hungUp(connection: Connection, signal: AbortSignal): Promise<void> {
+  if (connection.status !== 'open' || signal.aborted) return
+  await new Promise<void>((resolve) => {
+    connection.addEventListener('close', () => resolve(), { once: true })
+    signal.addEventListener('abort', () => resolve(), { once: true })
+  })
 }
 
 function refusalOf(error: unknown): RefusalCode | undefined {

@@ -43,7 +43,13 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
       fingerprint: door.fingerprint,
       isLetIn: door.isLetIn && !door.isTurnedAway && door.fault === undefined,
     },
-    guests: door.guests.map(({ voucherUntil: _, ...guest }) => guest),
+    guests: door.guests.map(({ nodeId, fingerprint, hostname, since, fault }) => ({
+      nodeId,
+      fingerprint,
+      hostname,
+      since,
+      fault,
+    })),
     banned: door.banned.map((nodeId) => ({
       nodeId,
       name: nameOf(nodeId),
