@@ -22,6 +22,7 @@ const rollOuts: readonly CoverageName[] = [
 ]
 
 const upgrades: readonly CoverageName[] = [
+  'level raised',
   'newest level reached from 0.1.0',
   'newest level reached from 0.2.0',
 ]
@@ -40,6 +41,7 @@ const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   ...upgrades,
   'used up voucher refused',
   'expired voucher refused',
+  'both requests applied',
   'bad plan refused',
   'false plan refused',
   'corrupt frame that reads as a message',
@@ -63,7 +65,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
     ],
   },
   versions: { seeds: 100, names: ['other version named', 'active certified', 'healed and formed'] },
-  releases: { seeds: 100, names: ['level raised', ...upgrades, 'active certified', 'healed and formed'] },
+  releases: { seeds: 100, names: [...upgrades, 'active certified', 'healed and formed'] },
   'roll-outs': { seeds: 100, names: rollOuts },
   access: {
     seeds: 200,

@@ -453,6 +453,7 @@ function unlikeOf(has: (name: string) => boolean, draw: (name: string) => Random
 /** The share of seeds with trials: rare, as their minutes of virtual time cost as much as the rest of a run. */
 const trialShare: Partial<Record<Preset, number>> = { hostile: 0.06, crashes: 0.06, k3s: 0.06, access: 0.1 }
 
+const generalTrials: readonly Trial[] = trials.filter((trial) => trial !== 'two-requests')
 const accessTrials: readonly Trial[] = ['ban', 'new-secret', 'two-requests', 'remove-server']
 
 /** The machines to heal, and in some seeds a trial that the healed cluster must pass. */
@@ -465,7 +466,7 @@ function afterwards(
   const all = Array.from({ length: nodes }, (_, index) => index)
   if (preset === 'clean') return { core: all }
   if (trial.unit() >= (trialShare[preset] ?? 0)) return { core: coreOf(core, nodes) }
-  return { core: all, trials: trial.sample(preset === 'access' ? accessTrials : trials, 1) }
+  return { core: all, trials: trial.sample(preset === 'access' ? accessTrials : generalTrials, 1) }
 }
 
 /** All machines in half of the seeds, any other set in the rest. The healing adds the machines that a quorum needs. */
