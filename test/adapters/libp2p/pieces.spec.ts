@@ -265,7 +265,7 @@ describe('refusals', () => {
       false,
       true,
     ])
-    expect([0, 1e9].map((at) => refusals.worthTelling('p', 'Banned', at))).toEqual([true, false])
+    expect([0, 1e9].map((at) => refusals.worthTelling('p', 'BannedPeer', at))).toEqual([true, false])
   })
 })
 
