@@ -158,17 +158,20 @@ function peersFound(input: StatusInput): ConditionDraft {
  * The refused peers, without members that only seem to be strangers: who expects another machine at our address, as after
  * one was installed again, hangs up like somebody with another token. Refusing a banned node is no fault either.
  */
-function refusedPeers({ refused, view, door }: StatusInput): StatusInput['refused'] {
+function refusedPeers({ refused, view, door, connected }: StatusInput): StatusInput['refused'] {
   const hostOf = (address: string): string => multiaddrHost(address)?.split('%')[0] ?? address
   const here = new Set(
     view.members.flatMap(({ record, liveness }) =>
       liveness === 'alive' || liveness === 'suspect' ? record.endpoints.map(hostOf) : [],
     ),
   )
+  // A second connection with an ended secret may be refused while the first one stands.
+  const isAdmitted = (peer: string, code: string): boolean =>
+    code === 'NotAdmitted' && connected.includes(peer)
   return refused.filter((one) =>
     one.peer === undefined
       ? one.code !== 'ForeignNetwork' || !here.has(hostOf(one.address))
-      : !isAboutSelf(one) && !door.banned.includes(one.peer),
+      : !isAboutSelf(one) && !door.banned.includes(one.peer) && !isAdmitted(one.peer, one.code),
   )
 }
 
