@@ -7,6 +7,8 @@ import * as second from './muster-0-2-0.js'
 /** A released core, with its codec. */
 interface ReleasedCore {
   readonly level: number
+  /** Version of the firewall rules that it writes, and expects to find. */
+  readonly rulesVersion: number
   readonly ClusterNode: new (init: NodeInit) => Core
   readonly encodeMessage: (message: Message) => Uint8Array
   readonly decodeMessage: (encoded: Uint8Array) => Message
@@ -17,6 +19,6 @@ export type MusterVersion = '0.1.0' | '0.2.0' | 'current'
 
 /** The releases that run beside the current core. */
 export const released: Readonly<Record<Exclude<MusterVersion, 'current'>, ReleasedCore>> = {
-  '0.1.0': { ...first, level: 1 },
-  '0.2.0': { ...second, level: 2 },
+  '0.1.0': { ...first, level: 1, rulesVersion: 2 },
+  '0.2.0': { ...second, level: 2, rulesVersion: 3 },
 }

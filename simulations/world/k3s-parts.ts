@@ -5,9 +5,9 @@ import type { Timeline } from '../kernel/timeline.ts'
 
 // The data of the model of k3s and etcd, and what it needs from the world.
 
-/** Who may reach the API of a machine, and whether release 0.1.0 says so. */
+/** Who may reach the API of a machine, and the version of these rules if an older release wrote them. */
 export interface PlaceAccess extends AccessRule {
-  readonly isOld: boolean
+  readonly rulesVersion: number | undefined
 }
 
 /** One member of an etcd. */
@@ -144,16 +144,18 @@ export interface K3sEvent {
 export function accessOf({
   allow,
   barred,
+  rulesVersion,
 }: {
   readonly allow: ApiAccess
   readonly barred?: readonly string[]
+  readonly rulesVersion?: number
 }): PlaceAccess {
-  return { allow, barred: barred ?? [], isOld: barred === undefined }
+  return { allow, barred: barred ?? [], rulesVersion }
 }
 
 /** The key that the release of this machine gives to its rules. */
 export function accessKeyIn(access: PlaceAccess | undefined): string {
   if (access === undefined) return ''
   const key = accessKeyOf(access)
-  return access.isOld ? key.replace(/\d+$/, '2') : key
+  return access.rulesVersion === undefined ? key : key.replace(/\d+$/, String(access.rulesVersion))
 }
