@@ -144,7 +144,10 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
       if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + gatekeeper.ordered.size === 0)
         return
-      const members = machine.core?.glance().membership.members ?? []
+      // A node that hears of its own ban does not cut itself off.
+      const members = (machine.core?.glance().membership.members ?? []).filter(
+        ({ record }) => record.nodeId !== machine.identity?.id,
+      )
       if (members.some(({ record, liveness }) => liveness !== 'left' && isBanned(machine, record.nodeId)))
         broken('S20', machine, 'counts a node that it knows to be banned')
       if (members.some(({ record }) => strangers.has(record.nodeId)))

@@ -17,6 +17,8 @@ interface Hearing {
   newsAt: number
   last: MemberRecord | undefined
   readonly said: Set<string>
+  /** Records that have arrived. Several may be read in one turn, and only the last is seen after it. */
+  arrived: readonly MemberRecord[]
   /** Whether this machine has said that the initialiser has stalled: it repeats that later, whatever it hears. */
   isGivenUp: boolean
 }
@@ -36,7 +38,7 @@ export function stallChecker(world: () => World, violations: Violations): Watche
     if (phase !== 'granted' || hearings.get(index)?.plan.header.grant?.number === grant?.number) return
     const last = recordOf(core, plan)
     const said = new Set(last === undefined ? [] : [wordOf(last)])
-    hearings.set(index, { plan, newsAt: world().timeline.now, last, said, isGivenUp: false })
+    hearings.set(index, { plan, newsAt: world().timeline.now, last, said, arrived: [], isGivenUp: false })
   }
 
   /** Looks at the record of the initialiser as this machine knows it now. */
@@ -48,6 +50,10 @@ export function stallChecker(world: () => World, violations: Violations): Watche
     const word = wordOf(record)
     if (!hearing.said.has(word)) hearing.newsAt = world().timeline.now
     hearing.said.add(word)
+    const isRead = (one: MemberRecord): boolean =>
+      (one.incarnation - record.incarnation || one.sequence - record.sequence) <= 0
+    for (const one of hearing.arrived.filter(isRead)) hearing.said.add(wordOf(one))
+    hearing.arrived = hearing.arrived.filter((one) => !isRead(one))
   }
 
   const judge = (machine: Machine, { statement, signer }: SignedStatement): void => {
@@ -75,6 +81,16 @@ export function stallChecker(world: () => World, violations: Violations): Watche
     booted: (machine) => {
       const stored = machine.disk.document?.values.plan as CertifiedPlan | undefined
       if (stored !== undefined) hold(machine, stored.plan)
+    },
+    delivered: (_serial, _from, to, message) => {
+      const hearing = hearings.get(to.index)
+      if (hearing === undefined) return
+      const signed =
+        message.kind === 'gossip' ? message.records : message.kind === 'hello' ? [message.record] : []
+      const own = signed.flatMap(({ record }) =>
+        record.nodeId === hearing.plan.header.grant?.team[0] ? [record] : [],
+      )
+      hearing.arrived = [...hearing.arrived, ...own]
     },
     settled: look,
     effect: (machine, effect) => {
