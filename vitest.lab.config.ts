@@ -24,10 +24,10 @@ const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
 const longest = [
-  'life',
   'rollout',
   'changing',
   'crash-points',
+  'life',
   'access',
   'networks',
   'scenarios',

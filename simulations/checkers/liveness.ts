@@ -197,7 +197,6 @@ function newestPlan(world: World): CertifiedPlan | undefined {
 function isHalted(world: World, machine: Machine, view: NodeView): boolean {
   const reason = view.k3s?.condition.reason ?? ''
   if (hasTwin(world, machine)) {
-    if (isLockedOutByTwin(world, machine, view)) return true
     // The one with the older disk stops. If no voter can tell which one that is, each names the other.
     if (view.consensus.rolledBack) return reason === 'Replaced'
     return view.refusals.some(({ peer, code }) => peer === view.self && code === 'Clone')
@@ -248,15 +247,13 @@ function hasLiedOfItself({ plan, machines }: World, index: number): boolean {
   return isLiar && machines[index]?.core?.view().consensus.rolledBack === true
 }
 
-/** Whether another machine with the same key has taken a new secret, so that the old one has ended for this one. */
-function isLockedOutByTwin(world: World, { index, identity }: Machine, { own, chain }: NodeView): boolean {
-  const newest = newestPlan(world)?.plan
-  if (newest === undefined || newest.header.generation < chain.headers.length) return false
-  return world.machines.some((other) => {
-    const shown = other.core?.view().own.specKeys['secret']
-    const isTwin = other.index !== index && other.identity?.id === identity?.id
-    return isTwin && shown !== undefined && shown !== own.specKeys['secret']
-  })
+/** Whether one of two machines with the same key has taken a new secret, so that the old one has ended for the other. */
+export function locksOutTwin({ machines }: World): boolean {
+  const shown = ({ core }: Machine): string | undefined => core?.view().own.specKeys['secret']
+  const running = machines.filter(({ core }) => core !== undefined)
+  return running.some((one) =>
+    running.some((other) => other.identity?.id === one.identity?.id && shown(other) !== shown(one)),
+  )
 }
 
 /** Whether another machine runs with the same key. */

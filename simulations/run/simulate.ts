@@ -8,7 +8,7 @@ import { executionChecker } from '../checkers/execution.ts'
 import { lineageChecker } from '../checkers/lineage.ts'
 import type { Lineages } from '../checkers/lineage.ts'
 import type { Excused } from '../checkers/liveness.ts'
-import { agree, coreToHeal, isOut, lacks, waitsForTwins } from '../checkers/liveness.ts'
+import { agree, coreToHeal, isOut, lacks, locksOutTwin, waitsForTwins } from '../checkers/liveness.ts'
 import { memberListChecker } from '../checkers/member-lists.ts'
 import { namingChecker } from '../checkers/naming.ts'
 import { outsiderChecker } from '../checkers/outsiders.ts'
@@ -171,6 +171,7 @@ function converge(
   // A fork before the horizon may be found out only now.
   const asked = coreToHeal(world, isForked(lineages))
   if (asked.kind === 'excused') return asked
+  if (locksOutTwin(world)) return { kind: 'excused', why: 'a copy of a machine has taken its new secret' }
   if (waitsForTwins(world)) return { kind: 'excused', why: 'a member of etcd runs on two machines' }
   for (const index of owed(world, core)) {
     const missing = lacks(world, world.machines[index]!)

@@ -188,10 +188,14 @@ class MemoryNetwork implements Network {
 
   #link(other: MemoryNetwork): void {
     if (this.#links.has(other.self)) return
-    const refusal = this.#judge(other) ?? other.#judge(this)
+    const own = this.#judge(other)
+    const refusal = own ?? other.#judge(this)
     if (refusal !== undefined) {
-      this.#refuse(other, refusal.code, refusal.detail)
-      other.#refuse(this, refusal.code, refusal.detail)
+      const [refusing, refused] = own === undefined ? [other, this] : [this, other]
+      // Only the refused end is locked out.
+      const isLockout = refusal.code === 'Banned' || refusal.code === 'TokenRotated'
+      refusing.#refuse(refused, isLockout ? 'NotAdmitted' : refusal.code, refusal.detail)
+      refused.#refuse(refusing, refusal.code, refusal.detail)
       return
     }
     this.#admit(other)
@@ -216,9 +220,9 @@ class MemoryNetwork implements Network {
     secret: string | undefined,
   ): { readonly code: RefusalCode; readonly detail: string } | undefined {
     if (isBanned(peer, this.#door))
-      return { code: 'NotAdmitted', detail: 'this machine was banned by the operator' }
+      return { code: 'Banned', detail: 'this machine was banned by the operator' }
     if (secret === this.#secrets[0] || this.#door.members.includes(peer)) return undefined
-    return { code: 'NotAdmitted', detail: 'the token is an old one: this network has a new secret' }
+    return { code: 'TokenRotated', detail: 'the token is an old one: this network has a new secret' }
   }
 
   #refuse(other: MemoryNetwork, code: RefusalCode, detail: string): void {
