@@ -100,7 +100,7 @@ function roleOf(said: Said, host: string): string {
 /** The host that runs the command may restart for it, so the checks wait for the rollout, and not the command. */
 async function applyConfig(site: Site): Promise<string> {
   const path = join(site.lab.state.directory, 'site.yaml')
-  const level = site.applied === 'log_level: warn' ? 'warn' : 'warn'
+  const level = site.applied === 'log_level: warn' ? 'error' : 'warn'
   site.applied = `log_level: ${level}`
   const change = (file: string): string => file.replace(/log_level: \w+/, `log_level: ${level}`)
   site.file = change(site.file)
