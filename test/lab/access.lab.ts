@@ -111,10 +111,15 @@ describe('a site whose operator lets machines in', () => {
     const { index } = lab.hosts.find(({ name }) => name === second)!
     configure(lab, thief, `${withTokenAlone(config)}  peers: [${address4Of(index)}]\n`)
     await lab.wipe(thief)
-    await until(lab, 'the old token is refused', 60, (said) =>
-      /token is an old one/.test(
-        said.get(thief)?.conditions.find(({ type }) => type === 'PeersTrusted')?.message ?? '',
-      ),
+    await until(
+      lab,
+      'the old token is refused',
+      60,
+      (said) =>
+        said
+          .get(thief)
+          ?.conditions.some(({ type, reason }) => type === 'AccessGranted' && reason === 'TokenRotated') ===
+        true,
     )
     const { guests } = await callAgent<AccessResource>(lab.socket(second), 'GET', '/v1/access')
     expect(guests).toEqual([])
