@@ -222,6 +222,13 @@ export const accessMutants: readonly Mutant[] = [
     replace: `        return message
       default:
         return message`,
+    also: [
+      {
+        file: 'src/core/node.ts',
+        find: 'if (this.#door.maySend(output.to, output.message)) ',
+        replace: '',
+      },
+    ],
     breaks: ['S19'],
     exposure: besieged(),
     seedsMax: 10,
