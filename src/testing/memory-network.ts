@@ -3,6 +3,11 @@ import type { Message } from '../core/model/message.ts'
 import { decodeMessage, encodeMessage } from '../core/model/wire.ts'
 import type { Door, Network, NetworkEvent, PeerAddress, PeerStatus, RefusalCode } from '../core/ports.ts'
 
+const tokenRotated = {
+  code: 'TokenRotated',
+  detail: 'the token is an old one: this network has a new secret',
+} as const
+
 /** How one node joins the medium. */
 export interface MemoryNetworkInit {
   readonly id: NodeId
@@ -74,6 +79,8 @@ class MemoryNetwork implements Network {
   #kept: ReadonlySet<NodeId> = new Set()
   #door: Door = { banned: [], members: [] }
   #secrets: readonly string[]
+  /** Every secret that it had before. It tells a peer with one of these that its token has ended. */
+  readonly #previous = new Set<string>()
   #events: NetworkEvent[] = []
   #consumer: ((event: NetworkEvent) => void) | undefined
 
@@ -133,6 +140,7 @@ class MemoryNetwork implements Network {
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
+    for (const secret of this.#secrets) this.#previous.add(secret)
     this.#secrets = secrets.map(textOf)
     this.#clearOut()
   }
@@ -204,6 +212,9 @@ class MemoryNetwork implements Network {
 
   #judge(other: MemoryNetwork): { readonly code: RefusalCode; readonly detail: string } | undefined {
     const secret = this.#common(other)
+    if (secret === undefined && other.#secrets.some((one) => this.#previous.has(one))) return tokenRotated
+    // Then the other end refuses.
+    if (secret === undefined && this.#secrets.some((one) => other.#previous.has(one))) return undefined
     if (secret === undefined) return { code: 'ForeignNetwork', detail: 'it has another network token' }
     const [ours, theirs] = [this.init.protocolVersion ?? 1, other.init.protocolVersion ?? 1]
     if (ours !== theirs) return { code: 'ProtocolVersion', detail: `protocol versions ${ours} and ${theirs}` }
@@ -222,7 +233,7 @@ class MemoryNetwork implements Network {
     if (isBanned(peer, this.#door))
       return { code: 'Banned', detail: 'this machine was banned by the operator' }
     if (secret === this.#secrets[0] || this.#door.members.includes(peer)) return undefined
-    return { code: 'TokenRotated', detail: 'the token is an old one: this network has a new secret' }
+    return tokenRotated
   }
 
   #refuse(other: MemoryNetwork, code: RefusalCode, detail: string): void {

@@ -307,7 +307,7 @@ export const networkSuite: readonly NetworkCase[] = [
         a.network.setSecrets(['one-3', 'one-2'].map(secretNamed))
         const late = await open(1, 'one')
         late.network.keepPeers([{ id: a.network.self, endpoints: endpointsOf(a) }])
-        assert.equal((await late.until('peer-refused')).code, 'ForeignNetwork')
+        assert.equal((await late.until('peer-refused')).code, 'TokenRotated')
         assert.deepEqual(late.of('peer-up'), [])
       }),
   },
