@@ -149,7 +149,7 @@ export class Door {
     )
   }
 
-  /** Whether membership may send this. A node whose pass has ended since gets no probes and no gossip, whoever asks for it. */
+  /** Whether membership may send this. A node whose pass has ended gets no probes and no gossip, even if a member asks. */
   maySend(to: NodeId, { kind }: Message): boolean {
     return kind === 'hello' || kind === 'records-request' || this.isInside(to)
   }
