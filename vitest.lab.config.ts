@@ -33,7 +33,7 @@ const longest = [
   'scenarios',
   'initialiser',
   'kills',
-  'founding',
+  'bootstrap',
   'installation',
 ]
 

@@ -18,7 +18,7 @@ import { formatFigures } from './bench/figures.ts'
 import { measureImage } from './bench/image.ts'
 import { measureMachines } from './bench/machines.ts'
 import { measureOverlay } from './bench/overlay.ts'
-import { measurePieces } from './bench/pieces.ts'
+import { measureChunks } from './bench/chunks.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
@@ -54,7 +54,7 @@ if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
-if (isWanted('pieces')) figures.push(...(await measurePieces(runs)))
+if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('image')) figures.push(...measureImage(source, runs))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))

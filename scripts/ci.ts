@@ -57,7 +57,7 @@ const singleTests: readonly MachineTest[] = [
   { file: 'test/vm/life.vm.ts', seconds: 1_110 },
   { file: 'test/vm/bad-image.vm.ts', only: 'that hangs', seconds: 896 },
   { file: 'test/vm/power.vm.ts', seconds: 688 },
-  { file: 'test/vm/medium-left.vm.ts', seconds: 665 },
+  { file: 'test/vm/media-left.vm.ts', seconds: 665 },
   { file: 'test/vm/recovery.vm.ts', seconds: 519 },
   { file: 'test/vm/erase.vm.ts', seconds: 460 },
   { file: 'test/vm/bad-image.vm.ts', only: 'whose k3s ends at once', seconds: 610 },

@@ -29,6 +29,6 @@ export type {
   StoredState,
   Write,
 } from './core/ports.ts'
-export type { ErrorCode } from './errors.ts'
-export { errorCatalogue, MusterError } from './errors.ts'
+export type { ErrorCode } from './errors/index.ts'
+export { errorCatalogue, MusterError } from './errors/index.ts'
 export { version } from './version.ts'

@@ -21,7 +21,7 @@ describe('the source tree', () => {
     expect(paths.length).toBeGreaterThan(100)
     expect(paths.toSorted()).toEqual(expected.toSorted())
     const parts = new Set(paths.filter((path) => path.startsWith('src/')).map((path) => path.split('/')[1]))
-    expect([...parts]).toEqual(expect.arrayContaining(['core', 'config', 'adapters', 'errors.ts']))
+    expect([...parts]).toEqual(expect.arrayContaining(['core', 'config', 'adapters', 'errors']))
     const core = new Set(
       paths.filter((path) => path.startsWith('src/core/')).map((path) => path.split('/')[2]),
     )
@@ -127,10 +127,10 @@ describe('the rules', () => {
         'src/adapters/crypto/key.ts',
         "import { b } from '../crypto.ts'\nimport { x } from '../../errors.ts'\n",
       ],
-      ['src/components.ts', "import { b } from './adapters/crypto.ts'\n"],
+      ['src/components/index.ts', "import { b } from '../adapters/crypto.ts'\n"],
       [
         'src/agent/run.ts',
-        "import { b } from '../components.ts'\nimport { readConfig } from '../config/index.ts'\n",
+        "import { b } from '../components/index.ts'\nimport { readConfig } from '../config/index.ts'\n",
       ],
       ['src/lab/observe.ts', "import { client } from '../agent/api/client.ts'\n"],
     ])

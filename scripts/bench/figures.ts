@@ -1,4 +1,4 @@
-import { formatTable } from '../../src/table.ts'
+import { formatTable } from '../../src/terminal/table.ts'
 
 /** A measured quantity: its values and its goal. */
 export interface Figure {

@@ -1,4 +1,4 @@
-import { errorCatalogue, type ExitCode } from '../../src/errors.ts'
+import { errorCatalogue, type ExitCode } from '../../src/errors/index.ts'
 
 /** docs/errors.md, from the catalogue of coded errors. */
 export function errorsPage(): string {
@@ -10,7 +10,7 @@ export function errorsPage(): string {
   return [
     '# Errors',
     '',
-    '<!-- Generated from src/errors.ts by `npm run docs`. -->',
+    '<!-- Generated from src/errors/index.ts by `npm run docs`. -->',
     '',
     'Every error that muster reports has a code that stays the same across versions. Words in braces are filled in.',
     '',

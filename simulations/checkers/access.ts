@@ -4,7 +4,7 @@ import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
 import type { Gatekeeper } from '../world/gatekeeper.ts'
 import { bannedIn, operatorsOf, serversOf } from './evidence.ts'
-import type { Flaw } from './violations.ts'
+import type { Finding } from './violations.ts'
 
 /** So long an order and the plan that overtakes it may cross each other. */
 const crossingMs = 30_000
@@ -19,7 +19,7 @@ export type Books = Pick<Gatekeeper, 'leaves' | 'voucher'>
  * S19, S20, S21, S22: who is in a certified plan, and by whose word. Compares it with its parent and with the operator's
  * own books, and checks no signature: a machine that nobody let in is a stranger, whatever it shows.
  */
-export class AccessFlaws {
+export class AccessViolations {
   readonly #books: Books
   /** When each node was last retired. */
   readonly #retiredAt = new Map<NodeId, number>()
@@ -31,8 +31,8 @@ export class AccessFlaws {
   }
 
   /** @param now when the first machine takes the plan */
-  find(before: ClusterPlan | undefined, after: ClusterPlan, now: number): readonly Flaw[] {
-    const flaws: Flaw[] = [
+  find(before: ClusterPlan | undefined, after: ClusterPlan, now: number): readonly Finding[] {
+    const flaws: Finding[] = [
       ...(before === undefined ? [] : orderFlaws(before, after)),
       ...(before === undefined ? [] : banFlaws(before, after)),
       ...this.#newcomerFlaws(before, after),
@@ -42,7 +42,7 @@ export class AccessFlaws {
     return flaws
   }
 
-  #newcomerFlaws(before: ClusterPlan | undefined, after: ClusterPlan): readonly Flaw[] {
+  #newcomerFlaws(before: ClusterPlan | undefined, after: ClusterPlan): readonly Finding[] {
     if (accessSettings(after).admission === 'open') return []
     const texts: string[] = []
     for (const { nodeId, name } of after.body.assignments) {
@@ -67,8 +67,8 @@ export class AccessFlaws {
 }
 
 /** S21, S22: what only the operator changes. That its orders are genuine is checked with the other evidence. */
-function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
-  const flaws: Flaw[] = []
+function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
+  const flaws: Finding[] = []
   const { evidence, spec } = after.body
   const [was, is] = [accessSettings(before), accessSettings(after)]
   const isOrdered = evidence.some(
@@ -88,7 +88,7 @@ function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
 }
 
 /** S20: a ban is for ever, and from the plan on that names it the node has no vote and gets nothing new. */
-function banFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
+function banFlaws(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   const banned = bannedIn(after)
   const servers = serversOf(before).map(({ nodeId }) => nodeId)
   const texts: string[] = []

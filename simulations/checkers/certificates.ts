@@ -5,7 +5,7 @@ import type { CertifiedHeader, CharterTerms, PlanHeader } from '../../src/core/m
  * S1: a certificate holds the votes of a quorum. Counted without the production code: distinct voters of the parent, or
  * as many as the terms of the charter ask for. Returns what is wrong, or undefined.
  */
-export function certificateFlaw(
+export function certificateViolation(
   { header, certificate }: CertifiedHeader,
   parent: PlanHeader | undefined,
 ): string | undefined {

@@ -4,7 +4,7 @@ import { changeOf } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
 import type { EtcdMember } from '../../src/core/model/statement.ts'
 import { bannedIn, endedLives, lostMember, memberLists, serversOf } from './evidence.ts'
-import type { Flaw } from './violations.ts'
+import type { Finding } from './violations.ts'
 
 type Of<K extends Change['kind']> = Extract<Change, { readonly kind: K }>
 
@@ -28,11 +28,11 @@ interface Step {
  * by the change that the plan opens, or by an addition that it gives up, and by nothing else. Each change begins and
  * ends as docs/protocol.md says.
  */
-export function controlPlaneFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
+export function controlPlaneViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   if (before.header.phase !== 'active') return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
   const step = stepOf(before, after)
   const texts = [flawOfRoles(step), flawOfEnd(step), flawOfBeginning(step)]
-  const flaws: Flaw[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))
+  const flaws: Finding[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))
   const { was, is, isGivenUp } = step
   const isAsBefore = before.header.openChange === null && is.length === was.length
   if (after.header.openChange === null && is.length % 2 === 0 && !isGivenUp && !isAsBefore)

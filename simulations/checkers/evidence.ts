@@ -2,7 +2,7 @@ import type { Crypto } from '../../src/core/model/crypto.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan, NodeAssignment } from '../../src/core/model/plan.ts'
 import type { EtcdMember } from '../../src/core/model/statement.ts'
-import type { Flaw } from './violations.ts'
+import type { Finding } from './violations.ts'
 
 // What the evidence of a plan proves to whoever holds its parent. Written from docs/protocol.md and without the
 // planner's functions: with them the checkers would make the same mistakes as the judge.
@@ -18,9 +18,9 @@ export function bannedIn({ body }: ClusterPlan): readonly NodeId[] {
 }
 
 /** S9: evidence that its signer never signed. Orders must be signed with an operator's key that the parent names. */
-export function forgeries(before: ClusterPlan, after: ClusterPlan, crypto: Crypto): readonly Flaw[] {
+export function forgeries(before: ClusterPlan, after: ClusterPlan, crypto: Crypto): readonly Finding[] {
   const operators = operatorsOf(before)
-  return after.body.evidence.flatMap(({ statement, signer, signature }): readonly Flaw[] => {
+  return after.body.evidence.flatMap(({ statement, signer, signature }): readonly Finding[] => {
     const isGenuine = ['spec', 'without', 'keep', 'remove', 'access', 'ban', 'rollout'].includes(
       statement.kind,
     )

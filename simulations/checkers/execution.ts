@@ -7,7 +7,7 @@ import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
 import { premiseOf } from '../run/premise.ts'
 import type { Invariant } from '../run/result.ts'
-import type { Flaw, Violations } from './violations.ts'
+import type { Finding, Violations } from './violations.ts'
 
 /** How long a machine may take to stop a start of k3s that a newer plan forbids: two looks at k3s, and a step. */
 const overtakenMs = 5_000
@@ -54,7 +54,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
    * Judges how k3s enters etcd. If the machine took a plan shortly before, or has tried in vain to stop k3s since, its
    * state at the start of k3s counts.
    */
-  const judgeEntry = (machine: Machine, flawsOf: (held: Held) => readonly Flaw[]): void => {
+  const judgeEntry = (machine: Machine, flawsOf: (held: Held) => readonly Finding[]): void => {
     const takenAt = planTakenAt.get(machine.index) ?? -Infinity
     const triedAt = triedToStopAt.get(machine.index)
     const hasTried = triedAt !== undefined && triedAt >= takenAt
@@ -67,7 +67,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
   const judge = (
     machine: Machine,
     states: readonly Held[],
-    flawsOf: (held: Held) => readonly Flaw[],
+    flawsOf: (held: Held) => readonly Finding[],
   ): void => {
     const verdicts = states.map(flawsOf)
     if (verdicts.some((flaws) => flaws.length === 0)) return
@@ -87,7 +87,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     const self = machine.identity?.id ?? ''
     judgeEntry(machine, ({ plan, record }) => {
       const grant = plan?.header.grant
-      const flaws: Flaw[] = []
+      const flaws: Finding[] = []
       if (grant?.team[0] !== self) flaws.push(['S3', 'makes a cluster without a grant to it'])
       if (record?.grant !== grant?.number || record?.initialised !== true)
         flaws.push(['S3', 'makes a cluster that its record does not announce'])
@@ -110,7 +110,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
         const isOfTeam = teamOf(record, chain, plan)?.includes(self) === true
         return isOfTeam ? [] : [['S5', 'joins before active and is not of the team']]
       }
-      const flaws: Flaw[] = []
+      const flaws: Finding[] = []
       if (plan.body.caHash !== etcd.authority) flaws.push(['S5', 'joins a cluster with another CA'])
       if (assignmentOf(plan.body, self)?.role !== 'control-plane')
         flaws.push(['S5', 'joins etcd as a worker'])
@@ -160,7 +160,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
   }
 
   /** S5: the token of k3s pins the CA of the active plan, or before that the CA that the initialiser stated. */
-  const secretsFlaws = (machine: Machine, { plan, record }: Held): readonly Flaw[] => {
+  const secretsFlaws = (machine: Machine, { plan, record }: Held): readonly Finding[] => {
     const grant = plan?.header.grant
     if (plan === undefined || grant === null || grant === undefined) return []
     if (plan.header.phase !== 'active' && grant.team[0] === machine.identity?.id) return []
@@ -176,7 +176,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     access: unknown,
     plan: Held['plan'],
     members: readonly string[] = plan?.header.grant?.team ?? [],
-  ): readonly Flaw[] => {
+  ): readonly Finding[] => {
     const team = members.map((node) => plan && assignmentOf(plan.body, node))
     const allowed = new Set(team.flatMap((one) => (one === undefined ? [] : [one.address4, one.address6])))
     const open = !Array.isArray(access) || access.some((address) => !allowed.has(address as string))

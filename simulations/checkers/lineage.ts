@@ -1,4 +1,4 @@
-import { certificateFlaw } from './certificates.ts'
+import { certificateViolation } from './certificates.ts'
 import type { CertifiedHeader, CertifiedPlan, PlanHeader } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { Machine } from '../world/machine.ts'
@@ -77,7 +77,7 @@ export function lineageChecker(world: () => World, violations: Violations): Line
         `moves to generation ${header.generation}, which does not descend`,
       )
     }
-    const flaw = certificateFlaw(link, last?.header)
+    const flaw = certificateViolation(link, last?.header)
     if (flaw !== undefined)
       violations.add('S1', now, machine.index, `generation ${header.generation}: ${flaw}`)
   }

@@ -8,7 +8,7 @@ import type { Watcher } from '../world/watcher.ts'
 import type { World } from '../world/world.ts'
 import type { Coverage } from './coverage.ts'
 import { serversOf } from './evidence.ts'
-import type { Flaw, Violations } from './violations.ts'
+import type { Finding, Violations } from './violations.ts'
 
 /** So long a server may be off before the others notice it, and do not restart. */
 const noticedMs = 15_000
@@ -23,12 +23,12 @@ export function rolloutSettings(one: Rollout | RolloutStatement | undefined): un
  * S21, S23, S25: how one plan changes the roll-out of its parent. Only an order changes what the operator decides, a turn
  * ends by the word of its machine, and failures stay until an order that has seen them.
  */
-export function rolloutFlaws(before: ClusterPlan, after: ClusterPlan): readonly Flaw[] {
+export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   const [was, is] = [before, after].map(({ body }) => body.rollout ?? undefined)
   if (is === undefined) return was === undefined ? [] : [['S21', 'a roll-out is forgotten']]
   const { evidence, assignments } = after.body
   const order = evidence.flatMap(({ statement }) => (statement.kind === 'rollout' ? statement : []))[0]
-  const flaws: Flaw[] = []
+  const flaws: Finding[] = []
   if (!sameData(rolloutSettings(is), rolloutSettings(order ?? was)))
     flaws.push(['S21', 'what is rolled out changes, and nobody ordered that'])
   const words = evidence.flatMap(({ signer, statement }) =>

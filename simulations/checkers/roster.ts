@@ -1,7 +1,7 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan, NodeAssignment } from '../../src/core/model/plan.ts'
 import { bannedIn, endedLives, isOrderedAway } from './evidence.ts'
-import type { Flaw } from './violations.ts'
+import type { Finding } from './violations.ts'
 
 /**
  * S8: no address is held twice, and a node keeps its name and its addresses until it is retired: after its goodbye or
@@ -10,11 +10,11 @@ import type { Flaw } from './violations.ts'
  * Its address is free for others from the next plan on.
  * @param leavers nodes that ever said goodbye
  */
-export function rosterFlaws(
+export function rosterViolations(
   before: ClusterPlan | undefined,
   after: ClusterPlan,
   leavers: ReadonlySet<NodeId>,
-): readonly Flaw[] {
+): readonly Finding[] {
   const { assignments } = after.body
   const held = assignments.flatMap(({ address4, address6 }) => [address4, address6])
   const texts = new Set(held).size === held.length ? [] : ['one address is held twice']

@@ -6,7 +6,7 @@ import type { SignedStatement, Statement } from '../../src/core/model/statement.
 import type { Machine } from '../world/machine.ts'
 import { taggedCrypto } from '../world/tagged-crypto.ts'
 import type { World } from '../world/world.ts'
-import { controlPlaneFlaws } from './control-plane.ts'
+import { controlPlaneViolations } from './control-plane.ts'
 import { successionChecker } from './succession.ts'
 import { Violations } from './violations.ts'
 
@@ -73,7 +73,7 @@ describe('the control plane', () => {
     ['removes a leftover', planOf('abc', remove('d')), planOf('abc', remove('e'), [lists('abce')])],
     ['replaces a deleted member', planOf('abc'), planOf('abd', add('d'), [lists('ab'), ...dead('c')])],
   ])('%s', (_, before, after) => {
-    expect(controlPlaneFlaws(before, after)).toEqual([])
+    expect(controlPlaneViolations(before, after)).toEqual([])
   })
 
   it.each([
@@ -101,7 +101,7 @@ describe('the control plane', () => {
       planOf('abc', null, [{ ...lists('abc'), signer: 'e' }]),
     ],
   ])('%s, which breaks S6', (_, before, after) => {
-    expect(controlPlaneFlaws(before, after).map(([invariant]) => invariant)).toContain('S6')
+    expect(controlPlaneViolations(before, after).map(([invariant]) => invariant)).toContain('S6')
   })
 })
 

@@ -3,11 +3,11 @@ import type { CertifiedPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
-import { AccessFlaws } from './access.ts'
-import { controlPlaneFlaws } from './control-plane.ts'
+import { AccessViolations } from './access.ts'
+import { controlPlaneViolations } from './control-plane.ts'
 import { forgeries } from './evidence.ts'
-import { rolloutFlaws } from './roll-outs.ts'
-import { rosterFlaws } from './roster.ts'
+import { rolloutViolations } from './roll-outs.ts'
+import { rosterViolations } from './roster.ts'
 import type { Violations } from './violations.ts'
 
 /**
@@ -17,7 +17,7 @@ import type { Violations } from './violations.ts'
 export function successionChecker(world: () => World, violations: Violations): Watcher {
   const compared = new Set<string>()
   const leavers = new Set<NodeId>()
-  let access: AccessFlaws | undefined
+  let access: AccessViolations | undefined
   return {
     persisting: ({ index, identity, disk }, writes) => {
       if (identity === undefined) return
@@ -34,10 +34,10 @@ export function successionChecker(world: () => World, violations: Violations): W
         compared.add(hash)
         const before = isParent ? held : undefined
         const flaws = [
-          ...rosterFlaws(before, plan, leavers),
-          ...(access ??= new AccessFlaws(world().gatekeeper)).find(before, plan, world().timeline.now),
-          ...(before === undefined ? [] : controlPlaneFlaws(before, plan)),
-          ...(before === undefined ? [] : rolloutFlaws(before, plan)),
+          ...rosterViolations(before, plan, leavers),
+          ...(access ??= new AccessViolations(world().gatekeeper)).find(before, plan, world().timeline.now),
+          ...(before === undefined ? [] : controlPlaneViolations(before, plan)),
+          ...(before === undefined ? [] : rolloutViolations(before, plan)),
           ...(before === undefined ? [] : forgeries(before, plan, identity.crypto)),
         ]
         for (const [invariant, text] of flaws)

@@ -1,7 +1,7 @@
 import type { Invariant, Violation } from '../run/result.ts'
 
 /** A broken promise, and how. */
-export type Flaw = readonly [invariant: Invariant, text: string]
+export type Finding = readonly [invariant: Invariant, text: string]
 
 /** Collects broken promises: the first of each kind, which is enough to stop a run. */
 export class Violations {

@@ -166,7 +166,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'used-up-voucher-is-inside',
     bug: 'a node with a used-up voucher gets no place, but the plan and all records',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: 'return assigned.has(id) || this.#faultOf(record) === undefined',
     replace: "return assigned.has(id) || this.#faultOf(record) !== 'no-pass'",
     breaks: ['S19'],
@@ -215,7 +215,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'guest-is-heard',
     bug: 'what a machine outside says of ballots, statements and others counts',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: `        return message.signed.statement.kind === 'admit' ? message : undefined
       default:
         return undefined`,
@@ -236,7 +236,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'guest-gossips',
     bug: 'records that a machine outside hands on are believed',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: "return own && this.#look(from, own, { kind: 'hello', record: own })",
     replace: 'return own && message',
     breaks: ['S19'],
@@ -246,7 +246,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'guest-counts-at-the-founding',
     bug: 'before there is a plan, every machine with the token is a member',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: 'return !this.isClosed || id === this.#context.init.self || this.#belongs(id, this.#sources.record(id))',
     replace:
       'return this.#plan === undefined || !this.isClosed || id === this.#context.init.self || this.#belongs(id, this.#sources.record(id))',
@@ -257,7 +257,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'guest-reads-the-plan',
     bug: 'a machine outside gets the plan, with all names and addresses',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: 'return this.#plan?.body.retired.some(({ nodeId }) => nodeId === id) === true',
     replace: 'return this.#plan?.body.retired.some(({ nodeId }) => nodeId === id) !== undefined',
     breaks: ['S19'],
@@ -288,8 +288,8 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'ban-is-not-kept',
     bug: 'a node that has heard of a ban forgets it when it restarts before a plan names it',
-    file: 'src/core/node/words.ts',
-    find: "if (kind === 'ban') this.#context.outbox.persist(keepOrders(this.#book.all()))",
+    file: 'src/core/node/statements.ts',
+    find: "if (kind === 'ban') this.#context.outbox.persist(keepRequests(this.#book.all()))",
     replace: '',
     breaks: ['S20'],
     exposure: restartBeforeThePlan,
@@ -298,7 +298,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'ban-ends-with-a-restart',
     bug: 'a node that starts again knows the bans of orders, and not those of its plan',
-    file: 'src/core/node/door.ts',
+    file: 'src/core/node/admission-control.ts',
     find: 'const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...ordered])',
     replace: 'const all = sortedIds(ordered)',
     breaks: ['S20'],
@@ -311,7 +311,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'ban-is-not-passed-on',
     bug: 'only voters hear of a ban at once; the others wait for the plan',
-    file: 'src/core/node/words.ts',
+    file: 'src/core/node/statements.ts',
     find: "if (kind !== 'ban' && kind !== 'admit' &&",
     replace: "if (kind !== 'admit' &&",
     breaks: ['L7'],
@@ -331,7 +331,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'banned-server-stays',
     bug: 'a banned server keeps its role and its member of etcd',
-    file: 'src/core/planner/desk.ts',
+    file: 'src/core/planner/planning-context.ts',
     find: 'deaths: withBanned(attested, [...banned]),',
     replace: 'deaths: new Map([...withBanned(attested, [])].filter(([id]) => !banned.has(id))),',
     also: [
@@ -378,7 +378,7 @@ export const accessMutants: readonly Mutant[] = [
   {
     name: 'removed-key-still-orders',
     bug: 'the operator key of the founding gives orders after another one has replaced it',
-    file: 'src/core/node/words.ts',
+    file: 'src/core/node/statements.ts',
     find: 'operators: plan === undefined ? operators : accessOf(plan.body).operators,',
     replace: 'operators: plan === undefined ? operators : [...accessOf(plan.body).operators, ...operators],',
     also: [

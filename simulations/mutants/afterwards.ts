@@ -219,8 +219,8 @@ export const afterwardsMutants: readonly Mutant[] = [
   {
     name: 'accepted-order-is-not-persisted',
     bug: 'a machine forgets an order that it accepted while it was alone, if it restarts then',
-    file: 'src/core/node/words.ts',
-    find: 'persist(keepOrders(this.#book.all()))\n    const audience',
+    file: 'src/core/node/statements.ts',
+    find: 'persist(keepRequests(this.#book.all()))\n    const audience',
     replace: 'persist({ op: "put", key: "orders", value: { orders: [] } })\n    const audience',
     breaks: ['L3'],
     exposure: thenBears('quiet', {
@@ -237,17 +237,17 @@ export const afterwardsMutants: readonly Mutant[] = [
   {
     name: 'order-stays-where-it-was-given',
     bug: 'a machine that is no voter accepts an order and tells nobody',
-    file: 'src/core/node/words.ts',
+    file: 'src/core/node/statements.ts',
     find: 'const audience = plan?.header.voters ?? view.members',
     replace: 'const audience = plan !== undefined ? [] : view.members',
     also: [
       {
-        file: 'src/core/node/words.ts',
+        file: 'src/core/node/statements.ts',
         find: 'if (said.some(({ statement }) => isToCarryOut(statement))) return repeatMs',
         replace: 'void isToCarryOut',
       },
       {
-        file: 'src/core/node/words.ts',
+        file: 'src/core/node/statements.ts',
         find: ' && !isSettingsRequest(signed.statement)) return',
         replace: ') return',
       },

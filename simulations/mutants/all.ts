@@ -1,6 +1,6 @@
 import { accessMutants } from './access.ts'
 import { afterwardsMutants } from './afterwards.ts'
-import { foundingMutants } from './founding.ts'
+import { bootstrapMutants } from './bootstrap.ts'
 import { consensusMutants } from './consensus.ts'
 import { k3sMutants } from './k3s.ts'
 import { liarMutants } from './liars.ts'
@@ -18,7 +18,7 @@ import { settingsMutants } from './settings.ts'
  */
 export const mutants: readonly Mutant[] = [
   ...consensusMutants,
-  ...foundingMutants,
+  ...bootstrapMutants,
   ...membershipMutants,
   ...plannerMutants,
   ...k3sMutants,

@@ -122,8 +122,8 @@ export const liarMutants: readonly Mutant[] = [
     also: [
       {
         file: 'src/core/planner/judge.ts',
-        find: 'if (!genuine) return flaw(',
-        replace: "if (!genuine && signer === '') return flaw(",
+        find: 'if (!genuine)',
+        replace: "if (!genuine && signer === '')",
       },
     ],
     breaks: ['S9', 'S12'],

@@ -104,7 +104,7 @@ export const plannerMutants: readonly Mutant[] = [
   {
     name: 'progress-does-not-count',
     bug: 'a grant is revoked although its initialiser goes on: its time runs from the grant, and not from its last word',
-    file: 'src/core/node/words.ts',
+    file: 'src/core/node/statements.ts',
     find: 'said: new Set([...said, word]), at: this.#context.moment.now }',
     replace: 'said: new Set([...said, word]), at: this.#progress.at }',
     breaks: ['S6'],
@@ -142,9 +142,8 @@ export const plannerMutants: readonly Mutant[] = [
     also: [
       {
         file: 'src/core/planner/judge-control-plane.ts',
-        find: "return after.length % 2 === 1\n      ? undefined\n      : flaw('EvenControlPlane', `${after.length} servers: the change",
-        replace:
-          "return after.length > 0\n      ? undefined\n      : flaw('EvenControlPlane', `${after.length} servers: the change",
+        find: 'return after.length % 2 === 1\n      ? undefined\n      : violation(',
+        replace: 'return after.length > 0\n      ? undefined\n      : violation(',
       },
     ],
     breaks: ['S7'],

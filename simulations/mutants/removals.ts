@@ -73,7 +73,7 @@ export const nobodyAsks: Edit = {
 
 /** No word is repeated once the cluster is active. */
 export const wordsAreSaidOnce: Edit = {
-  file: 'src/core/node/words.ts',
+  file: 'src/core/node/statements.ts',
   find: '? remindMs : Number.POSITIVE_INFINITY',
   replace: '? 1_000 * remindMs : Number.POSITIVE_INFINITY',
 }

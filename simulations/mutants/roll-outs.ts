@@ -42,7 +42,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'restart-without-turn',
     bug: 'A machine restarts as soon as it has the image.',
-    file: 'src/core/node/releases.ts',
+    file: 'src/core/node/rollout-member.ts',
     find: 'turn: turn !== undefined && this.#mayUse(turn, plan, rollout, view) ? turn : null,',
     replace: "turn: this.#report?.state === 'ready' ? 1 : null,",
     breaks: ['S23'],
@@ -52,7 +52,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-over-too-early',
     bug: 'A machine gives its turn back while its system may still restart it.',
-    file: 'src/core/node/turn.ts',
+    file: 'src/core/node/reboot-step.ts',
     find: 'const isFree = report.turn === null && report.answers > allowedIn',
     replace: 'const isFree = report.answers > 0 || allowedIn < 0',
     breaks: ['S23'],
@@ -62,7 +62,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-over-on-trial',
     bug: 'A machine gives its turn back when it starts with the image, not when that has proved itself.',
-    file: 'src/core/node/turn.ts',
+    file: 'src/core/node/reboot-step.ts',
     find: "case 'trial':\n      return undefined",
     replace: "case 'trial':\n      return ''",
     breaks: ['S24'],
@@ -72,7 +72,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'two-servers-restart',
     bug: 'A server gets a turn while another one has its turn.',
-    file: 'src/core/planner/outlook.ts',
+    file: 'src/core/planner/schedule.ts',
     find: 'if (rollout.turns.length > 0) return',
     replace: 'if (rollout.turns.length > 1) return',
     also: [
@@ -90,7 +90,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'restart-beside-a-dead-server',
     bug: 'A server restarts although another one is down.',
-    file: 'src/core/planner/outlook.ts',
+    file: 'src/core/planner/schedule.ts',
     find: 'const unwell = servers.filter((other) => other !== id && !isWell(members.get(other)))',
     replace: 'const unwell = servers.filter((other) => other === id && !isWell(members.get(other)))',
     also: [allVoters],
@@ -101,7 +101,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-after-a-failure',
     bug: 'The roll-out goes on with the next machine when one went back.',
-    file: 'src/core/planner/outlook.ts',
+    file: 'src/core/planner/schedule.ts',
     find: 'if (rollout.failures.length > 0) return',
     replace: 'if (rollout.failures.length > 9) return',
     also: [noHalt],
@@ -112,7 +112,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-while-paused',
     bug: 'A pause does not keep others from their turn.',
-    file: 'src/core/planner/outlook.ts',
+    file: 'src/core/planner/schedule.ts',
     find: "if (rollout.isPaused) return waiting({ code: 'paused' })\n",
     replace: '',
     also: [noHalt],
@@ -142,12 +142,12 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'hanging-machine-passed',
     bug: 'A server that hangs in the image loses its role, and the next server tries the same image.',
-    file: 'src/core/planner/outlook.ts',
+    file: 'src/core/planner/schedule.ts',
     find: 'if (rollout.turns.length > 0) return',
     replace: 'if (rollout.turns.some(({ nodeId }) => servers.includes(nodeId))) return',
     also: [
       {
-        file: 'src/core/planner/outlook.ts',
+        file: 'src/core/planner/schedule.ts',
         find: "if (lost.length > 0) return waiting({ code: 'lost', nodes: lost })\n",
         replace: '',
       },
@@ -159,7 +159,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-never-over',
     bug: 'A machine does not say that it has restarted.',
-    file: 'src/core/node/releases.ts',
+    file: 'src/core/node/rollout-member.ts',
     find: "if (!isSaid) words.say({ kind: 'turn-over', turn, fault })",
     replace: "if (isSaid) words.say({ kind: 'turn-over', turn, fault })",
     breaks: ['L8'],
@@ -169,7 +169,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-over-not-written',
     bug: 'A machine gives its turn back, and forgets that when it restarts.',
-    file: 'src/core/node/releases.ts',
+    file: 'src/core/node/rollout-member.ts',
     find: "      this.#context.outbox.persist({ op: 'put', key: 'turn', value: this.#ended })\n",
     replace: '',
     breaks: ['S12'],
@@ -189,7 +189,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'turn-kept-in-a-pause',
     bug: 'A machine that may not restart any more keeps its turn.',
-    file: 'src/core/node/turn.ts',
+    file: 'src/core/node/reboot-step.ts',
     find: 'return isGoing(rollout) && !isLate ? undefined',
     replace: 'return !isLate ? undefined',
     breaks: ['L8'],
@@ -199,7 +199,7 @@ export const rollOutMutants: readonly Mutant[] = [
   {
     name: 'image-from-nobody',
     bug: 'A machine asks nobody for the image.',
-    file: 'src/core/node/releases.ts',
+    file: 'src/core/node/rollout-member.ts',
     find: 'return inRow(sources, view.self)',
     replace: 'return inRow([], view.self)',
     breaks: ['L8'],

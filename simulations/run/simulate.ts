@@ -1,5 +1,5 @@
 import { clusterChecker } from '../checkers/clusters.ts'
-import { foundingChecker } from '../checkers/founding.ts'
+import { bootstrapChecker } from '../checkers/bootstrap.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import { Coverage, coverageWatcher } from '../checkers/coverage.ts'
 import { deathChecker } from '../checkers/deaths.ts'
@@ -77,7 +77,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     recordChecker(getWorld, violations),
     plannerChecker(getWorld, violations),
     voteChecker(getWorld, violations),
-    foundingChecker(getWorld, violations),
+    bootstrapChecker(getWorld, violations),
     successionChecker(getWorld, violations),
     deathChecker(getWorld, violations),
     stallChecker(getWorld, violations),

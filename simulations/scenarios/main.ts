@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { errorText, MusterError } from '../../src/errors.ts'
+import { errorText, MusterError } from '../../src/errors/index.ts'
 import { runScenarioInLab } from './lab.ts'
 import { formatReport, runScenario } from './run.ts'
 import type { ScenarioOptions, ScenarioReport } from './run.ts'

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Rollout } from '../../src/core/model/rollout.ts'
-import { outlookOf } from '../../src/core/planner/outlook.ts'
+import { scheduleOf } from '../../src/core/planner/schedule.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import type { Machine } from '../world/machine.ts'
 import { partsOf } from '../world/systems.ts'
@@ -71,7 +71,7 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
     clock: 0,
     isChanging: site.hasOpenChange,
   }
-  const { next, wait } = outlookOf(situation)
+  const { next, wait } = scheduleOf(situation)
   const parts = partsOf(rollout)
   const nameOf = (node: NodeId): string => assignments.find(({ nodeId }) => nodeId === node)?.name ?? node
   const placeOf = (node: NodeId): number | undefined => {

@@ -1,6 +1,6 @@
 // Proves that simulated machines let each other in by the rules of real ones: versions, bans, members and secrets.
 import { describe, expect, it } from 'vitest'
-import type { Door } from '../../src/core/ports.ts'
+import type { AccessList } from '../../src/core/ports.ts'
 import { Doors } from './doors.ts'
 import type { Endpoint } from './endpoint.ts'
 
@@ -15,7 +15,7 @@ const endpoint = (index: number, secrets: readonly string[], version = 1): Endpo
 })
 
 /** Machine 0, whose core has said this, and machine 1. */
-function doors(secrets: readonly [readonly string[], readonly string[]], door?: Partial<Door>): Doors {
+function doors(secrets: readonly [readonly string[], readonly string[]], door?: Partial<AccessList>): Doors {
   const made = new Doors(secrets.map((each, index) => endpoint(index, each)))
   for (const index of [0, 1]) made.started(index)
   if (door !== undefined) made.change(0, { kind: 'door', door: { banned: [], members: [], ...door } })

@@ -1,10 +1,10 @@
 import type { Effect } from '../../src/core/effect.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
-import type { Door, RefusalCode } from '../../src/core/ports.ts'
+import type { AccessList, RefusalCode } from '../../src/core/ports.ts'
 import type { Endpoint } from './endpoint.ts'
 
 /** What a core says of its door. */
-export type DoorEffect = Extract<Effect, { readonly kind: 'door' | 'secrets' }>
+export type AccessEffect = Extract<Effect, { readonly kind: 'door' | 'secrets' }>
 
 /** Why two machines do not connect, as one of them says it. */
 interface DoorRefusal {
@@ -15,7 +15,7 @@ interface DoorRefusal {
 /** Who lets whom in, by the rules of the production adapter: protocol versions, secrets, members and bans. */
 export class Doors {
   readonly #endpoints: readonly Endpoint[]
-  readonly #doors = new Map<number, Door>()
+  readonly #doors = new Map<number, AccessList>()
   readonly #secrets = new Map<number, readonly string[]>()
 
   constructor(endpoints: readonly Endpoint[]) {
@@ -28,7 +28,7 @@ export class Doors {
     this.#secrets.set(index, this.#endpoints[index]?.secrets ?? [])
   }
 
-  change(index: number, effect: DoorEffect): void {
+  change(index: number, effect: AccessEffect): void {
     if (effect.kind === 'door') this.#doors.set(index, effect.door)
     else this.#secrets.set(index, effect.secrets)
   }

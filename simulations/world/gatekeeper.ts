@@ -4,7 +4,7 @@ import {
   accessSettingsOf,
   admitClaim,
   voucherClaim,
-  writePass,
+  writeTicket,
 } from '../../src/core/model/access.ts'
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
@@ -134,7 +134,7 @@ export class Gatekeeper {
     const pass = { nodeId, serial: voucherSerial }
     const signature = crypto.sign('muster/order/1', admitClaim(networkId, pass))
     this.#note(nodeId, signer)
-    return writePass({ pass: { ...pass, signer, signature }, voucher: this.#voucher })
+    return writeTicket({ pass: { ...pass, signer, signature }, voucher: this.#voucher })
   }
 
   /** Closes the door of the network, or opens it. */

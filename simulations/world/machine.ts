@@ -1,4 +1,4 @@
-import { persistRetryMs, Turns } from '../../src/agent/turns.ts'
+import { persistRetryMs, EventLoop } from '../../src/agent/event-loop.ts'
 import type { Effect } from '../../src/core/effect.ts'
 import type { Input } from '../../src/core/input.ts'
 import type { Admission } from '../../src/core/model/access.ts'
@@ -87,7 +87,7 @@ export class Machine {
   core: Core | undefined
   /** Its own time at its last turn. */
   turnedAt = 0
-  #turns: Turns | undefined
+  #turns: EventLoop | undefined
   /** Effects of a turn are being carried out, or wait for the disk. */
   #busy = false
   /** What is being written at this moment. */
@@ -148,7 +148,7 @@ export class Machine {
     this.hasPower = true
     this.identity = identity
     this.core = core
-    this.#turns = new Turns(core)
+    this.#turns = new EventLoop(core)
     this.turnedAt = this.localNow()
     this.#busy = false
     this.#wakeAt = Number.POSITIVE_INFINITY
@@ -205,7 +205,7 @@ export class Machine {
   }
 
   /** A look at k3s begins; the returned function takes what was seen and says when to look again. */
-  look(): ReturnType<Turns['look']> | undefined {
+  look(): ReturnType<EventLoop['look']> | undefined {
     const turns = this.#turns
     if (turns === undefined) return undefined
     const seen = turns.look()

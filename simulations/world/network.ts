@@ -3,7 +3,7 @@ import type { Random } from '../../src/core/model/random.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { RefusalCode } from '../../src/core/ports.ts'
 import { Doors } from './doors.ts'
-import type { DoorEffect } from './doors.ts'
+import type { AccessEffect } from './doors.ts'
 import { addressOf } from './endpoint.ts'
 import type { Endpoint, NetworkTold } from './endpoint.ts'
 import { exponential, stream } from '../kernel/streams.ts'
@@ -374,7 +374,7 @@ export class SimulatedNetwork {
   }
 
   /** The core of a machine changes who may come in: links that may no longer be end. */
-  change(index: number, effect: DoorEffect): void {
+  change(index: number, effect: AccessEffect): void {
     this.#doors.change(index, effect)
     for (const [other, held] of this.#links[index] as Map<number, NodeId>) {
       if (this.#doors.refusal(index, other, held) === undefined) continue

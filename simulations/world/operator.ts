@@ -6,7 +6,7 @@ import type { Fault } from '../plan/plan.ts'
 import type { Identity } from './identity.ts'
 import type { Machine } from './machine.ts'
 import type { OperatorKeys } from './operator-keys.ts'
-import type { Order } from './wishes.ts'
+import type { SignedRequest } from './wishes.ts'
 import { signedWithout } from './wishes.ts'
 
 /** How often the operator asks again, and looks whether a leaver is out of the plan. */
@@ -124,7 +124,7 @@ export class Operator {
     ask()
   }
 
-  #give(machine: Machine, requestId: number, order: Order): void {
+  #give(machine: Machine, requestId: number, order: SignedRequest): void {
     const plan = machine.core?.glance().chain.newest?.plan
     if (plan === undefined) return
     const { networkId, epoch, clusterId } = plan.header

@@ -1,6 +1,6 @@
 import type { Crypto } from '../../src/core/model/crypto.ts'
 import type { Effect } from '../../src/core/effect.ts'
-import { shownPass, writePass } from '../../src/core/model/access.ts'
+import { presentedTicket, writeTicket } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { MemberRecord, SignedRecord } from '../../src/core/model/member.ts'
 import type { Message } from '../../src/core/model/message.ts'
@@ -83,7 +83,9 @@ export class Strangers {
     intruder?.liar?.hear(message)
     if (intruder === undefined || (message.kind !== 'hello' && message.kind !== 'gossip')) return
     const records = message.kind === 'hello' ? [message.record] : message.records
-    const shown = records.find(({ record }) => !this.has(record.nodeId) && shownPass(record) !== undefined)
+    const shown = records.find(
+      ({ record }) => !this.has(record.nodeId) && presentedTicket(record) !== undefined,
+    )
     const { pass, voucher } = shown?.record.specKeys ?? {}
     if (pass !== undefined) intruder.borrowed = { pass, ...(voucher === undefined ? {} : { voucher }) }
   }
@@ -157,7 +159,7 @@ export class Strangers {
       plan,
       bootstrap: founds ? { mode: 'expect', expect: founders } : bootstrap,
       quarantine: undefined,
-      pass: writePass({ pass, voucher: undefined }),
+      pass: writeTicket({ pass, voucher: undefined }),
     })
     network().starting(index)
     machine.powerOn(identity, new ClusterNode({ ...init, crypto: gullible(identity.crypto) }))

@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { generatePlan } from '../plan/generate.ts'
 import type { Fault } from '../plan/plan.ts'
-import type { ImageFlaw } from './systems.ts'
+import type { ImageViolation } from './systems.ts'
 import { World } from './world.ts'
 
 const good = '01'.repeat(32)
 
 /** What happens to the machines of a calm site when an image is rolled out, in order. */
-function rolledOut(flaw?: ImageFlaw): { readonly world: World; readonly story: readonly string[] } {
+function rolledOut(flaw?: ImageViolation): { readonly world: World; readonly story: readonly string[] } {
   const flaws = flaw === undefined ? [] : [0, 1, 2, 3, 4].map((node) => ({ node, how: flaw }))
   const order: Fault = { kind: 'roll-out', at: 50_000, node: 0, how: 'image', image: 1, flaws }
   const plan = { ...generatePlan({ seed: 1, nodes: 5, faults: 'clean' }), faults: [order] }
@@ -26,7 +26,7 @@ test('a good image comes to all machines', () => {
   )
 })
 
-test.each<[ImageFlaw, readonly string[]]>([
+test.each<[ImageViolation, readonly string[]]>([
   ['breaks k3s', ['restarts', 'goes down', 'falls back']],
   ['hangs', ['restarts', 'goes down', 'hangs', 'falls back']],
   ['does not fit', []],

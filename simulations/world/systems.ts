@@ -56,7 +56,7 @@ function withParts(slots: Slots, parts: readonly Part[]): Slots {
 }
 
 /** What goes wrong with an image or a configuration on a machine. */
-export type ImageFlaw = 'hangs' | 'breaks k3s' | 'does not fit'
+export type ImageViolation = 'hangs' | 'breaks k3s' | 'does not fit'
 
 /** What a machine's disk holds of images and configurations. */
 export interface SystemDisk {
@@ -124,7 +124,7 @@ export class Systems {
   readonly #around: SystemSurroundings
   readonly #disks = new Map<number, SystemDisk>()
   readonly #processes = new Map<number, Process>()
-  readonly #flaws = new Map<string, ImageFlaw>()
+  readonly #flaws = new Map<string, ImageViolation>()
 
   constructor(around: SystemSurroundings) {
     this.#around = around
@@ -140,7 +140,7 @@ export class Systems {
   }
 
   /** An image that the operator brings will have this flaw on a machine. */
-  spoil(image: string, machine: number, flaw: ImageFlaw): void {
+  spoil(image: string, machine: number, flaw: ImageViolation): void {
     this.#flaws.set(`${image} ${machine}`, flaw)
   }
 
@@ -164,7 +164,7 @@ export class Systems {
     return this.#isFlawed(machine, this.diskOf(machine).trial?.parts ?? [], 'breaks k3s')
   }
 
-  #isFlawed(machine: number, parts: readonly Part[], flaw: ImageFlaw): boolean {
+  #isFlawed(machine: number, parts: readonly Part[], flaw: ImageViolation): boolean {
     return parts.some(({ id }) => this.#flaws.get(`${id} ${machine}`) === flaw)
   }
 

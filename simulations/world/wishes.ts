@@ -42,7 +42,7 @@ export function isFounder(plan: Plan, index: number): boolean {
 }
 
 /** An order of the operator, without the fields that are the same in all orders of a cluster. */
-export type Order =
+export type SignedRequest =
   | { readonly kind: 'spec'; readonly serial: number; readonly spec: ClusterSpec }
   | { readonly kind: 'remove'; readonly subject: NodeId; readonly incarnation: number }
 

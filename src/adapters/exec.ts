@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import type { RunProgram } from '../core/ports.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 
 const { signals } = constants
 const timeoutMsDefault = 30_000

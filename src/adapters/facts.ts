@@ -9,7 +9,7 @@ import type { NodeFacts } from '../core/model/member.ts'
 import { isContainerLink } from '../core/overlay/container-links.ts'
 
 /** The facts that are read from the machine itself; the others come from the configuration. */
-export type MachineFacts = Pick<
+export type HardwareFacts = Pick<
   NodeFacts,
   'hostname' | 'machineId' | 'arch' | 'cpus' | 'memoryMiB' | 'localNetworks'
 >
@@ -31,7 +31,7 @@ const blockLevelsMax = 8
 
 /** Reads the facts of this machine. Never throws: a value that cannot be read is empty. */
 export function readFacts(source: FactsSource = {}): {
-  readonly facts: MachineFacts
+  readonly facts: HardwareFacts
   readonly birth: BirthRecord
 } {
   const { root = '/', statePath, excludedLinks = ['muster0'] } = source

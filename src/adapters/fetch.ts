@@ -1,4 +1,4 @@
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 
 /** Largest answer that is read. */
 const bytesMax = 1_024 * 1_024 * 1_024

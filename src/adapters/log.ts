@@ -1,7 +1,7 @@
 import { fstatSync, writeSync } from 'node:fs'
 import pino from 'pino'
 import { redact } from '../core/token/token.ts'
-import { plainLine } from '../log-line.ts'
+import { plainLine } from '../terminal/log-line.ts'
 
 /** One line for each state transition; never a secret. */
 export interface Logger {
@@ -11,11 +11,11 @@ export interface Logger {
   error(fields: object, message: string): void
 }
 
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
+export type LoggerLevel = 'debug' | 'info' | 'warn' | 'error'
 export type LogFormat = 'json' | 'text'
 
 /** A logger that writes to stderr: JSON lines, or plain text for people. Tokens are redacted in every line. */
-export function createLogger(level: LogLevel, format: LogFormat): Logger {
+export function createLogger(level: LoggerLevel, format: LogFormat): Logger {
   const out =
     format === 'json'
       ? { write: writeRedacted }

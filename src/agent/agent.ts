@@ -9,17 +9,17 @@ import type {
   OverlayDevice,
   Store,
 } from '../core/ports.ts'
-import type { ErrorCode } from '../errors.ts'
-import { errorText, MusterError } from '../errors.ts'
-import type { Logger } from '../components.ts'
+import type { ErrorCode } from '../errors/index.ts'
+import { errorText, MusterError } from '../errors/index.ts'
+import type { Logger } from '../components/index.ts'
 import { LocalK3s } from './local-k3s.ts'
-import { overlayIntervalMs, persistRetryMs, Turns } from './turns.ts'
+import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
 
 /** A clock that differs by less was not set, but runs a little faster or slower. */
 const clockStepSeconds = 10
 
 /** What happens to the identity when a quarantine ends. */
-export interface IdentityKeeper {
+export interface IdentityStore {
   /** Records that the identity belongs to this machine. */
   keep(): Promise<void>
   /** Moves key and state aside and closes the store: the next start creates a new identity. */
@@ -31,7 +31,7 @@ export interface AgentComponents {
   readonly clock: { now(): number }
   readonly node: ClusterNode
   readonly store: Pick<Store, 'persist'>
-  readonly identity: IdentityKeeper
+  readonly identity: IdentityStore
   readonly network: Network
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
@@ -51,7 +51,7 @@ export interface AgentComponents {
  */
 export class Agent {
   readonly #components: AgentComponents
-  readonly #turns: Turns
+  readonly #turns: EventLoop
   readonly #k3s: LocalK3s
   /** Requests that wait for the next turn. */
   readonly #requests: {
@@ -79,7 +79,7 @@ export class Agent {
 
   constructor(components: AgentComponents) {
     this.#components = components
-    this.#turns = new Turns(components.node)
+    this.#turns = new EventLoop(components.node)
     const { distribution, logger } = components
     this.#k3s = new LocalK3s({ distribution, logger, turns: this.#turns, onNews: () => this.#wake?.() })
   }

@@ -1,13 +1,13 @@
-import type { Logger } from '../components.ts'
+import type { Logger } from '../components/index.ts'
 import { assignmentOf } from '../core/model/plan.ts'
 import type { NodeView } from '../core/node.ts'
 import { multiaddrHost } from '../core/overlay/path.ts'
 import { sameIp } from '../core/overlay/ip-bytes.ts'
-import type { ApiAddress, ApiAddressObstacle, ApiAddressPlace } from '../core/ports.ts'
+import type { ApiAddress, ApiAddressBlocker, ApiAddressPlace } from '../core/ports.ts'
 import type { ConditionDraft } from '../core/status/condition-log.ts'
 import { draft } from '../core/status/condition-log.ts'
-import { errorText } from '../errors.ts'
-import type { StatusResource } from './api/resources.ts'
+import { errorText } from '../errors/index.ts'
+import type { StatusResource } from '../api/resources.ts'
 
 const lookIntervalMs = 1_000
 
@@ -21,13 +21,13 @@ const conflicts: readonly string[] = ['AddressInUse', 'VrrpIdInUse']
  * Has this machine take part in holding the address of the API, from when the cluster is active, and only while the
  * newest plan makes it a server.
  */
-export class ApiAddressKeeper {
+export class ApiAddressController {
   readonly #port: ApiAddress
   readonly #view: () => NodeView
   readonly #logger: Logger
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
-  #obstacle: ApiAddressObstacle | undefined
+  #obstacle: ApiAddressBlocker | undefined
   #place: ApiAddressPlace | undefined
   #findAtMs = 0
   #trouble = ''

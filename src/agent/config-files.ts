@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConfigSource } from '../config/index.ts'
-import { unreadable } from '../errors.ts'
-import { exposureOf } from '../files.ts'
-import { readSavedBytes, savedText } from '../saved-text.ts'
+import { unreadable } from '../errors/index.ts'
+import { exposureOf } from '../system/files.ts'
+import { readSavedBytes, savedText } from '../system/saved-text.ts'
 
 /** The directory for cloud-config files on a machine. */
 export const configDirectory = '/etc/muster'

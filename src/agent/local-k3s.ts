@@ -1,9 +1,9 @@
 import type { K3sObservation, K3sStep, K3sUnseen } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
-import type { Logger } from '../components.ts'
-import { errorText } from '../errors.ts'
-import type { Turns } from './turns.ts'
-import { lookRestFactor, lookRestMsMax } from './turns.ts'
+import type { Logger } from '../components/index.ts'
+import { errorText } from '../errors/index.ts'
+import type { EventLoop } from './event-loop.ts'
+import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
 
 /** Longest time for a look at k3s, also on a slow machine. A disk that dropped out may never answer. */
 const lookMsMax = 60_000
@@ -16,7 +16,7 @@ const late: K3sUnseen = {
 export interface LocalK3sInit {
   readonly distribution: Pick<Distribution, 'run' | 'observe'>
   readonly logger: Logger
-  readonly turns: Turns
+  readonly turns: EventLoop
   /** Called when the queue of `turns` has something new. */
   readonly onNews: () => void
 }
@@ -99,7 +99,7 @@ export class LocalK3s {
       this.#isHanging = true
       void look.finally(() => (this.#isHanging = false))
     }
-    const restMs = Math.min(lookRestFactor * (performance.now() - startedAt), lookRestMsMax)
+    const restMs = Math.min(pollBackoffFactor * (performance.now() - startedAt), pollBackoffMsMax)
     return Math.max(againMs ?? take(late), restMs)
   }
 

@@ -1,28 +1,28 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Components, LogFormat, Logger } from '../components.ts'
-import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components.ts'
+import type { Components, LogFormat, Logger } from '../components/index.ts'
+import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
 import { passOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
-import { machineMarks } from '../machine-marks.ts'
+import { machineMarks } from '../system/machine-marks.ts'
 import { watchTrial } from './trial.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { ClusterNode } from '../core/node.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
-import { errorText, MusterError } from '../errors.ts'
+import { errorText, MusterError } from '../errors/index.ts'
 import { Agent } from './agent.ts'
-import { ApiAddressKeeper } from './api-address.ts'
+import { ApiAddressController } from './api-address.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { Demotions } from './nodes/demotion.ts'
-import { NodeKeeper } from './nodes/keeper.ts'
+import { NodeController } from './nodes/controller.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf } from './own-image.ts'
-import type { AgentHealth } from './releases/config-alone.ts'
+import type { ConfigHealth } from './releases/config-alone.ts'
 import { configAlone, judgeConfig } from './releases/config-alone.ts'
-import { ReleaseKeeper } from './releases/release-keeper.ts'
+import { ReleaseController } from './releases/release-controller.ts'
 import { realTime } from './releases/time.ts'
 import { WaitLog } from './wait-log.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
@@ -132,7 +132,7 @@ async function run(
     const installations =
       components.installations ??
       configAlone({ site: own.site, look: () => look(), startAgain: () => again.abort() })
-    const system = new ReleaseKeeper({
+    const system = new ReleaseController({
       installations,
       distribution,
       pieces: components.pieces,
@@ -145,10 +145,10 @@ async function run(
       time: realTime,
     })
     const agent = new Agent({ ...components, system, distribution: demotions.distribution(), node, logger })
-    const keeper = new NodeKeeper({ nodes: kubeNodes, agent, demotions, logger, now })
+    const keeper = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
       components.apiAddress &&
-      new ApiAddressKeeper({ port: components.apiAddress, view: () => agent.view(), logger })
+      new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
     const api = new ApiServer(
       {
         agent,
@@ -165,7 +165,7 @@ async function run(
         imageKeys: await imageKeysOf(options.root),
       },
     )
-    const look = (): AgentHealth => ({
+    const look = (): ConfigHealth => ({
       peers: network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
       k3sReady: api.status().conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true'),
     })
@@ -188,8 +188,8 @@ async function run(
 interface Running {
   readonly agent: Agent
   readonly api: ApiServer
-  readonly keeper: NodeKeeper
-  readonly apiAddress: ApiAddressKeeper | undefined
+  readonly keeper: NodeController
+  readonly apiAddress: ApiAddressController | undefined
   readonly components: Components
   readonly logger: Logger
   readonly failedStarts: FailedStarts

@@ -4,8 +4,8 @@ import type { SiteConfig } from '../components/site-config.ts'
 import { siteConfigOfAgent, siteConfigOfMachine } from '../components/site-config.ts'
 import type { ConfigSource } from '../config/index.ts'
 import { withSiteFile } from '../config/index.ts'
-import { errorText } from '../errors.ts'
-import { machineMarks } from '../machine-marks.ts'
+import { errorText } from '../errors/index.ts'
+import { machineMarks } from '../system/machine-marks.ts'
 import { configDirectory, readConfigFiles } from './config-files.ts'
 
 /** Which files an agent reads. */

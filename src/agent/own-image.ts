@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Logger } from '../components.ts'
+import type { Logger } from '../components/index.ts'
 import { writeSystem } from '../core/model/rollout.ts'
 import type { Installations } from '../core/ports.ts'
-import { errorText } from '../errors.ts'
-import { namesIn } from '../files.ts'
-import { machineMarks } from '../machine-marks.ts'
+import { errorText } from '../errors/index.ts'
+import { namesIn } from '../system/files.ts'
+import { machineMarks } from '../system/machine-marks.ts'
 
 // What a machine tells others of the image that runs on it. On other systems there is none.
 

@@ -1,15 +1,15 @@
 import { join } from 'node:path'
 import { tokenPrimitives } from '../components/keys.ts'
-import type { AgentConfig, Fault, Rule } from '../config/index.ts'
+import type { AgentConfig, RuleViolation, Rule } from '../config/index.ts'
 import { overlayFaults } from '../config/index.ts'
 import { defaultSpec, describeBootstrap } from '../core/model/spec.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import { parseToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
 import { parseVoucher } from '../core/token/voucher.ts'
-import { MusterError } from '../errors.ts'
-import { exposureOf } from '../files.ts'
-import { readSavedText } from '../saved-text.ts'
+import { MusterError } from '../errors/index.ts'
+import { exposureOf } from '../system/files.ts'
+import { readSavedText } from '../system/saved-text.ts'
 
 // A token can contain settings that must be the same on all machines. This file combines them with the configuration.
 
@@ -70,7 +70,7 @@ export function tokenFileRule(root: string): Rule {
 function admissionFaults(
   { admission, voucher }: AgentConfig,
   { operatorKey }: NetworkToken,
-): readonly Fault[] {
+): readonly RuleViolation[] {
   const path = voucher === undefined ? 'muster.admission' : 'muster.voucher'
   if (admission !== 'open' && operatorKey === 'none')
     return [
@@ -88,7 +88,7 @@ function admissionFaults(
 export function contradictions(
   { spec, bootstrap, saidBy }: AgentConfig,
   token: NetworkToken,
-): readonly Fault[] {
+): readonly RuleViolation[] {
   return [
     differs(
       saidBy.bootstrap,
@@ -106,7 +106,7 @@ function chosenAddresses({ addresses4 }: NetworkToken): string | undefined {
 }
 
 /** Reports a key that differs from the token. `path` is that key; undefined if the configuration does not set it. */
-function differs<T>(path: string | undefined, here: T, inToken: T | undefined): Fault | undefined {
+function differs<T>(path: string | undefined, here: T, inToken: T | undefined): RuleViolation | undefined {
   if (path === undefined || inToken === undefined || here === inToken) return undefined
   const verb = path.startsWith('p2p.') ? 'means' : 'says'
   return {

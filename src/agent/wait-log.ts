@@ -1,4 +1,4 @@
-import type { Logger } from '../components.ts'
+import type { Logger } from '../components/index.ts'
 import type { NodeStatus } from '../core/status/types.ts'
 
 /** How often the waits are looked at. Shorter ones are no news. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import type { AgentSocket } from '../agent/api/client.ts'
-import type { SpecResource } from '../agent/api/resources.ts'
-import { MusterError } from '../errors.ts'
+import type { AgentSocket } from '../api/call.ts'
+import type { SpecResource } from '../api/resources.ts'
+import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 
 /** The agent's default socket, below `--root`. */
@@ -27,7 +27,7 @@ export function socketPathOf(invocation: Pick<Invocation, 'flags' | 'terminal'>)
 
 /** Sends a GET request to the agent. Throws like `callAgent`. */
 export async function ask<T>(invocation: Invocation, path: string): Promise<T> {
-  const { callAgent } = await import('../agent/api/client.ts')
+  const { callAgent } = await import('../api/call.ts')
   return callAgent<T>(socketOf(invocation), 'GET', path, undefined, { signal: invocation.signal })
 }
 

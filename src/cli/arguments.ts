@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { closest } from '../config/suggest.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { type Command, type Flag, FlagValues, hostFlag } from './command.ts'
 import { insteadOf } from './other-names.ts'
 

@@ -1,6 +1,6 @@
-import { MusterError } from '../errors.ts'
-import { exposureOf } from '../files.ts'
-import { readGivenBytes, savedText } from '../saved-text.ts'
+import { MusterError } from '../errors/index.ts'
+import { exposureOf } from '../system/files.ts'
+import { readGivenBytes, savedText } from '../system/saved-text.ts'
 import type { Terminal } from './command.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { FarSocket } from '../agent/api/client.ts'
-import type { ExitCode } from '../errors.ts'
+import type { RemoteSocket } from '../api/call.ts'
+import type { ExitCode } from '../errors/index.ts'
 
 // Commands as data: the parser, the help and the completion scripts are derived from it.
 
@@ -68,7 +68,7 @@ export interface Terminal {
 }
 
 /** Another machine, whose agent is reached through ssh. */
-export interface FarMachine extends FarSocket {
+export interface FarMachine extends RemoteSocket {
   /** Arguments of `ssh` that lead to it. */
   readonly sshArguments: readonly string[]
 }

@@ -1,4 +1,4 @@
-import type { TokenResource } from '../agent/api/resources.ts'
+import type { TokenResource } from '../api/resources.ts'
 import { ask } from './agent-access.ts'
 import type { Invocation } from './command.ts'
 

@@ -1,7 +1,7 @@
 import { flagsOf } from './arguments.ts'
 import type { Command, Flag, Positional } from './command.ts'
 import type { Section } from './commands.ts'
-import { folded } from '../table.ts'
+import { folded } from '../terminal/table.ts'
 
 /** Longest call that has its summary on the same line. */
 const callColumns = 30

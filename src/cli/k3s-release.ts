@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Readable, Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { ReadableStream } from 'node:stream/web'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 
 /** The release that hints name. */
@@ -24,7 +24,7 @@ const tellIntervalMs = 5_000
 const processors: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' }
 
 /** A file of a release: the program, or the images of the pods that it starts itself. */
-export type K3sFile = 'program' | 'airgap'
+export type K3sAsset = 'program' | 'airgap'
 
 /**
  * The path of a file of k3s, for a flag that takes a path or a version. A version is downloaded once, and its checksum
@@ -32,7 +32,7 @@ export type K3sFile = 'program' | 'airgap'
  */
 export async function k3sFile(
   wanted: string,
-  file: K3sFile,
+  file: K3sAsset,
   { terminal, signal }: Pick<Invocation, 'terminal' | 'signal'>,
   processor: string = process.arch,
 ): Promise<string> {

@@ -1,9 +1,9 @@
 import type { KeyFile } from '../agent/api/operator.ts'
-import { MusterError } from '../errors.ts'
-import { readSavedText } from '../saved-text.ts'
+import { MusterError } from '../errors/index.ts'
+import { readSavedText } from '../system/saved-text.ts'
 import { usage } from './arguments.ts'
 import type { Flag, FlagValues, Invocation } from './command.ts'
-import { tellExposure } from './tell-exposure.ts'
+import { reportExposure } from './tell-exposure.ts'
 
 /** A short one is found by trying. */
 const passphraseLettersMin = 8
@@ -32,7 +32,7 @@ export async function operatorKeyOf(invocation: Invocation): Promise<KeyFile | u
   if (path === undefined) return undefined
   const known = keys.get(invocation.flags)
   if (known !== undefined) return known
-  tellExposure(invocation.terminal, path, 'sign orders with it')
+  reportExposure(invocation.terminal, path, 'sign orders with it')
   const { KeyFile } = await import('../agent/api/operator.ts')
   const { reviewSettings } = await import('./review.ts')
   const key = new KeyFile(

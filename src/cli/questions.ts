@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { usage } from './arguments.ts'
 import type { Invocation } from './command.ts'
 

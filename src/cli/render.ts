@@ -1,5 +1,5 @@
-import type { Resource, ResourceList } from '../agent/api/resources.ts'
-import { type Column, formatTable, type TableView } from '../table.ts'
+import type { Resource, ResourceList } from '../api/resources.ts'
+import { type Column, formatTable, type TableView } from '../terminal/table.ts'
 import type { Invocation, Terminal } from './command.ts'
 
 /** Ways to print. `table` and `wide` are for people; `json` and `yaml` are the versioned contract. */

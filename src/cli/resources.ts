@@ -5,13 +5,13 @@ import type {
   PeerItem,
   PlanResource,
   StatusResource,
-} from '../agent/api/resources.ts'
+} from '../api/resources.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import { formatAge } from '../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../core/status/rollout-machine.ts'
-import { type Column, folded, formatTable, type TableView } from '../table.ts'
+import { type Column, folded, formatTable, type TableView } from '../terminal/table.ts'
 
 // How people see each resource: as columns of a table, or as text. `now` is the time on the agent's clock.
 

@@ -5,7 +5,7 @@ import { rolloutOf } from '../core/model/rollout.ts'
 import type { Settings, SettingsRequest } from '../core/model/settings.ts'
 import { valuesOf } from '../core/model/settings.ts'
 import { defaultSpec } from '../core/model/spec.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { specChanges } from './spec-changes.ts'
 

@@ -1,9 +1,9 @@
-import { type ExitCode, MusterError } from '../errors.ts'
+import { type ExitCode, MusterError } from '../errors/index.ts'
 import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import type { Command, Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
-import { folded } from '../table.ts'
+import { folded } from '../terminal/table.ts'
 
 /** Runs one command line and returns its exit code. Never throws: errors are printed to stderr. */
 export async function runCommandLine(
@@ -33,8 +33,8 @@ export async function runCommandLine(
     const invocation = { command: found.command, words: given, flags, terminal, signal, commands }
     const host = hostOf(found.command, given, named, terminal)
     if (host === undefined) return (await found.command.run(invocation)) ?? 0
-    const { runFar } = await import('./far/run-far.ts')
-    return await runFar(host, invocation, words)
+    const { runRemote } = await import('./far/run-far.ts')
+    return await runRemote(host, invocation, words)
   } catch (error) {
     return report(error, terminal)
   }

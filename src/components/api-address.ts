@@ -6,7 +6,7 @@ import { askLocal } from '../adapters/k3s/local-https.ts'
 import type { ApiAddressConfig } from '../config/index.ts'
 import { serverUrl } from '../core/k3s/files.ts'
 import type { ApiAddress, RunProgram, ServiceManager } from '../core/ports.ts'
-import { readIfThere } from '../files.ts'
+import { readIfThere } from '../system/files.ts'
 
 /** The address that the servers share, held by one whose API answers the administrator. */
 export function sharedApiAddress(

@@ -4,9 +4,9 @@ import { CodecError } from '../core/model/codec.ts'
 import type { Hash } from '../core/model/ids.ts'
 import type { Release } from '../core/model/rollout.ts'
 import type { PrepareWork } from '../core/ports.ts'
-import { MusterError } from '../errors.ts'
-import { mediumConfigBytes } from '../os/model/layout.ts'
-import { decodePieceList, encodePieceList } from '../os/releases/piece-list.ts'
+import { MusterError } from '../errors/index.ts'
+import { mediaConfigBytes } from '../os/model/layout.ts'
+import { decodeChunkList, encodeChunkList } from '../os/releases/chunk-list.ts'
 import type { SiteConfig } from './site-config.ts'
 
 // A configuration as it travels from machine to machine: one piece, and the list that names it.
@@ -14,7 +14,7 @@ import type { SiteConfig } from './site-config.ts'
 const fileName = 'site.yaml'
 
 /** Largest one, in bytes: a medium must hold it as well, for machines that join later. */
-export const configBytesMax: number = mediumConfigBytes
+export const configBytesMax: number = mediaConfigBytes
 
 /** A configuration as a release, and all of its pieces. */
 export interface ConfigRelease {
@@ -26,7 +26,7 @@ export interface ConfigRelease {
 export function configRelease(text: string, version: string): ConfigRelease {
   const content = Buffer.from(siteText(text))
   const id = digest(content)
-  const list = encodePieceList({
+  const list = encodeChunkList({
     files: [{ name: fileName, pieces: [{ id, bytes: content.length }] }],
   })
   const pieces = digest(list)
@@ -52,7 +52,7 @@ export async function receiveConfig(
 }
 
 /** A piece of a configuration that this machine can hand on; undefined: it is of none. */
-export async function readConfigPiece(
+export async function readConfigChunk(
   site: Pick<SiteConfig, 'texts'>,
   piece: Hash,
 ): Promise<Uint8Array | undefined> {
@@ -65,7 +65,7 @@ export async function readConfigPiece(
 
 function onlyPiece(list: Uint8Array): { readonly id: Hash } {
   try {
-    const [piece, ...others] = decodePieceList(list).files.flatMap(({ pieces }) => pieces)
+    const [piece, ...others] = decodeChunkList(list).files.flatMap(({ pieces }) => pieces)
     if (piece !== undefined && others.length === 0) return piece
   } catch (error) {
     if (!(error instanceof CodecError)) throw error

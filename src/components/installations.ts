@@ -1,18 +1,18 @@
 import type { Release, ShownSystem } from '../core/model/rollout.ts'
 import type { Installations, PrepareWork } from '../core/ports.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { healthBaseline } from '../os/boot/health.ts'
 import { configPartOfMachine } from '../os/install/config-part.ts'
 import { imagePartOfMachine } from '../os/install/image-part.ts'
 import { inspectMachine } from '../os/install/inspect.ts'
 import { openInstalled, readRelease } from '../os/install/machine-facts.ts'
 import { MachineRestart } from '../os/install/machine-restart.ts'
-import { PieceShelf } from '../os/install/piece-shelf.ts'
+import { ChunkSource } from '../os/install/chunk-source.ts'
 import { releasesOfMachine } from '../os/install/release-parts.ts'
 import { isOnTrial } from '../os/install/running.ts'
 import { writeApart } from '../os/install/write-apart.ts'
 import type { HealthBaseline } from '../os/model/records.ts'
-import { thisProgram } from '../this-program.ts'
+import { thisProgram } from '../system/this-program.ts'
 import type { InstallerComponents } from './installer.ts'
 import { createInstaller } from './installer.ts'
 import { digestOf, siteConfigOfMachine } from './site-config.ts'
@@ -37,7 +37,7 @@ export async function createInstallations({
   const write = (release: Release, work: PrepareWork): Promise<void> => writeApart(writer, release, work)
   const look = (): Promise<HealthBaseline> => healthBefore(root, socketPath)
   const config = configPartOfMachine(root, look, installer)
-  const shelf = new PieceShelf(installer, root)
+  const shelf = new ChunkSource(installer, root)
   const restart = new MachineRestart(installer.run, root)
   // The process before this one may have ended while the machine was about to restart.
   if (await restart.isUnderWay()) void restart.carryOut()

@@ -8,7 +8,7 @@ import { createFileSystems } from '../os/disk/file-systems.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { readImageKeys, trustImageKeys } from '../os/disk/image-keys.ts'
 import { openImageSource } from '../os/disk/image-source.ts'
-import { readMediumFile } from '../os/disk/medium-file.ts'
+import { readMediaFile } from '../os/disk/media-file.ts'
 import type { DiskFacts } from '../os/model/disk-choice.ts'
 import type { VerifySignature } from '../os/model/manifest.ts'
 import type { RunProgram } from '../core/ports.ts'
@@ -57,7 +57,7 @@ export function createInstaller(): InstallerComponents {
     firmware: createFirmware({ run }, { variables: '/sys/firmware/efi/efivars' }),
     readDisks: () => readDiskFacts(run),
     openDisk: (path, mode) => openDiskTarget({ run }, path, { mode }),
-    readMedium: readMediumFile,
+    readMedium: readMediaFile,
     openSource: openImageSource,
     readKeys: readImageKeys,
     trustKeys: trustImageKeys,

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { joinsAgainMark } from '../machine-marks.ts'
+import { joinsAgainMark } from '../system/machine-marks.ts'
 import type { Store } from '../core/ports.ts'
 
 /** Cancels the leave request of a machine that was reset since: otherwise, it would never join again. */

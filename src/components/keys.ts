@@ -8,7 +8,7 @@ export { digest, tokenPrimitives } from '../adapters/crypto.ts'
 export {
   changePassphrase,
   readOperatorKey,
-  signOrder,
+  signRequest,
   writeOperatorKey,
 } from '../adapters/crypto/operator-key.ts'
 export type { OperatorKey } from '../adapters/crypto/operator-key.ts'

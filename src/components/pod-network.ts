@@ -1,7 +1,7 @@
 import { restartRunning } from '../adapters/k3s/restart-running.ts'
 import type { Logger } from '../adapters/log.ts'
 import type { ServiceManager } from '../core/ports.ts'
-import { errorText } from '../errors.ts'
+import { errorText } from '../errors/index.ts'
 
 /**
  * Restarts a k3s that runs while the overlay's device is made anew. Flannel's device and routes went with the former

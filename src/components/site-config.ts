@@ -16,8 +16,8 @@ import type { Installed } from '../core/ports.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { parseToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
-import { MusterError } from '../errors.ts'
-import { isCode, isMissing, namesIn } from '../files.ts'
+import { MusterError } from '../errors/index.ts'
+import { isCode, isMissing, namesIn } from '../system/files.ts'
 import { createTextFile } from '../os/disk/text-file.ts'
 import type { ConfigCandidate, ConfigRecords } from '../os/model/config-trial.ts'
 import {
@@ -36,7 +36,7 @@ import {
 import { configPaths, systemPaths } from '../os/model/layout.ts'
 import type { HealthBaseline } from '../os/model/records.ts'
 import type { TextFile } from '../os/ports.ts'
-import { savedText } from '../saved-text.ts'
+import { savedText } from '../system/saved-text.ts'
 import { tokenPrimitives } from './keys.ts'
 
 /** Where a machine keeps its configuration, and what becomes of one that an order brings. */

@@ -1,10 +1,10 @@
 import { generateSeed } from '../adapters/crypto/identity.ts'
-import { operatorKeyFromSeed, signOrder } from '../adapters/crypto/operator-key.ts'
+import { operatorKeyFromSeed, signRequest } from '../adapters/crypto/operator-key.ts'
 import { tokenPrimitives } from '../adapters/crypto.ts'
-import { admitClaim, voucherClaim, writePass } from '../core/model/access.ts'
+import { admitClaim, voucherClaim, writeTicket } from '../core/model/access.ts'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import { formatVoucher, parseVoucher } from '../core/token/voucher.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 
 /** What an operator writes into a voucher. */
 export interface VoucherWish {
@@ -25,7 +25,7 @@ export function newVoucher({ networkId, machines, until, operator }: VoucherWish
     until: Math.floor(until.getTime() / 1_000),
     serial: Date.now(),
   }
-  const { signature } = signOrder(operator, voucherClaim(networkId, claim))
+  const { signature } = signRequest(operator, voucherClaim(networkId, claim))
   return formatVoucher({ ...claim, seed, signature }, tokenPrimitives)
 }
 
@@ -40,8 +40,8 @@ export function passOfVoucher(
   const { seed, ...voucher } = parsed
   const { publicKey, privateKeyText } = operatorKeyFromSeed(seed)
   const { serial } = voucher
-  const { signature } = signOrder(privateKeyText, admitClaim(networkId, { nodeId, serial }))
-  return writePass({
+  const { signature } = signRequest(privateKeyText, admitClaim(networkId, { nodeId, serial }))
+  return writeTicket({
     pass: { nodeId, serial, signer: publicKey, signature },
     voucher: { ...voucher, key: publicKey },
   })

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { machineMarks } from '../machine-marks.ts'
+import { machineMarks } from '../system/machine-marks.ts'
 import type { OffReason } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
 

@@ -40,11 +40,11 @@ export interface AgentConfig {
   readonly socket: string
   readonly logLevel: LogLevel
   readonly machine: MachineConfig
-  readonly saidBy: SaidBy
+  readonly saidBy: SetBy
 }
 
 /** For settings that a token can contain too: the key that set them. Undefined: none did, and the default applies. */
-export interface SaidBy {
+export interface SetBy {
   readonly token: string | undefined
   readonly bootstrap: string | undefined
   readonly controlPlane: string | undefined

@@ -2,7 +2,7 @@ import { parseAddress } from '../core/addresses/ip.ts'
 import { contains, formatPrefix, isExact, parsePrefix, prefixesOverlap } from '../core/addresses/prefix.ts'
 import type { Prefix } from '../core/addresses/prefix.ts'
 import type { ClusterSpec, K3sSpec } from '../core/model/spec.ts'
-import type { Fault } from './read.ts'
+import type { RuleViolation } from './read.ts'
 import type { Statements } from './statements.ts'
 
 /** The keys that set the networks of a spec; undefined: the default applies. */
@@ -75,8 +75,8 @@ export function overlayFaults(
   text: string,
   path: string,
   { clusterCidr, serviceCidr }: K3sSpec,
-): readonly Fault[] {
-  const faults: Fault[] = []
+): readonly RuleViolation[] {
+  const faults: RuleViolation[] = []
   const [overlay] = checkOverlay(text, path, {
     error: (_, message, suggestion) => faults.push({ path, message, suggestion }),
     warning: (_, message, suggestion) => faults.push({ path, message, suggestion, severity: 'warning' }),

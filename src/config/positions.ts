@@ -1,7 +1,7 @@
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
 import type { Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
-import type { Exposure } from '../files.ts'
-import type { SavedText } from '../saved-text.ts'
+import type { Exposure } from '../system/files.ts'
+import type { SavedText } from '../system/saved-text.ts'
 import type { Position, Report } from './diagnostics.ts'
 import { likelyMistake, otherKind, retypeStray, strayIn } from './yaml-mistakes.ts'
 

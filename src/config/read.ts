@@ -30,7 +30,7 @@ export interface ConfigReading {
 }
 
 /** What a `Rule` finds wrong with a configuration. */
-export interface Fault {
+export interface RuleViolation {
   /** Dotted key, or its parts if one of them can contain a dot; empty: the whole configuration. */
   readonly path: string | readonly string[]
   /** Undefined: an error. */
@@ -44,7 +44,7 @@ export interface Fault {
 }
 
 /** A check by those who apply a configuration, for example the installer. It only gets the well-formed part. */
-export type Rule = (config: AgentConfig, flags?: readonly WrittenFlag[]) => readonly Fault[]
+export type Rule = (config: AgentConfig, flags?: readonly WrittenFlag[]) => readonly RuleViolation[]
 
 /** The same rule with warnings in place of errors, for a machine that has the configuration already and must boot. */
 export function asWarnings(rule: Rule): Rule {

@@ -2,7 +2,7 @@ import type { NodeId } from './model/ids.ts'
 import type { Message } from './model/message.ts'
 import type { SystemIntent } from './model/rollout.ts'
 import type { OverlayIntent } from './overlay/intent.ts'
-import type { Door, PeerAddress, RefusalCode, Write } from './ports.ts'
+import type { AccessList, PeerAddress, RefusalCode, Write } from './ports.ts'
 import type { K3sStep } from './k3s/types.ts'
 
 /** The answer to a local request. */
@@ -23,7 +23,7 @@ export type Effect =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
   | { readonly kind: 'keep-peers'; readonly peers: readonly PeerAddress[] }
   | { readonly kind: 'cut-off'; readonly peer: NodeId; readonly code: RefusalCode; readonly detail: string }
-  | { readonly kind: 'door'; readonly door: Door }
+  | { readonly kind: 'door'; readonly door: AccessList }
   /** The secrets of the network in hex, the present one first. */
   | { readonly kind: 'secrets'; readonly secrets: readonly string[] }
   | { readonly kind: 'pace'; readonly pace: 'forming' | 'settled' }

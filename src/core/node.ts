@@ -9,8 +9,8 @@ import type { CertifiedPlan } from './model/plan.ts'
 import { Random } from './model/random.ts'
 import type { NetworkEvent } from './ports.ts'
 import { Decisions } from './node/decisions.ts'
-import { Door } from './node/door.ts'
-import { Doorkeeper } from './node/doorkeeper.ts'
+import { AdmissionControl } from './node/admission-control.ts'
+import { PeerGate } from './node/peer-gate.ts'
 import { Execution } from './node/execution.ts'
 import { History } from './node/history.ts'
 import type { ForkReport, NodeGlance, NodeInit, NodeView } from './node/node-view.ts'
@@ -19,13 +19,13 @@ import { Moment } from './node/moment.ts'
 import { Outbox } from './node/outbox.ts'
 import { factsAfter, firstRecord, provenFacts } from './node/own-record.ts'
 import { Quarantine } from './node/quarantine.ts'
-import { Reach } from './node/reach.ts'
+import { Connectivity } from './node/connectivity.ts'
 import { Refusals } from './node/refusals.ts'
-import { Releases } from './node/releases.ts'
-import { Rest } from './node/rest.ts'
+import { RolloutMember } from './node/rollout-member.ts'
+import { IdleTracker } from './node/idle-tracker.ts'
 import { Requests } from './node/requests.ts'
 import { vetPlan } from './node/vet.ts'
-import { Words } from './node/words.ts'
+import { Statements } from './node/statements.ts'
 
 export type { ForkReport, NodeGlance, NodeInit, NodeView }
 
@@ -44,7 +44,7 @@ const settleRoundsMax = 16
  *                               └───────────── until nothing changes ─────────────┘
  * ```
  * All parts put their effects into one outbox, and `drain` returns them, beginning with what must be durable first. An
- * input that concerns no other part needs no settling (`Rest`).
+ * input that concerns no other part needs no settling (`IdleTracker`).
  */
 export class ClusterNode {
   readonly #init: NodeInit
@@ -53,17 +53,17 @@ export class ClusterNode {
   readonly #quarantine: Quarantine
   readonly #membership: Membership
   readonly #history: History
-  readonly #words: Words
+  readonly #words: Statements
   readonly #decisions: Decisions
   readonly #execution: Execution
-  readonly #reach: Reach
-  readonly #door: Door
+  readonly #reach: Connectivity
+  readonly #door: AdmissionControl
   readonly #keyring: Keyring
-  readonly #doorkeeper: Doorkeeper
+  readonly #doorkeeper: PeerGate
   readonly #requests: Requests
   readonly #refusals = new Refusals()
-  readonly #releases: Releases
-  readonly #rest: Rest
+  readonly #releases: RolloutMember
+  readonly #rest: IdleTracker
   /** When a part other than membership is next due. */
   #othersDueAt: Instant = Number.NEGATIVE_INFINITY
   #deadline: Instant | undefined
@@ -77,7 +77,7 @@ export class ClusterNode {
     this.#outbox = new Outbox(self)
     this.#quarantine = new Quarantine(self, init.boot.nonce, init.quarantine)
     const context = { init, moment: this.#moment, outbox: this.#outbox, quarantine: this.#quarantine }
-    this.#door = new Door(context, {
+    this.#door = new AdmissionControl(context, {
       chain: () => this.#history.chain,
       record: (id) => this.#membership.member(id)?.record,
       own: () => this.#membership.own(),
@@ -90,10 +90,10 @@ export class ClusterNode {
       isClosed: () => this.#door.isClosed,
       isTokenRotated: () => this.#refusals.isTokenRotated,
     })
-    this.#words = new Words(context, this.#history, (id) => this.#membership.member(id)?.record)
+    this.#words = new Statements(context, this.#history, (id) => this.#membership.member(id)?.record)
     this.#execution = new Execution(stored.values.k3s, init.boot.nonce, now)
-    this.#reach = new Reach(context, () => this.#execution.observation)
-    this.#rest = new Rest(self)
+    this.#reach = new Connectivity(context, () => this.#execution.observation)
+    this.#rest = new IdleTracker(self)
     const { timers } = this.#history.spec
     const own = firstRecord(init, this.#history.chain)
     this.#membership = new Membership({ self, networkId, crypto, random, timers, own, now })
@@ -106,9 +106,9 @@ export class ClusterNode {
     }
     const local = { execution: this.#execution, refusals: this.#refusals }
     this.#decisions = new Decisions(context, { ...parts, ...local, random })
-    this.#doorkeeper = new Doorkeeper(context, { ...parts, decisions: this.#decisions, reach: this.#reach })
+    this.#doorkeeper = new PeerGate(context, { ...parts, decisions: this.#decisions, reach: this.#reach })
     this.#requests = new Requests(context, parts)
-    this.#releases = new Releases(context, { ...parts, reach: this.#reach })
+    this.#releases = new RolloutMember(context, { ...parts, reach: this.#reach })
     this.#outbox.persist({ op: 'put', key: 'boot', value: init.boot })
     this.#decisions.hear([self])
     this.#settle()

@@ -52,7 +52,7 @@ export interface PeerStatus {
 }
 
 /** Who may come in, besides those who prove the present secret. Both lists are sorted. */
-export interface Door {
+export interface AccessList {
   /** Never admitted, whatever they prove. Their links end at once, and they are not dialled. */
   readonly banned: readonly NodeId[]
   /** Machines of the newest plan. They get pieces of releases, and are also admitted with a former secret. */
@@ -72,7 +72,7 @@ export interface Network {
   /** Closes the connection and refuses the peer for a while. */
   cutOff(peer: NodeId, code: RefusalCode, detail: string): void
   /** Replaces who may come in. Called after every new plan, so it is cheap if nothing changes. */
-  setDoor(door: Door): void
+  setDoor(door: AccessList): void
   /**
    * The secrets of the network from now on, the present one first (32 bytes each). Links that work go on, except those
    * that prove a former secret and are not of members.
@@ -201,7 +201,7 @@ export interface KubeNodes {
 }
 
 /** Why a server cannot hold the address of the API. */
-export interface ApiAddressObstacle {
+export interface ApiAddressBlocker {
   /** CamelCase word for programs. */
   readonly reason: string
   readonly message: string
@@ -226,7 +226,7 @@ export interface ApiAddress {
    * disturbs it.
    * @param servers addresses of the other servers, to tell them from other devices that answer for the address
    */
-  takePart(servers?: readonly string[]): Promise<ApiAddressObstacle | undefined>
+  takePart(servers?: readonly string[]): Promise<ApiAddressBlocker | undefined>
   /** Gives the address away at once, and takes no part any more. Idempotent. */
   giveAway(): Promise<void>
   find(): Promise<ApiAddressPlace>
@@ -297,7 +297,7 @@ export interface Installations {
 }
 
 /** Port: pieces of releases, from machine to machine. A piece is named by the SHA-256 of its bytes. */
-export interface PieceExchange {
+export interface ChunkExchange {
   /** Answers members of the cluster that ask for pieces; `read` resolves with undefined for one that is not here. */
   serve(read: (piece: Hash) => Promise<Uint8Array | undefined>): void
   /**

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { run } from './run.ts'
 
 // A real k3s puts its pods into control groups right below the root, as if it had the machine for itself. So each host

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { commandWithin } from './cgroups.ts'
 import { address4Of, address6Of, gateway, hostDevice, macOf, type NetworkMode } from './addresses.ts'
 import {
@@ -66,7 +66,7 @@ export function runInside(enclosure: Enclosure, command: readonly string[], inpu
 }
 
 /** Why this user cannot create namespaces here; undefined if it works. */
-export async function namespaceObstacle(rootless: boolean): Promise<string | undefined> {
+export async function namespaceBlocker(rootless: boolean): Promise<string | undefined> {
   const probe = await run(['unshare', ...unshareFlags(rootless), 'mount', '-t', 'proc', 'proc', '/proc'])
   return probe.code === 0 ? undefined : probe.stderr.trim().split('\n').at(-1)
 }

@@ -1,4 +1,4 @@
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { hostDevice, macOf } from './addresses.ts'
 
 /**

@@ -1,5 +1,5 @@
-import { callAgent } from '../agent/api/client.ts'
-import type { StatusResource } from '../agent/api/resources.ts'
+import { callAgent } from '../api/call.ts'
+import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
 import { type AgentState, agentState, socketOf } from './hosts.ts'
 import type { LabState } from './state.ts'

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { admitOrder, voucherFor } from '../agent/api/admission.ts'
-import { callAgent } from '../agent/api/client.ts'
+import { admitRequest, voucherFor } from '../agent/api/admission.ts'
+import { callAgent } from '../api/call.ts'
 import { KeyFile } from '../agent/api/operator.ts'
-import type { AccessResource } from '../agent/api/resources.ts'
+import type { AccessResource } from '../api/resources.ts'
 import { labHostsMax } from './addresses.ts'
 import { socketOf } from './hosts.ts'
 import type { LabHost, LabState } from './state.ts'
@@ -37,7 +37,12 @@ export async function letIn(state: LabState, host: LabHost): Promise<void> {
   for (;;) {
     try {
       const access = await callAgent<AccessResource>(socket, 'GET', '/v1/access')
-      await callAgent(socket, 'POST', '/v1/order', await admitOrder(keyOf(state), access, access.self.nodeId))
+      await callAgent(
+        socket,
+        'POST',
+        '/v1/order',
+        await admitRequest(keyOf(state), access, access.self.nodeId),
+      )
       return
     } catch (error) {
       // The agent is starting. If it has ended, whoever waits for the cluster sees that, and its log says why.

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 
 /** Identifies a process by its id and its start time (clock ticks since boot), because ids are reused. */
 export interface ProcessReference {

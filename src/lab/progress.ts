@@ -1,6 +1,6 @@
-import type { StatusResource } from '../agent/api/resources.ts'
-import { Redraw, type Screen } from '../redraw.ts'
-import { type Column, formatTable } from '../table.ts'
+import type { StatusResource } from '../api/resources.ts'
+import { Redraw, type Screen } from '../terminal/redraw.ts'
+import { type Column, formatTable } from '../terminal/table.ts'
 import { type HostObservation, situationOf } from './observe.ts'
 
 /** Columns of the table of a lab's hosts. */

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 
 /** Result of a program that has ended. */
 export interface Finished {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { isAlive, type ProcessReference, referenceTo } from './processes.ts'
 
 /** Fields that the state of every kind of lab has. */

@@ -1,4 +1,4 @@
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import type { NetworkMode } from './addresses.ts'
 import type { Fault } from './network-faults.ts'
 import type { ProcessReference } from './processes.ts'

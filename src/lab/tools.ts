@@ -1,8 +1,8 @@
 import { accessSync, constants, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { installDebianPackages } from '../debian-packages.ts'
-import { MusterError } from '../errors.ts'
+import { installDebianPackages } from '../system/debian-packages.ts'
+import { MusterError } from '../errors/index.ts'
 import { run } from './run.ts'
 
 /** Programs that a Debian machine may lack, and the package that contains each. */

@@ -2,7 +2,7 @@ import { accessSync, chmodSync, constants, cpSync, mkdirSync, readFileSync, writ
 import { join, resolve } from 'node:path'
 import { newNetwork } from '../agent/api/operator.ts'
 import type { Admission } from '../core/model/access.ts'
-import { MusterError } from '../errors.ts'
+import { MusterError } from '../errors/index.ts'
 import { address4Of, address6Of, labHostsMax, type NetworkMode } from './addresses.ts'
 import { createLabGroups } from './cgroups.ts'
 import { labCloudConfig, withTokenAlone } from './cloud-config.ts'
@@ -11,12 +11,12 @@ import { makeHost, startAgent } from './hosts.ts'
 import { readLabImage } from './machine/lab-image.ts'
 import { brokenK3s } from './machine/power.ts'
 import { labVoucher, letIn, operatorKeyOf } from './operator.ts'
-import { namespaceObstacle, startSwitch } from './namespaces.ts'
+import { namespaceBlocker, startSwitch } from './namespaces.ts'
 import { isAlive } from './processes.ts'
 import { contractDouble } from './programs.ts'
 import { labAbsent, labHome, type LabState, updateLabState } from './state.ts'
 import { provideTools, type ToolName } from './tools.ts'
-import { thisProgram } from '../this-program.ts'
+import { thisProgram } from '../system/this-program.ts'
 
 /** Options of a new lab. By default it has five hosts, three of them servers. */
 export interface LabOptions {
@@ -176,7 +176,7 @@ function toolsFor(options: LabOptions): ToolName[] {
 }
 
 async function checkRights(rootless: boolean): Promise<void> {
-  const obstacle = await namespaceObstacle(rootless)
+  const obstacle = await namespaceBlocker(rootless)
   if (obstacle !== undefined) throw new MusterError('ERR_LAB_RIGHTS', { detail: obstacle })
   try {
     accessSync('/dev/net/tun', constants.R_OK | constants.W_OK)

@@ -1,6 +1,6 @@
 import { invariant } from '../core/model/invariant.ts'
 import type { BootEntries, EntryFile, TextFile } from '../os/ports.ts'
-import type { Loss, PoweredDevice } from './power.ts'
+import type { WriteLoss, PoweredDevice } from './power.ts'
 import { Power } from './power.ts'
 
 /** Clusters of a file. After an interrupted rename, two names may share them. */
@@ -109,7 +109,7 @@ export class MemoryBootEntries implements BootEntries, PoweredDevice {
     this.#current = new Map(this.#durable)
   }
 
-  lose(loss: Loss): void {
+  lose(loss: WriteLoss): void {
     for (const [index, change] of this.#pending.entries()) {
       const isLast = index === this.#pending.length - 1
       if (loss === 'lost' || (loss === 'last-only' && !isLast && change.kind === 'write')) continue
@@ -173,7 +173,7 @@ function apply(names: Names, change: Change): void {
   }
 }
 
-function applyTorn(names: Names, current: Names, change: Change, loss: Loss): void {
+function applyTorn(names: Names, current: Names, change: Change, loss: WriteLoss): void {
   if (change.kind === 'write') {
     const half = new Uint8Array(change.bytes)
     half.fill(0, Math.ceil(half.byteLength / 2))

@@ -1,7 +1,7 @@
 import { invariant } from '../core/model/invariant.ts'
 import type { DiskRegion, DiskTarget } from '../os/ports.ts'
 import { readMemoryFileSystem } from './memory-file-systems.ts'
-import type { Loss, PoweredDevice } from './power.ts'
+import type { WriteLoss, PoweredDevice } from './power.ts'
 import { Power } from './power.ts'
 
 const pageBytes = 4_096
@@ -110,7 +110,7 @@ export class MemoryDiskTarget implements DiskTarget, PoweredDevice {
     this.#pending = []
   }
 
-  lose(loss: Loss): void {
+  lose(loss: WriteLoss): void {
     for (const [index, { offset, bytes }] of this.#pending.entries()) {
       const half = Math.ceil(bytes.byteLength / 2)
       const isLast = index === this.#pending.length - 1

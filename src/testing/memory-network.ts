@@ -1,7 +1,14 @@
 import type { NodeId } from '../core/model/ids.ts'
 import type { Message } from '../core/model/message.ts'
 import { decodeMessage, encodeMessage } from '../core/model/wire.ts'
-import type { Door, Network, NetworkEvent, PeerAddress, PeerStatus, RefusalCode } from '../core/ports.ts'
+import type {
+  AccessList,
+  Network,
+  NetworkEvent,
+  PeerAddress,
+  PeerStatus,
+  RefusalCode,
+} from '../core/ports.ts'
 
 const tokenRotated = {
   code: 'TokenRotated',
@@ -23,7 +30,7 @@ export interface MemoryNetworkInit {
  * Connects the networks of one process: knows which nodes have started, and which pairs can reach each other. Messages
  * are encoded and decoded as on a wire, so that a test fails if a real peer would not understand them.
  */
-export class MemoryMedium {
+export class MemoryMedia {
   readonly #started = new Map<NodeId, MemoryNetwork>()
   readonly #cut = new Set<string>()
 
@@ -69,7 +76,7 @@ export class MemoryMedium {
 class MemoryNetwork implements Network {
   readonly self: NodeId
   readonly init: MemoryNetworkInit
-  readonly #medium: MemoryMedium
+  readonly #medium: MemoryMedia
   readonly #links = new Map<NodeId, MemoryNetwork>()
   /** The secret that each link proves. */
   readonly #proved = new Map<NodeId, string>()
@@ -77,14 +84,14 @@ class MemoryNetwork implements Network {
   readonly #barred = new Map<NodeId, { readonly code: RefusalCode; readonly detail: string }>()
   readonly #told = new Set<string>()
   #kept: ReadonlySet<NodeId> = new Set()
-  #door: Door = { banned: [], members: [] }
+  #door: AccessList = { banned: [], members: [] }
   #secrets: readonly string[]
   /** Every secret that it had before. It tells a peer with one of these that its token has ended. */
   readonly #previous = new Set<string>()
   #events: NetworkEvent[] = []
   #consumer: ((event: NetworkEvent) => void) | undefined
 
-  constructor(medium: MemoryMedium, init: MemoryNetworkInit) {
+  constructor(medium: MemoryMedia, init: MemoryNetworkInit) {
     this.#medium = medium
     this.init = init
     this.self = init.id
@@ -134,7 +141,7 @@ class MemoryNetwork implements Network {
     other.#refuse(this, code, `it refused us: ${detail}`)
   }
 
-  setDoor(door: Door): void {
+  setDoor(door: AccessList): void {
     this.#door = door
     this.#clearOut()
   }
@@ -285,7 +292,7 @@ function textOf(secret: Uint8Array): string {
   return Buffer.from(secret).toString('hex')
 }
 
-function isBanned(peer: NodeId, { banned }: Door): boolean {
+function isBanned(peer: NodeId, { banned }: AccessList): boolean {
   return banned.includes(peer)
 }
 

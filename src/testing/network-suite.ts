@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Message } from '../core/model/message.ts'
-import type { Door, Network, NetworkEvent } from '../core/ports.ts'
+import type { AccessList, Network, NetworkEvent } from '../core/ports.ts'
 
 /** Creates the networks of one case. All are on one link, where members discover each other. */
 export interface NetworkHarness {
@@ -242,7 +242,7 @@ export const networkSuite: readonly NetworkCase[] = [
     name: 'cuts off who is banned and keeps it out, whoever dials, until the door says otherwise',
     run: (harness) =>
       withPair(harness, async (a, b) => {
-        const door: Door = { banned: [b.network.self], members: [a.network.self] }
+        const door: AccessList = { banned: [b.network.self], members: [a.network.self] }
         a.network.setDoor(door)
         assert.match((await a.until('peer-down')).reason, /banned by the operator/)
         await b.until('peer-down')

@@ -1,5 +1,5 @@
 /** What a power loss leaves of unsynced writes. */
-export type Loss =
+export type WriteLoss =
   /** None of them. */
   | 'lost'
   /** All of them. */
@@ -17,7 +17,7 @@ export type Loss =
   | 'empty-name'
   | 'short-name'
 
-export const losses: readonly Loss[] = [
+export const losses: readonly WriteLoss[] = [
   'lost',
   'kept',
   'first-half',
@@ -37,7 +37,7 @@ export class PowerCut extends Error {
 
 /** A device that loses unsynced data with the power. */
 export interface PoweredDevice {
-  lose(loss: Loss): void
+  lose(loss: WriteLoss): void
 }
 
 /**
@@ -72,7 +72,7 @@ export class Power {
   }
 
   /** Applies the loss to every device. */
-  settle(loss: Loss): void {
+  settle(loss: WriteLoss): void {
     for (const device of this.#devices) device.lose(loss)
   }
 }

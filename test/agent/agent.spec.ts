@@ -6,9 +6,9 @@ import { Agent } from '../../src/agent/agent.ts'
 import type { AgentComponents } from '../../src/agent/agent.ts'
 import type { Effect } from '../../src/core/effect.ts'
 import type { Input } from '../../src/core/input.ts'
-import type { Door, NetworkEvent } from '../../src/core/ports.ts'
+import type { AccessList, NetworkEvent } from '../../src/core/ports.ts'
 import { hex } from '../../src/core/token/primitives.ts'
-import { MusterError } from '../../src/errors.ts'
+import { MusterError } from '../../src/errors/index.ts'
 
 interface World {
   readonly agent: Agent
@@ -62,7 +62,7 @@ function world(failures: Failures = {}): World {
       },
       stop: act('stop'),
       send: () => done.push('send'),
-      setDoor: ({ banned }: Door) => done.push(`banned: ${banned.join()}`),
+      setDoor: ({ banned }: AccessList) => done.push(`banned: ${banned.join()}`),
       setSecrets: (secrets: readonly Uint8Array[]) => done.push(`secrets: ${secrets.map(hex).join()}`),
     },
     overlay: {

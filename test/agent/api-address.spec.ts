@@ -5,14 +5,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
-import { callAgent } from '../../src/agent/api/client.ts'
+import { callAgent } from '../../src/api/call.ts'
 import type { ApiComponents } from '../../src/agent/api/server.ts'
 import { ApiServer } from '../../src/agent/api/server.ts'
-import { ApiAddressKeeper } from '../../src/agent/api-address.ts'
+import { ApiAddressController } from '../../src/agent/api-address.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
-import type { ApiAddressObstacle, ApiAddressPlace } from '../../src/core/ports.ts'
+import type { ApiAddressBlocker, ApiAddressPlace } from '../../src/core/ports.ts'
 import { VirtualCluster } from '../support/virtual-cluster.ts'
 
 /** No test here joins a network. */
@@ -44,12 +44,12 @@ beforeAll(() => {
 
 let calls: string[] = []
 let place: ApiAddressPlace = { kind: 'nowhere' }
-let obstacle: ApiAddressObstacle | undefined
+let obstacle: ApiAddressBlocker | undefined
 let view: NodeView
-const keepers: ApiAddressKeeper[] = []
+const keepers: ApiAddressController[] = []
 
 /** A keeper that has looked once. */
-async function keeperOf(seen: NodeView): Promise<ApiAddressKeeper> {
+async function keeperOf(seen: NodeView): Promise<ApiAddressController> {
   view = seen
   calls = []
   const port = {
@@ -62,7 +62,7 @@ async function keeperOf(seen: NodeView): Promise<ApiAddressKeeper> {
     find: async () => place,
   }
   const logger = { info: () => undefined, warn: () => undefined } as never
-  const keeper = new ApiAddressKeeper({ port, view: () => view, logger })
+  const keeper = new ApiAddressController({ port, view: () => view, logger })
   keepers.push(keeper)
   await keeper.start()
   return keeper
@@ -93,7 +93,7 @@ const missing = { reason: 'KeepalivedMissing', message: 'It is not installed.', 
 const nowhere = { reason: 'NoInterface', message: 'No interface.', hint: 'Choose another.' }
 
 describe('people are told', () => {
-  it.each<[string, ApiAddressPlace, ApiAddressObstacle | undefined, object]>([
+  it.each<[string, ApiAddressPlace, ApiAddressBlocker | undefined, object]>([
     ['that it is here', { kind: 'here' }, undefined, { status: 'true', reason: 'Here' }],
     [
       'that another one holds it',

@@ -2,8 +2,8 @@
 // failed several times; and that a trouble that lasts is logged once.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LocalK3s } from '../../src/agent/local-k3s.ts'
-import type { TurnTaker } from '../../src/agent/turns.ts'
-import { Turns } from '../../src/agent/turns.ts'
+import type { LoopNode } from '../../src/agent/event-loop.ts'
+import { EventLoop } from '../../src/agent/event-loop.ts'
 import type { Input } from '../../src/core/input.ts'
 import type { K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
 import { blank } from '../core/k3s/support.ts'
@@ -23,8 +23,8 @@ function watched(observe: () => Promise<K3sObservation>, run?: () => Promise<K3s
     handle: (input: Input) => void heard.push(input),
     drain: () => [],
     nextDeadline: () => Number.POSITIVE_INFINITY,
-  } as unknown as TurnTaker
-  const turns = new Turns(node)
+  } as unknown as LoopNode
+  const turns = new EventLoop(node)
   const note = (_: object, text: string): void => void log.push(text)
   const logger = { debug: note, info: note, warn: note, error: note }
   const distribution = {

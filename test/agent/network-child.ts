@@ -1,5 +1,5 @@
 // A program for tests: the components of an agent, of which only the network is started. Prints its events as JSON lines.
-import { createComponents, createLogger, tokenPrimitives } from '../../src/components.ts'
+import { createComponents, createLogger, tokenPrimitives } from '../../src/components/index.ts'
 import { readConfig } from '../../src/config/index.ts'
 import { loadToken } from '../../src/agent/token-config.ts'
 import { keysOf } from '../../src/core/token/key-schedule.ts'

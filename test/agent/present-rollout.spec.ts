@@ -3,7 +3,7 @@
 import { beforeEach, expect, it } from 'vitest'
 import { presentRollout } from '../../src/agent/api/present-rollout.ts'
 import { endedRollout } from '../../src/agent/api/rollout-order.ts'
-import type { RolloutResource } from '../../src/agent/api/resources.ts'
+import type { RolloutResource } from '../../src/api/resources.ts'
 import type { LocalAnswer } from '../../src/core/effect.ts'
 import { levelMax } from '../../src/core/model/level.ts'
 import type { Release, RolloutSettings } from '../../src/core/model/rollout.ts'

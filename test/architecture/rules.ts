@@ -38,39 +38,19 @@ export const coreOrder: readonly string[] = [
 /** Files that lie directly in `src/core` and hold the unions that the whole house speaks. */
 const coreVocabulary = new Set(['ports', 'input', 'effect'])
 
-/** Files in `src` itself that import at most one another; every layer above the core may use them. */
-const leaves = new Set([
-  'errors',
-  'files',
-  'log-line',
-  'machine-marks',
-  'read-at',
-  'redraw',
-  'saved-text',
-  'system-words',
-  'table',
-  'this-program',
-  'version',
-])
+/** Parts that import at most one another; every layer above the core may use them. */
+const leaves = new Set(['errors', 'system', 'terminal', 'version'])
 
 /** What each part of `src` may import of the others. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
-  errors: ['image-errors', 'system-words'],
-  files: [],
-  'image-errors': [],
-  'log-line': [],
-  'machine-marks': [],
-  'read-at': [],
-  redraw: [],
-  'saved-text': ['errors'],
-  'system-words': [],
-  table: [],
-  'this-program': [],
+  errors: ['errors'],
+  system: ['errors', 'system'],
+  terminal: ['terminal'],
   version: [],
-  'debian-packages': [],
   core: ['core'],
   config: ['core', 'config'],
   adapters: ['core', 'adapters'],
+  api: ['core', 'config', 'api'],
   components: [
     'core',
     'config',
@@ -83,35 +63,38 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/boot',
     'components',
   ],
-  agent: ['core', 'config', 'components', 'agent'],
-  lab: ['core', 'config', 'components', 'debian-packages', 'os/model', 'lab'],
+  agent: ['core', 'config', 'api', 'components', 'agent'],
+  lab: ['core', 'config', 'components', 'api', 'os/model', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/disk': ['core', 'os/model', 'os/ports', 'os/disk'],
   'os/releases': ['core', 'os/model', 'os/ports', 'os/releases'],
   'os/install': ['core', 'config', 'components', 'os/model', 'os/ports', 'os/releases', 'os/install'],
-  'os/boot': ['core', 'config', 'components', 'os/model', 'os/ports', 'os/install', 'os/boot'],
-  'os/image': [
+  'os/boot': ['core', 'config', 'api', 'components', 'os/model', 'os/ports', 'os/install', 'os/boot'],
+  'os/image': ['core', 'config', 'components', 'os/model', 'os/ports', 'os/boot', 'os/image'],
+  cli: [
     'core',
     'config',
-    'components',
-    'debian-packages',
+    'api',
+    'agent',
+    'lab',
     'os/model',
     'os/ports',
+    'os/install',
     'os/boot',
     'os/image',
+    'cli',
   ],
-  cli: ['core', 'config', 'agent', 'lab', 'os/model', 'os/ports', 'os/install', 'os/boot', 'os/image', 'cli'],
   testing: ['core', 'os/model', 'os/ports', 'testing'],
   index: ['core', 'config', 'components', 'agent'],
 }
 
 /** What the simulations may import of `src`. */
-const simulationsMayImport: readonly string[] = ['core', 'testing', 'agent', 'lab']
+const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'lab']
 /** What scenario files need besides: they are read as strictly as a configuration, by the same reader. */
 const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config']
 
-const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/agent\/api\//, /^src\/cli\//]
+const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/(agent\/)?api\//, /^src\/cli\//]
 
 /** Every broken rule of a tree, in the order of files. */
 export function findViolations(tree: SourceTree): readonly Violation[] {
@@ -177,7 +160,7 @@ function checkImport(
   if (from === undefined) return
   const isAdapter = (part: string): boolean => part === 'adapters' || part === 'os/disk'
   if (isAdapter(to) && from !== to && from !== 'components') {
-    broken('composition-root', `imports ${target}: only components.ts knows adapters`)
+    broken('composition-root', `imports ${target}: only src/components knows adapters`)
   } else if (!mayImportFile(from, to, target))
     broken('layers', `imports ${target}: ${from} may not import ${to}`)
   if (from === 'adapters' && to === 'adapters' && adapterOf(file.path) !== adapterOf(target)) {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { fingerprint } from '../../src/agent/api/admission.ts'
 import { newNetwork } from '../../src/agent/api/operator.ts'
-import type { AccessResource, OrderRequest } from '../../src/agent/api/resources.ts'
+import type { AccessResource, SignedRequestBody } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import type { Statement } from '../../src/core/model/statement.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
@@ -69,7 +69,7 @@ afterEach(() => agent.close())
 function orders(): readonly Statement[] {
   return agent.requests
     .filter(({ url }) => url === '/v1/order')
-    .map(({ body }) => (JSON.parse(body) as OrderRequest).signed)
+    .map(({ body }) => (JSON.parse(body) as SignedRequestBody).signed)
     .map((signed) => decodeStrict(signedStatementCodec, Buffer.from(signed, 'hex')).statement)
 }
 
@@ -194,8 +194,9 @@ describe('a new secret', () => {
   it('goes to the agent with its order, and to the operator as a token of the same network', async () => {
     const { code, stdout, stderr } = await sign('token', 'rotate')
     expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('lets nobody in any more') })
-    const secret = (JSON.parse(agent.requests.find(({ url }) => url === '/v1/order')!.body) as OrderRequest)
-      .secret
+    const secret = (
+      JSON.parse(agent.requests.find(({ url }) => url === '/v1/order')!.body) as SignedRequestBody
+    ).secret
     expect(secret).toMatch(/^[0-9a-f]{64}$/)
     expect(stdout).not.toContain(token)
     const inspected = await muster(['token', 'inspect', '-o', 'json'], {}, stdout)

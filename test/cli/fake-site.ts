@@ -5,13 +5,13 @@ import { text } from 'node:stream/consumers'
 import { newNetwork } from '../../src/agent/api/operator.ts'
 import { Intake } from '../../src/agent/api/intake.ts'
 import type {
-  OrderRequest,
+  SignedRequestBody,
   ReleaseEvent,
   RolloutItem,
   RolloutResource,
   SiteConfigResource,
   SpecResource,
-} from '../../src/agent/api/resources.ts'
+} from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import type { Release } from '../../src/core/model/rollout.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
@@ -19,7 +19,7 @@ import { hasTarget, rolloutOf } from '../../src/core/model/rollout.ts'
 import type { RolloutStatement } from '../../src/core/model/statement.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import type { Installations, Releases } from '../../src/core/ports.ts'
-import type { MusterError } from '../../src/errors.ts'
+import type { MusterError } from '../../src/errors/index.ts'
 import { errorBody, FakeAgent, type Ran } from './fake-agent.ts'
 
 const { operatorKey } = newNetwork({ name: 'site' })
@@ -109,7 +109,7 @@ export class FakeSite {
       '/v1/token': () => ({ token: this.token }),
       '/v1/order': () => {
         const { body } = this.agent.requests.findLast(({ url }) => url === '/v1/order')!
-        const signed = Buffer.from((JSON.parse(body) as OrderRequest).signed, 'hex')
+        const signed = Buffer.from((JSON.parse(body) as SignedRequestBody).signed, 'hex')
         const order = decodeStrict(signedStatementCodec, signed).statement as RolloutStatement
         this.orders.push(order)
         const { image, config, pace, isPaused, without, serial } = order

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { type K3sFile, k3sFile } from '../../src/cli/k3s-release.ts'
+import { type K3sAsset, k3sFile } from '../../src/cli/k3s-release.ts'
 
 const program = Buffer.from('#!/bin/sh\necho k3s\n')
 const sum = createHash('sha256').update(program).digest('hex')
@@ -36,7 +36,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-async function get(wanted: string, file: K3sFile = 'program'): Promise<{ path: string; said: string }> {
+async function get(wanted: string, file: K3sAsset = 'program'): Promise<{ path: string; said: string }> {
   const stderr = new PassThrough()
   const environment = {
     XDG_CACHE_HOME: directory,

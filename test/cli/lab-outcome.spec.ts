@@ -1,6 +1,6 @@
 // Proves two messages of the lab commands: for flags that have no effect beside a file, and after an interrupted wait.
 import { afterEach, expect, it, vi } from 'vitest'
-import { tellOutcome } from '../../src/cli/commands/lab-outcome.ts'
+import { reportOutcome } from '../../src/cli/commands/lab-outcome.ts'
 import type { Invocation } from '../../src/cli/command.ts'
 import { muster } from './fake-agent.ts'
 
@@ -28,6 +28,6 @@ it('a wait that is ended by hand names commands that work when they are pasted',
   } as unknown as Invocation
   const nothing = { reached: false, lacking: [], failure: '', hints: () => [], logTail: () => '' }
   const outcome = { ...nothing, goal: 'active', elapsedMs: 1, timeoutMs: 1, group: 'lab' }
-  expect(tellOutcome(invocation, outcome)).toBe(1)
+  expect(reportOutcome(invocation, outcome)).toBe(1)
   expect(said).toContain('`npm run -s muster -- lab down --name a` removes it')
 })

@@ -2,12 +2,12 @@
 // why; and that the answer of the agent holds the same.
 import { expect, it } from 'vitest'
 import { presentPeers } from '../../src/agent/api/present.ts'
-import type { PeerList } from '../../src/agent/api/resources.ts'
+import type { PeerList } from '../../src/api/resources.ts'
 import { peerColumns } from '../../src/cli/resources.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import type { OverlayPeerState } from '../../src/core/overlay/intent.ts'
 import type { PeerStatus } from '../../src/core/ports.ts'
-import { formatTable } from '../../src/table.ts'
+import { formatTable } from '../../src/terminal/table.ts'
 
 const peer = (id: string): PeerStatus => ({
   ...{ id, connected: true, via: 'mdns', endpoint: '/ip4/192.0.2.7/tcp/4710', rttMs: 0.4 },

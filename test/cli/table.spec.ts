@@ -11,7 +11,7 @@ import type { Command } from '../../src/cli/command.ts'
 import { commands, sections } from '../../src/cli/commands.ts'
 import { completionScript, placesOf } from '../../src/cli/completion.ts'
 import { commandHelp, fittedHelp, overview } from '../../src/cli/help.ts'
-import { folded, formatTable } from '../../src/table.ts'
+import { folded, formatTable } from '../../src/terminal/table.ts'
 import { muster } from './fake-agent.ts'
 
 const names = commands.map((command) => command.path.join(' '))

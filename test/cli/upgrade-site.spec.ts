@@ -5,12 +5,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { newNetwork } from '../../src/agent/api/operator.ts'
-import type { RolloutItem } from '../../src/agent/api/resources.ts'
+import type { RolloutItem } from '../../src/api/resources.ts'
 import { checkImage } from '../../src/cli/rollout/check-image.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Installations } from '../../src/core/ports.ts'
-import { MusterError } from '../../src/errors.ts'
-import { decodePieceList } from '../../src/os/releases/piece-list.ts'
+import { MusterError } from '../../src/errors/index.ts'
+import { decodeChunkList } from '../../src/os/releases/chunk-list.ts'
 import { type FakeImage, fakeImage, type FakeImageOptions } from '../os/install/support/fake-image.ts'
 import { muster } from './fake-agent.ts'
 import { FakeSite, machine } from './fake-site.ts'
@@ -44,7 +44,7 @@ function publish(options: FakeImageOptions, key = privateKey): string {
 
 /** Asks for each piece of the image, as a machine does that has none. */
 const takeAll: Installations['prepare'] = async (releases, { fetch, onProgress }) => {
-  const { files } = decodePieceList(await fetch(releases.image!.pieces))
+  const { files } = decodeChunkList(await fetch(releases.image!.pieces))
   const pieces = files.flatMap((file) => file.pieces)
   await Promise.all(pieces.map(({ id }) => fetch(id)))
   onProgress(1)

@@ -28,7 +28,7 @@ import { siteConfigOfMachine } from '../../src/components/site-config.ts'
 import type { Hash } from '../../src/core/model/ids.ts'
 import type { Installations, PrepareWork } from '../../src/core/ports.ts'
 import { offerImage } from '../../src/os/install/offer-image.ts'
-import type { Offer } from '../../src/os/releases/piece-store.ts'
+import type { OfferedImage } from '../../src/os/releases/chunk-store.ts'
 import { architectureOfMachine } from '../../src/os/install/machine-facts.ts'
 import { encodeRecords, noRecords, withBlessing } from '../../src/os/model/records.ts'
 import { fakeImage } from '../os/install/support/fake-image.ts'
@@ -75,7 +75,7 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true })
 })
 
-const offer = (change: Partial<Record<string, Uint8Array>> = {}): Promise<Offer> =>
+const offer = (change: Partial<Record<string, Uint8Array>> = {}): Promise<OfferedImage> =>
   offerImage(
     sourceOf(two, { 'manifest.sig': sign(null, two.manifestBytes, privateKey), ...change }),
     () => true,
@@ -86,7 +86,7 @@ const restarts = (): string =>
   existsSync(join(root, 'restarts')) ? readFileSync(join(root, 'restarts'), 'utf8') : ''
 
 /** Gets pieces from an offer, and notes which. */
-function workFrom({ read }: Pick<Offer, 'read'>, signal = new AbortController().signal) {
+function workFrom({ read }: Pick<OfferedImage, 'read'>, signal = new AbortController().signal) {
   const fetched: Hash[] = []
   const shares: number[] = []
   const work: PrepareWork = {

@@ -3,8 +3,8 @@
 // founding, for which all fifty must be heard at the same time: 25 agents per core starve each other for longer.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { callAgent } from '../../src/agent/api/client.ts'
-import type { PeerList, StatusResource } from '../../src/agent/api/resources.ts'
+import { callAgent } from '../../src/api/call.ts'
+import type { PeerList, StatusResource } from '../../src/api/resources.ts'
 import { address4Of, hostDevice, macOf } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { silentPairs, timeFactor, until, withLab } from '../support/site.ts'

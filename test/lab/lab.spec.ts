@@ -20,7 +20,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { endLab } from '../../src/lab/down.ts'
 import { createLab, type Lab, openLab } from '../../src/lab/lab.ts'
-import { namespaceObstacle } from '../../src/lab/namespaces.ts'
+import { namespaceBlocker } from '../../src/lab/namespaces.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'
 import { isAlive } from '../../src/lab/processes.ts'
 import type { LabState } from '../../src/lab/state.ts'
@@ -31,7 +31,7 @@ import { reapAfterThisProcess } from '../support/reaper.ts'
 const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 const dummy = fileURLToPath(new URL('fixtures/dummy-agent.ts', import.meta.url))
 const isRoot = process.getuid?.() === 0
-const obstacle = await namespaceObstacle(!isRoot)
+const obstacle = await namespaceBlocker(!isRoot)
 const lacking = missingTools(['ip', 'nft', 'ping', 'unshare'], '')
 const cannot = obstacle !== undefined || lacking.length > 0 || !existsSync('/dev/net/tun')
 

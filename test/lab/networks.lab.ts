@@ -2,7 +2,7 @@
 // on links that lose frames. Also proves that cut links change nothing once the cluster exists. (The main job has a
 // default route, and dual-stack.lab.ts a link with IPv6 only.)
 import { expect, it } from 'vitest'
-import type { StatusResource } from '../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../src/api/resources.ts'
 import type { Condition } from '../../src/core/model/condition.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'

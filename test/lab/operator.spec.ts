@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { newNetwork } from '../../src/agent/api/operator.ts'
-import type { OrderRequest } from '../../src/agent/api/resources.ts'
+import type { SignedRequestBody } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import { socketOf } from '../../src/lab/hosts.ts'
@@ -33,7 +33,7 @@ it('a host is let in by an order for its own id', async () => {
   await agent.close()
   const sent = agent.requests.flatMap(({ url, body }) => (url === '/v1/order' ? [body] : []))
   expect(sent).toHaveLength(1)
-  const { signed } = JSON.parse(sent[0]!) as OrderRequest
+  const { signed } = JSON.parse(sent[0]!) as SignedRequestBody
   expect(decodeStrict(signedStatementCodec, Buffer.from(signed, 'hex'))).toMatchObject({
     statement: { kind: 'admit', subject: nodeId },
     signer: operatorKey.publicKey,

@@ -2,7 +2,7 @@
 import { Writable } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import type { StatusResource } from '../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../src/api/resources.ts'
 import { type HostObservation, judgeGoal } from '../../src/lab/observe.ts'
 import { hostPresentation, lineOf, ProgressView } from '../../src/lab/progress.ts'
 import { statusFixture } from '../support/status-fixture.ts'

@@ -5,7 +5,7 @@ import { parseDocComments } from '../../scripts/docs/doc-comments.ts'
 import { generatedPages } from '../../scripts/docs/pages.ts'
 import { configSchema, declaredKeys } from '../../src/config/json-schema.ts'
 import { kairosKeys } from '../../src/config/kairos.ts'
-import { errorCatalogue } from '../../src/errors.ts'
+import { errorCatalogue } from '../../src/errors/index.ts'
 
 describe('generated pages', () => {
   it.each([...generatedPages.keys()])('%s is up to date (else: npm run docs)', (path) => {

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import type { StatusResource } from '../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { createLab } from '../../src/lab/lab.ts'
 import type { Finished } from '../../src/lab/run.ts'

@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../src/api/resources.ts'
 
 /** Status of a node that waits for a third machine. `changes` replaces fields. */
 export function statusFixture(changes: Partial<StatusResource> = {}): StatusResource {

@@ -15,7 +15,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 import { electionSecondsMax, longestSilence, observers } from './support/observer.ts'
 import { releasedSource } from '../lab/support/release.ts'
 import { releasedIso } from './support/released-iso.ts'
-import { becomesGood, readSlots, restart, runningVersion, withMedium } from './support/slots.ts'
+import { becomesGood, readSlots, restart, runningVersion, withMedia } from './support/slots.ts'
 
 const names = ['m1', 'm2', 'm3']
 // Today's image comes first: its build makes the signing key.
@@ -38,7 +38,7 @@ it.skipIf(iso === undefined)(
         await reached(lab, 'ready', 600)
         const roles = rolesOf(await vmStatuses(lab))
         const byHand = 'muster upgrade --source dir:/run/upgrade/muster'
-        expect(await withMedium(lab, 'm1', 'a', byHand)).toMatchObject({ code: 0 })
+        expect(await withMedia(lab, 'm1', 'a', byHand)).toMatchObject({ code: 0 })
         await restart(lab, 'm1')
         await becomesGood(lab, 'm1', 'a', 2)
         await reached(lab, 'ready', 240)
@@ -56,7 +56,7 @@ it.skipIf(iso === undefined)(
           'muster upgrade --site dir:/run/upgrade/muster --key /config/operator.key --ssh-key /config/login.key'
         // Whoever looks into the machine meanwhile can read how far it is.
         const noted = `${order} >/persist/order 2>&1 || { cat /persist/order; exit 1; }; cat /persist/order`
-        const { code, said } = await withMedium(lab, 'm1', 'a', noted, 1_200)
+        const { code, said } = await withMedia(lab, 'm1', 'a', noted, 1_200)
         process.stdout.write(said)
         expect({ code, said }).toMatchObject({ code: 0 })
         for (const name of names) expect(runningVersion(await readSlots(lab, name))).toBe(versionOf('a'))

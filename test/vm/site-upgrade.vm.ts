@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import type { RolloutResource } from '../../src/agent/api/resources.ts'
+import type { RolloutResource } from '../../src/api/resources.ts'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { rolesOf, timeFactor } from '../support/site.ts'
 import { isoOf, type VariantName, versionOf } from './support/images.ts'
@@ -12,7 +12,7 @@ import { withInstalledVms } from './support/installed-lab.ts'
 import { reached, vmStatuses, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { electionSecondsMax, longestSilence, observers } from './support/observer.ts'
-import { readSlots, runningVersion, withMedium } from './support/slots.ts'
+import { readSlots, runningVersion, withMedia } from './support/slots.ts'
 
 const names = ['m1', 'm2', 'm3']
 
@@ -61,7 +61,7 @@ const seconds = (): number => Math.round(Date.now() / 1_000)
 /** Gives the order on the first machine, in whose drive the image is. */
 async function order(lab: VmLab, name: VariantName): Promise<void> {
   const command = 'muster upgrade --site dir:/run/upgrade/muster --key /config/operator.key --no-wait'
-  const { code, said } = await withMedium(lab, 'm1', name, command, 600)
+  const { code, said } = await withMedia(lab, 'm1', name, command, 600)
   process.stdout.write(said)
   expect({ code, said }).toMatchObject({ code: 0 })
 }

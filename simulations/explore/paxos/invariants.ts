@@ -1,4 +1,4 @@
-import { certificateFlaw, certify } from '../../../src/core/consensus/certificate.ts'
+import { certificateViolation, certify } from '../../../src/core/consensus/certificate.ts'
 import { extendChain } from '../../../src/core/consensus/chain.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { Ballot, ClusterPlan, Vote } from '../../../src/core/model/plan.ts'
@@ -27,7 +27,7 @@ export function invariantsOf(setup: Setup): (state: State) => string | undefined
     if (certificate === undefined) return 'none'
     if (mixed) return 'certified'
     const { header } = group.plan
-    const flaw = certificateFlaw(electorate, header, certificate, crypto)
+    const flaw = certificateViolation(electorate, header, certificate, crypto)
     if (flaw !== undefined) return `S1: a quorum of votes makes a certificate with a flaw: ${flaw}`
     const link = { header, certificate }
     const extension = extendChain(chain, networkId, [link], { plan: group.plan, certificate }, crypto)

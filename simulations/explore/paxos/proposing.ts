@@ -4,7 +4,7 @@ import { charterTerms } from '../../../src/core/consensus/terms.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { AcceptedValue } from '../../../src/core/model/message.ts'
 import type { Ballot, CharterTerms, ClusterPlan } from '../../../src/core/model/plan.ts'
-import { offerFounding } from '../../../src/core/node/founding.ts'
+import { offerBootstrap } from '../../../src/core/node/bootstrap.ts'
 import type { Setup } from './setup.ts'
 import type { Acceptor, Promised, State } from './state.ts'
 import { situationOf } from './voting.ts'
@@ -24,7 +24,7 @@ export function termsOf(setup: Setup, state: State, proposer: NodeId): CharterTe
   if (rules.decision.kind === 'successor') return null
   const view = state.acceptors[acceptors.indexOf(proposer)]?.view ?? ''
   if (rules.without === 'admission') return charterTerms(rules.decision.setting, Array.from(view), [])
-  const offer = offerFounding(situationOf(setup, proposer, view))
+  const offer = offerBootstrap(situationOf(setup, proposer, view))
   return offer.kind === 'offer' ? offer.terms : undefined
 }
 

@@ -4,8 +4,8 @@ import type { Register } from '../../../src/core/consensus/register.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { AcceptedValue } from '../../../src/core/model/message.ts'
 import type { Ballot, CharterTerms, ClusterPlan } from '../../../src/core/model/plan.ts'
-import type { FoundingSituation } from '../../../src/core/node/founding.ts'
-import { admitFounding } from '../../../src/core/node/founding.ts'
+import type { BootstrapSituation } from '../../../src/core/node/bootstrap.ts'
+import { admitBootstrap } from '../../../src/core/node/bootstrap.ts'
 import { memberOf, specHash } from '../site.ts'
 import type { Safeguard } from './rules.ts'
 import type { Setup } from './setup.ts'
@@ -31,7 +31,7 @@ export type Question =
     }
 
 /** The input for the founding rules of a machine that has heard of the machines in `view`. */
-export function situationOf({ rules }: Setup, self: NodeId, view: string): FoundingSituation {
+export function situationOf({ rules }: Setup, self: NodeId, view: string): BootstrapSituation {
   const { decision } = rules
   const setting = decision.kind === 'charter' ? decision.setting : { mode: 'auto' as const }
   const guests = decision.kind === 'charter' ? (decision.guests ?? '') : ''
@@ -150,7 +150,7 @@ function contextOf(setup: Setup, self: NodeId, view: string, phase: Question['ki
     electorate: setup.electorate,
     crypto: setup.cryptoOf(self),
     admits: (terms, proposer) =>
-      off.includes(without) ? ok : admitFounding(situationOf(setup, self, view), terms, proposer),
+      off.includes(without) ? ok : admitBootstrap(situationOf(setup, self, view), terms, proposer),
     judge: (plan) => (without === 'judge' ? ok : setup.judge(plan)),
   }
 }

@@ -6,10 +6,10 @@ import { isContainerLink } from '../../core/overlay/container-links.ts'
 import { sameIp } from '../../core/overlay/ip-bytes.ts'
 
 /** The machine's links, as node:os lists them. */
-export type Links = Readonly<NodeJS.Dict<readonly NetworkInterfaceInfo[]>>
+export type NetworkInterfaces = Readonly<NodeJS.Dict<readonly NetworkInterfaceInfo[]>>
 
 /** The network interface whose network the address is in; the smallest network, if there are several. */
-export function deviceFor(address: string, links: Links): string | undefined {
+export function deviceFor(address: string, links: NetworkInterfaces): string | undefined {
   const wanted = parseAddress(address)
   if (wanted === undefined) return undefined
   const fitting = Object.entries(links).flatMap(([device, entries = []]) => {
@@ -26,7 +26,7 @@ export function deviceFor(address: string, links: Links): string | undefined {
 /** Where this machine has the address, with its prefix length; undefined: it does not have it. */
 export function placeOf(
   address: string,
-  links: Links,
+  links: NetworkInterfaces,
 ): { readonly device: string; readonly cidr: string } | undefined {
   for (const [device, entries = []] of Object.entries(links)) {
     const found = entries.find((entry) => sameIp(entry.address, address))

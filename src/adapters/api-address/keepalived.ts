@@ -5,17 +5,17 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import type {
   ApiAddress,
-  ApiAddressObstacle,
+  ApiAddressBlocker,
   ApiAddressPlace,
   RunProgram,
   ServiceManager,
 } from '../../core/ports.ts'
-import { errorText } from '../../errors.ts'
+import { errorText } from '../../errors/index.ts'
 import { findOtherDevice } from './conflict.ts'
 import { deviceFor, placeOf } from './device.ts'
 import { cidrOf, keepalivedConfig, vrrpIdOf } from './keepalived-config.ts'
 import { addressesBeside } from './neighbours.ts'
-import { inUse, noInterface, notInstalled, notRoot, taken, vrrpIdInUse } from './obstacles.ts'
+import { inUse, noInterface, notInstalled, notRoot, taken, vrrpIdInUse } from './blockers.ts'
 import { filterOtherGroups, removeVrrpFilter } from './vrrp-filter.ts'
 
 /** What `createApiAddress` needs. */
@@ -70,12 +70,12 @@ class Keepalived implements ApiAddress {
   readonly #init: ApiAddressInit
   /** The configuration that keepalived was started with. `away`: it is stopped. Undefined: nobody knows yet. */
   #started: { readonly text: string; readonly device: string; readonly atMs: number } | 'away' | undefined
-  #failure: { readonly obstacle: ApiAddressObstacle; readonly untilMs: number } | undefined
+  #failure: { readonly obstacle: ApiAddressBlocker; readonly untilMs: number } | undefined
   /** Uptime of the machine at the last good answer of the API. */
   #readyAt = Number.NEGATIVE_INFINITY
   /** The last duplicate address detection. `againAtMs` is infinite while the next one runs. */
   #detected:
-    | { readonly device: string; conflict: ApiAddressObstacle | undefined; againAtMs: number }
+    | { readonly device: string; conflict: ApiAddressBlocker | undefined; againAtMs: number }
     | undefined
   /** Senders of another VRRP group with the same id. */
   #otherGroup: readonly string[] = []
@@ -89,7 +89,7 @@ class Keepalived implements ApiAddress {
     return this.#init.address
   }
 
-  async takePart(servers: readonly string[] = []): Promise<ApiAddressObstacle | undefined> {
+  async takePart(servers: readonly string[] = []): Promise<ApiAddressBlocker | undefined> {
     const obstacle = await this.#run()
     if (obstacle !== undefined) return obstacle
     const conflict = await this.#conflict(servers)
@@ -106,7 +106,7 @@ class Keepalived implements ApiAddress {
   }
 
   /** Detection takes seconds. It is awaited before the address is first taken, and later runs in the background. */
-  async #conflict(servers: readonly string[]): Promise<ApiAddressObstacle | undefined> {
+  async #conflict(servers: readonly string[]): Promise<ApiAddressBlocker | undefined> {
     if (typeof this.#started !== 'object') return undefined
     const { address } = this
     const { device } = this.#started
@@ -150,7 +150,7 @@ class Keepalived implements ApiAddress {
   }
 
   /** Starts keepalived if it does not run with the right configuration. */
-  async #run(): Promise<ApiAddressObstacle | undefined> {
+  async #run(): Promise<ApiAddressBlocker | undefined> {
     if (this.#failure !== undefined && performance.now() < this.#failure.untilMs)
       return this.#failure.obstacle
     const links = networkInterfaces()
@@ -178,7 +178,7 @@ class Keepalived implements ApiAddress {
     }
   }
 
-  async #start(text: string, device: string): Promise<ApiAddressObstacle | undefined> {
+  async #start(text: string, device: string): Promise<ApiAddressBlocker | undefined> {
     const { services, exec } = this.#components
     const program = findProgram('keepalived')
     if (program === undefined) return notInstalled

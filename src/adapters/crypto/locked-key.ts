@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from 'node:crypto'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
 import { tokenPrimitives } from '../crypto.ts'
 import { seedBytes } from './identity.ts'

@@ -1,8 +1,8 @@
 import { sign } from 'node:crypto'
 import { open, readFile, realpath } from 'node:fs/promises'
-import { MusterError } from '../../errors.ts'
-import { writeDurably } from '../../files.ts'
-import { savedText } from '../../saved-text.ts'
+import { MusterError } from '../../errors/index.ts'
+import { writeDurably } from '../../system/files.ts'
+import { savedText } from '../../system/saved-text.ts'
 import type { SigningLabel } from '../../core/model/crypto.ts'
 import type { Signature } from '../../core/model/ids.ts'
 import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
@@ -57,7 +57,7 @@ export function parseOperatorKey(text: string): OperatorKey & { readonly seed: U
 }
 
 /** Signs an operator's order; `signer` is the public key in hex, as `SignedStatement` wants it. */
-export function signOrder(
+export function signRequest(
   privateKeyText: string,
   value: object,
 ): { readonly signer: string; readonly signature: Signature } {

@@ -3,8 +3,8 @@ import { mkdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { K3sSecrets } from '../../core/k3s/types.ts'
-import { MusterError } from '../../errors.ts'
-import { exists, namesIn, readIfThere, syncPath, writeDurably } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { exists, namesIn, readIfThere, syncPath, writeDurably } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** The CA files that k3s keeps if it finds them at its first start (k3s pkg/daemons/control/deps). */

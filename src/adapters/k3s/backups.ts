@@ -1,6 +1,6 @@
 import { rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { exists, namesIn, syncPath } from '../../files.ts'
+import { exists, namesIn, syncPath } from '../../system/files.ts'
 import { database, isSecret } from './authority.ts'
 
 /** Removals that follow one another within this time are one trouble: what began it may go on. */

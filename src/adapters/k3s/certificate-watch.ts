@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import type { K3sObservation } from '../../core/k3s/types.ts'
-import { readIfThere } from '../../files.ts'
+import { readIfThere } from '../../system/files.ts'
 
 const dayMs = 24 * 3_600_000
 /** A restart is due from here on. When k3s starts, it renews what ends within 90 days (newer versions: 120). */

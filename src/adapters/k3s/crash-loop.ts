@@ -1,5 +1,5 @@
 import type { ServiceState } from '../../core/ports.ts'
-import { readIfThere, writeDurably } from '../../files.ts'
+import { readIfThere, writeDurably } from '../../system/files.ts'
 
 /** This many starts, without a good run in between, are a crash loop. */
 const startsMax = 3

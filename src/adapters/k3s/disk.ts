@@ -2,7 +2,7 @@ import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
 import type { FileIntent, K3sFile } from '../../core/k3s/types.ts'
-import { namesIn, readIfThere, writeDurably } from '../../files.ts'
+import { namesIn, readIfThere, writeDurably } from '../../system/files.ts'
 
 /** Reads muster's own k3s files under a root, for `fingerprintOf`. */
 export async function readOwned(root: string): Promise<readonly FileIntent[]> {

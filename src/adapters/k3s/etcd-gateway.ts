@@ -1,11 +1,11 @@
 import { join } from 'node:path'
 import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/statement.ts'
-import { readIfThere } from '../../files.ts'
+import { readIfThere } from '../../system/files.ts'
 import type { LeaderMove } from './etcd-leader.ts'
 import { acceptsPeers, moveLeader } from './etcd-leader.ts'
 import type { K3sLayout } from './layout.ts'
-import type { LocalAnswer } from './local-https.ts'
+import type { HttpsResponse } from './local-https.ts'
 import { askLocal } from './local-https.ts'
 
 /** k3s' HTTP listener of etcd, which serves the JSON gateway (k3s pkg/etcd, `--listen-client-http-urls`). */
@@ -92,7 +92,7 @@ export class EtcdGateway {
     return answer?.status === 200 ? (JSON.parse(answer.body) as GatewayStatus) : undefined
   }
 
-  async #post(path: string, body: object): Promise<LocalAnswer | undefined> {
+  async #post(path: string, body: object): Promise<HttpsResponse | undefined> {
     const credentials = await this.#credentials()
     if (credentials === undefined) return undefined
     const url = `${this.#base}${path}`

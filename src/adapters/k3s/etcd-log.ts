@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { namesIn } from '../../files.ts'
+import { namesIn } from '../../system/files.ts'
 
 /** Much more than the first records need. */
 const headBytes = 4_096

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ServiceManager } from '../../core/ports.ts'
-import { writeDurably } from '../../files.ts'
+import { writeDurably } from '../../system/files.ts'
 
 const name = 'muster-firewall'
 

@@ -1,7 +1,7 @@
 import { accessKeyOf, shortName } from '../../core/k3s/files.ts'
 import type { AccessRule } from '../../core/k3s/types.ts'
 import type { RunProgram } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { ApiSources } from './firewall-rules.ts'
 import { forwardRules, inputRules, preroutingRules } from './firewall-rules.ts'
 import type { FirewallWatch } from './firewall-watch.ts'
@@ -69,7 +69,7 @@ async function listRules(exec: RunProgram): Promise<string> {
 const accessLastsMs = 15_000
 
 /** What the door of a machine is made of. */
-export interface ApiDoorInit {
+export interface ApiFirewallInit {
   readonly exec: RunProgram
   readonly watch: Pick<FirewallWatch, 'keep' | 'end'>
   readonly from: ApiSources
@@ -77,13 +77,13 @@ export interface ApiDoorInit {
 }
 
 /** The firewall rules, with a cache: they are needed at every look at k3s, and reading them starts a program. */
-export class ApiDoor {
-  readonly #init: ApiDoorInit
+export class ApiFirewall {
+  readonly #init: ApiFirewallInit
   #known: { readonly key: string; readonly untilMs: number } | undefined
   /** How often the rules were set. What was read before the last time is out of date. */
   #sets = 0
 
-  constructor(init: ApiDoorInit) {
+  constructor(init: ApiFirewallInit) {
     this.#init = init
   }
 

@@ -10,8 +10,8 @@ import type {
 } from '../../core/k3s/types.ts'
 import { quoted } from '../../core/k3s/yaml.ts'
 import type { Distribution, RunProgram, ServiceManager, ServiceState, ServiceUnit } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
-import { exists, readIfThere, writeDurably } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { exists, readIfThere, writeDurably } from '../../system/files.ts'
 import { hashOfCa, makeAuthority } from './authority.ts'
 import { cleanBackups } from './backups.ts'
 import { confirmRemoval } from './confirm-removal.ts'
@@ -23,7 +23,7 @@ import { nodePasswordPath } from './node-password.ts'
 import { NodeWatch } from './node-watch.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 import { FirewallWatch } from './firewall-watch.ts'
-import { ApiDoor } from './guard.ts'
+import { ApiFirewall } from './guard.ts'
 import type { K3sLayout } from './layout.ts'
 import { layoutUnder } from './layout.ts'
 import { KubeApi } from './kube-api.ts'
@@ -101,7 +101,7 @@ class K3sDriver implements Distribution {
   readonly #etcd: EtcdGateway
   readonly #api: KubeApi
   readonly #node: NodeWatch
-  readonly #door: ApiDoor
+  readonly #door: ApiFirewall
   readonly #certificates = new CertificateWatch()
   readonly #storage: StorageWatch
   readonly #trouble: TroubleWatch
@@ -115,7 +115,7 @@ class K3sDriver implements Distribution {
     this.#init = init
     this.#layout = layoutUnder(init.root)
     this.#loopback = init.loopback ?? '127.0.0.1'
-    this.#door = new ApiDoor({
+    this.#door = new ApiFirewall({
       exec: components.exec,
       watch: new FirewallWatch(components.services, init.root),
       from: init.apiFrom,

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { apiPort } from '../../core/k3s/files.ts'
-import { readIfThere } from '../../files.ts'
+import { readIfThere } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
 

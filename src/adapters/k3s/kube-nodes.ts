@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../core/ports.ts'
-import { exists } from '../../files.ts'
+import { exists } from '../../system/files.ts'
 import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
 import { layoutUnder } from './layout.ts'

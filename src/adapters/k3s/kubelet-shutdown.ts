@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { kubeletShutdown } from '../../core/k3s/shutdown.ts'
-import { readIfThere, writeDurably } from '../../files.ts'
+import { readIfThere, writeDurably } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** Lets the kubelet delay a shutdown of its machine until its pods have ended. It reads this when k3s starts. */

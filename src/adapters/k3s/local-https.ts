@@ -3,13 +3,13 @@ import { request as httpsRequest } from 'node:https'
 import type { RequestOptions } from 'node:https'
 
 /** What a local endpoint answered. */
-export interface LocalAnswer {
+export interface HttpsResponse {
   readonly status: number
   readonly body: string
 }
 
 /** One request to a server on this machine, or with `ca` to one elsewhere. */
-export interface LocalRequest {
+export interface HttpsRequest {
   readonly url: string
   readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
   readonly body?: string
@@ -35,7 +35,7 @@ const bytesMax = 16 * 1_024 * 1_024
  * starting k3s writes one after the other. Without `ca` the server's certificate is not checked. Use that only for
  * questions where a false answer does no harm.
  */
-export async function askLocal(question: LocalRequest): Promise<LocalAnswer | undefined> {
+export async function askLocal(question: HttpsRequest): Promise<HttpsResponse | undefined> {
   try {
     return await ask(question)
   } catch {
@@ -44,7 +44,7 @@ export async function askLocal(question: LocalRequest): Promise<LocalAnswer | un
 }
 
 /** @throws where the certificates cannot be used */
-function ask(question: LocalRequest): Promise<LocalAnswer | undefined> {
+function ask(question: HttpsRequest): Promise<HttpsResponse | undefined> {
   const {
     url,
     method = 'GET',

@@ -13,7 +13,7 @@ interface LeaseObject {
 }
 
 /** What the Kubernetes API says of this machine. */
-export interface NodeView {
+export interface KubeNodeView {
   /** The Node object; undefined: there is none. */
   readonly node: unknown
   /** The lease that its kubelet renews every 10 s; undefined: there is none. */
@@ -43,7 +43,7 @@ const silentMsMax = 60_000
 const withoutNetwork = /^container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady/
 
 /** Judges a machine by its Node object. */
-export function judgeNode({ node, lease, now, hasFlannel }: NodeView): NodeJudgement {
+export function judgeNode({ node, lease, now, hasFlannel }: KubeNodeView): NodeJudgement {
   const lacks = (obstacle: string, isHeard = false): NodeJudgement => ({ isHeard, isReady: false, obstacle })
   if (node === undefined) return { ...lacks('its Node is not registered'), isAbsent: true }
   const ready = (node as NodeObject).status?.conditions?.find(({ type }) => type === 'Ready')

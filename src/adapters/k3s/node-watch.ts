@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import { exists, readIfThere } from '../../files.ts'
+import { exists, readIfThere } from '../../system/files.ts'
 import type { KubeApi, KubeAnswer } from './kube-api.ts'
 import type { K3sLayout } from './layout.ts'
 import type { NodeJudgement } from './node-judgement.ts'

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
-import { namesIn, readIfThere } from '../../files.ts'
+import { namesIn, readIfThere } from '../../system/files.ts'
 import { applied, isMade, moveOwnFiles } from './authority.ts'
 import { putAside } from './backups.ts'
 import type { K3sLayout } from './layout.ts'

@@ -3,7 +3,7 @@ import type { K3sObservation, K3sTrouble } from '../../core/k3s/types.ts'
 import type { ServiceManager, ServiceState } from '../../core/ports.ts'
 import { CrashLoop, isCrashLoop } from './crash-loop.ts'
 import type { K3sLayout } from './layout.ts'
-import { WordsWatch } from './words-watch.ts'
+import { LogWatch } from './log-watch.ts'
 
 /** Whether k3s is ready, and what is missing, for people; empty: nothing, or nothing is known. */
 export interface Readiness {
@@ -14,11 +14,11 @@ export interface Readiness {
 /** Finds out why k3s is not ready: from the number of its starts, and from what it says itself. */
 export class TroubleWatch {
   readonly #crashLoop: CrashLoop
-  readonly #words: WordsWatch
+  readonly #words: LogWatch
 
   constructor(layout: K3sLayout, services: ServiceManager) {
     this.#crashLoop = new CrashLoop(join(layout.data, 'muster-starts'))
-    this.#words = new WordsWatch(services)
+    this.#words = new LogWatch(services)
   }
 
   /** `nowMs` is the monotonic clock. */

@@ -1,7 +1,7 @@
 import { readlink, rename, rm } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
-import { exists, namesIn, syncPath, writeDurably } from '../../files.ts'
+import { exists, namesIn, syncPath, writeDurably } from '../../system/files.ts'
 
 /** Marks the directory of a version that is completely on the disk. */
 const markName = 'muster-synced'

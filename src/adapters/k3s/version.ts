@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { access } from 'node:fs/promises'
 import type { RunProgram } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** How long the first questions wait for an answer: the record with which a node starts should name the version. */
 const patienceMs = 20_000

@@ -69,7 +69,7 @@ export interface AdmissionTerms {
 }
 
 /** The result: the peer's session, or who refused and why. */
-export type Admission =
+export type AdmissionResult =
   | { readonly kind: 'admitted'; readonly session: string }
   | {
       readonly kind: 'refused'
@@ -84,7 +84,7 @@ export function drawSession(): string {
 }
 
 /** Runs the whole exchange. Rejects only if the stream fails; a refusal is a result. */
-export async function admit(stream: FrameStream, terms: AdmissionTerms): Promise<Admission> {
+export async function admit(stream: FrameStream, terms: AdmissionTerms): Promise<AdmissionResult> {
   const ownHello = encodeHello({
     version: terms.version,
     session: terms.session,
@@ -132,7 +132,7 @@ function judgeHello(
 async function refuse(
   stream: FrameStream,
   refusal: { readonly code: RefusalCode; readonly detail: string },
-): Promise<Admission> {
+): Promise<AdmissionResult> {
   // The peer may be gone already. Our own verdict stands.
   await stream.write(encodeVerdict(refusal)).catch(() => undefined)
   return { kind: 'refused', by: 'us', ...refusal }
@@ -191,7 +191,9 @@ function encodeVerdict(refusal?: { readonly code: RefusalCode; readonly detail: 
   return Buffer.from(refusal === undefined ? 'VERDICT welcome' : `VERDICT ${refusal.code} ${refusal.detail}`)
 }
 
-function decodeVerdict(frame: Uint8Array): 'welcome' | Extract<Admission, { kind: 'refused' }> | undefined {
+function decodeVerdict(
+  frame: Uint8Array,
+): 'welcome' | Extract<AdmissionResult, { kind: 'refused' }> | undefined {
   const [head, code, ...rest] = Buffer.from(frame).toString().split(' ')
   if (head !== 'VERDICT') return undefined
   if (code === 'welcome') return 'welcome'

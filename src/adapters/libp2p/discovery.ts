@@ -9,7 +9,7 @@ import type { Mdns } from './mdns.ts'
 import { OldTokenNotifier } from './old-token-notifier.ts'
 import { describe } from './peer-link.ts'
 import type { Rendezvous } from './rendezvous.ts'
-import type { Keyring, NetworkInit, NetworkLogger } from './settings.ts'
+import type { HandshakeKeyring, NetworkInit, NetworkLogger } from './settings.ts'
 
 /** Intervals of all methods (DHT: the longest). All members answer an mDNS query, so more members make it rarer. */
 export function discoveryPace(
@@ -28,7 +28,7 @@ function inSteps(members: number): number {
 
 export interface DiscoveryInit {
   readonly init: NetworkInit
-  readonly keys: Keyring
+  readonly keys: HandshakeKeyring
   readonly isMember: (peer: NodeId) => boolean
   readonly libp2p: Libp2p
   readonly port: number
@@ -45,7 +45,7 @@ export interface DiscoveryInit {
 export class Discovery {
   readonly #init: DiscoveryInit
   readonly #beacon: Beacon | undefined
-  #keys: Keyring
+  #keys: HandshakeKeyring
   #mdns: Mdns | undefined
   #rendezvous: Rendezvous | undefined
   #pace: 'forming' | 'settled' = 'forming'
@@ -111,7 +111,7 @@ export class Discovery {
   }
 
   /** Calls under the first secret, and listens for all. The DHT stays where it is until the next start. */
-  setKeys(keys: Keyring): void {
+  setKeys(keys: HandshakeKeyring): void {
     const isSameTag = keys[0].discoveryTag === this.#keys[0].discoveryTag
     this.#keys = keys
     this.#beacon?.setKeys(keys.map(({ admissionKey }) => admissionKey))

@@ -1,7 +1,7 @@
 import type { NoiseComponents } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { randomBytes } from 'node:crypto'
-import type { Keyring } from './settings.ts'
+import type { HandshakeKeyring } from './settings.ts'
 import { watchedNoise } from './watched-noise.ts'
 import type { HandshakeFailure } from './watched-noise.ts'
 
@@ -24,7 +24,7 @@ export class Handshakes {
   }
 
   /** For the configuration of a new host. */
-  initial(keys: Keyring): MakeEncrypter[] {
+  initial(keys: HandshakeKeyring): MakeEncrypter[] {
     return this.#for(keys).map((make) => (components) => {
       this.#components = components
       return make(components)
@@ -32,7 +32,7 @@ export class Handshakes {
   }
 
   /** New connections use these from now on. */
-  replace(keys: Keyring): void {
+  replace(keys: HandshakeKeyring): void {
     const components = this.#components
     if (components === undefined) return
     const spoken = components.upgrader.getConnectionEncrypters()
@@ -43,7 +43,7 @@ export class Handshakes {
     }
   }
 
-  #for(keys: Keyring): readonly MakeEncrypter[] {
+  #for(keys: HandshakeKeyring): readonly MakeEncrypter[] {
     const known = keys.map(({ noiseProtocol, noisePrologue }) =>
       watchedNoise(noiseProtocol, noisePrologue, this.#onFailure),
     )

@@ -7,13 +7,13 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { BoundedDatastore } from './bounded-datastore.ts'
 import { Handshakes } from './handshakes.ts'
 import { hostKey } from './host-key.ts'
 import { linkLocalTcp } from './link-local-tcp.ts'
 import { libp2pLogger } from './settings.ts'
-import type { Keyring, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
+import type { HandshakeKeyring, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import type { HandshakeFailure } from './watched-noise.ts'
 
 /** Links check for silence themselves, by asking for a sign of life. The layers below must not hang up before that. */
@@ -41,7 +41,7 @@ export interface Host {
  */
 export async function startHost(
   init: NetworkInit,
-  keys: Keyring,
+  keys: HandshakeKeyring,
   limits: NetworkLimits,
   hooks: HostHooks,
   logger: NetworkLogger,
@@ -114,7 +114,7 @@ export function wantsDht(init: NetworkInit): boolean {
 }
 
 /** The network's own DHT. It keeps the place of the secret with which this agent started. */
-async function dhtService(init: NetworkInit, [{ discoveryTag }]: Keyring): Promise<object> {
+async function dhtService(init: NetworkInit, [{ discoveryTag }]: HandshakeKeyring): Promise<object> {
   if (!wantsDht(init)) return {}
   const { kadDHT, passthroughMapper } = await import('@libp2p/kad-dht')
   return {

@@ -1,4 +1,10 @@
 export { plainNoise } from './handshakes.ts'
 export { createNetwork } from './network.ts'
-export type { NetworkComponents, NetworkInit, NetworkKeys, NetworkLimits, NetworkLogger } from './settings.ts'
+export type {
+  NetworkComponents,
+  NetworkInit,
+  HandshakeKeys,
+  NetworkLimits,
+  NetworkLogger,
+} from './settings.ts'
 export { isStreamFault } from './stream-fault.ts'

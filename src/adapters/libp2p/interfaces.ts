@@ -5,7 +5,7 @@ import { isContainerLink } from '../../core/overlay/container-links.ts'
 import { sameIp } from '../../core/overlay/ip-bytes.ts'
 
 /** One address of a device. */
-export interface LinkAddress {
+export interface InterfaceAddress {
   readonly device: string
   /** The kernel's number of the device. One that was deleted and made again has another number. */
   readonly index: number
@@ -19,9 +19,9 @@ export interface LinkAddress {
 /** What the machine's own links are at one moment. Sorted, so that two scans compare as text. */
 export interface LinkScan {
   /** Addresses of the underlay: no loopback, no overlay, no containers. */
-  readonly addresses: readonly LinkAddress[]
+  readonly addresses: readonly InterfaceAddress[]
   /** Networks of the excluded devices: never dialled, never accepted from. */
-  readonly excluded: readonly LinkAddress[]
+  readonly excluded: readonly InterfaceAddress[]
   /** True if some device of the underlay has a carrier. */
   readonly linkUp: boolean
 }
@@ -31,8 +31,8 @@ export interface LinkScan {
  * machines: nobody finds this one by them.
  */
 export function scanLinks(excludeDevices: readonly string[], shared: readonly string[] = []): LinkScan {
-  const addresses: LinkAddress[] = []
-  const excluded: LinkAddress[] = []
+  const addresses: InterfaceAddress[] = []
+  const excluded: InterfaceAddress[] = []
   let linkUp = false
   for (const [device, list] of Object.entries(networkInterfaces())) {
     const own = excludeDevices.includes(device)
@@ -41,7 +41,7 @@ export function scanLinks(excludeDevices: readonly string[], shared: readonly st
     for (const entry of list ?? []) {
       if (entry.internal || entry.cidr === null || shared.some((each) => sameIp(each, entry.address)))
         continue
-      const address: LinkAddress = {
+      const address: InterfaceAddress = {
         device,
         index: Number(readDevice(device, 'ifindex') ?? 0),
         family: entry.family === 'IPv4' ? 4 : 6,
@@ -107,7 +107,7 @@ function readDevice(device: string, name: 'carrier' | 'ifindex'): string | undef
   }
 }
 
-function byText(a: LinkAddress, b: LinkAddress): number {
+function byText(a: InterfaceAddress, b: InterfaceAddress): number {
   const left = `${a.device} ${a.family} ${a.cidr}`
   const right = `${b.device} ${b.family} ${b.cidr}`
   return left < right ? -1 : left > right ? 1 : 0

@@ -8,18 +8,18 @@ import { encodeMessage } from '../../core/model/wire.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import type {
   DiscoveredVia,
-  Door,
+  AccessList,
   Network,
   NetworkEvent,
   PeerAddress,
   PeerStatus,
-  PieceExchange,
+  ChunkExchange,
   RefusalCode,
 } from '../../core/ports.ts'
 import { drawSession, linkProtocol } from './admission.ts'
 import { dialPeer } from './dial-peer.ts'
 import { Discovery } from './discovery.ts'
-import { Doorkeeper } from './doorkeeper.ts'
+import { ConnectionGater } from './connection-gater.ts'
 import { EventQueue } from './event-queue.ts'
 import { reportForeignTokens } from './handshake-failures.ts'
 import { startHost } from './host.ts'
@@ -31,10 +31,10 @@ import { activeLink, isStranger, PeerBook, peerStatus } from './peer-book.ts'
 import type { PeerRecord } from './peer-book.ts'
 import { closeQuietly, describe } from './peer-link.ts'
 import type { LinkEnd, PeerLink } from './peer-link.ts'
-import { Libp2pPieces } from './piece-exchange.ts'
+import { Libp2pChunks } from './chunk-exchange.ts'
 import { peerOf, placesOf, withoutPeer } from './places.ts'
 import { backoffMs, Reconnector } from './reconnect.ts'
-import { Refusals } from './refusals.ts'
+import { DenyList } from './deny-list.ts'
 import { isUrgent } from './send-queue.ts'
 import { defaultLimits } from './settings.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
@@ -51,11 +51,11 @@ const linksOfHaste = 8
 /** Limit for the links of one pair. Only a peer that dials without need has more. */
 const linksPerPeerMax = 3
 
-/** Makes the ports `Network` and `PieceExchange` over libp2p. Nothing is opened before `start`. */
+/** Makes the ports `Network` and `ChunkExchange` over libp2p. Nothing is opened before `start`. */
 export async function createNetwork(
   components: NetworkComponents,
   init: NetworkInit,
-): Promise<Network & { readonly pieces: PieceExchange }> {
+): Promise<Network & { readonly pieces: ChunkExchange }> {
   const key = hostKey(init.identitySeed)
   return new Libp2pNetwork(peerIdFromPrivateKey(key).toString(), components.logger, init)
 }
@@ -66,15 +66,15 @@ export async function createNetwork(
  */
 class Libp2pNetwork implements Network {
   readonly self: NodeId
-  readonly pieces: Libp2pPieces
+  readonly pieces: Libp2pChunks
   readonly #logger: NetworkLogger
   readonly #init: NetworkInit
   readonly #limits: NetworkLimits
   readonly #session = drawSession()
   readonly #book = new PeerBook()
   readonly #events: EventQueue
-  readonly #door: Doorkeeper
-  readonly #refusals: Refusals
+  readonly #door: ConnectionGater
+  readonly #refusals: DenyList
   readonly #reconnector: Reconnector
   readonly #setup: LinkSetup
   /** Static addresses that name no peer, with the peers found there by resolved address: one name may have several. */
@@ -100,13 +100,13 @@ class Libp2pNetwork implements Network {
       ...init.staticPeers.flatMap((address) => peerOf(address) ?? []),
     ])
     this.#own = new OwnLinks(init)
-    this.#door = new Doorkeeper(init)
-    this.pieces = new Libp2pPieces({ limits: this.#limits.pieces, door: this.#door })
+    this.#door = new ConnectionGater(init)
+    this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, door: this.#door })
     this.#events = new EventQueue((error) =>
       logger.warn({ error: describe(error) }, 'an event was not handled'),
     )
     const { refusalMinMs, refusalMaxMs, refusalReportMs } = this.#limits
-    this.#refusals = new Refusals(refusalMinMs, refusalMaxMs, refusalReportMs)
+    this.#refusals = new DenyList(refusalMinMs, refusalMaxMs, refusalReportMs)
     this.#reconnector = new Reconnector({
       limits: this.#limits,
       attempt: (key) => this.#dial(key),
@@ -229,7 +229,7 @@ class Libp2pNetwork implements Network {
     void this.#closeConnections(peer)
   }
 
-  setDoor(door: Door): void {
+  setDoor(door: AccessList): void {
     if (this.#door.setDoor(door)) this.#clearOut()
   }
 

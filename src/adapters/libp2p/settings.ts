@@ -3,7 +3,7 @@ import { membersMax } from '../../core/model/limits.ts'
 import type { PeerAddress } from '../../core/ports.ts'
 
 /** Keys that open the door of the network, all derived from one secret under different labels. */
-export interface NetworkKeys {
+export interface HandshakeKeys {
   /** A DNS label: names the mDNS service, so that networks on one link do not hear each other. */
   readonly discoveryTag: string
   /** Protocol id of the handshake, which both ends name first: it says which secret they are about to prove. */
@@ -17,7 +17,7 @@ export interface NetworkKeys {
 }
 
 /** The keys of all secrets of the network, those of the present one first. */
-export type Keyring = readonly [NetworkKeys, ...NetworkKeys[]]
+export type HandshakeKeyring = readonly [HandshakeKeys, ...HandshakeKeys[]]
 
 /** What the adapter writes to; pino and the console both fit. */
 export interface NetworkLogger {
@@ -32,7 +32,7 @@ export interface NetworkComponents {
 }
 
 /** What bounds the work with pieces of releases: every machine has an etcd, an overlay and pods to serve. */
-export interface PieceLimits {
+export interface ChunkLimits {
   /** Bytes per second that come and go. */
   readonly bytesPerSecond: number
   /** How many machines are served at once. The others get the same pieces from these. */
@@ -100,7 +100,7 @@ export interface NetworkLimits {
   readonly linkScanMs: number
   /** How long a peer is tried that was only found, and that the core does not want. */
   readonly foundLastsMs: number
-  readonly pieces: PieceLimits
+  readonly pieces: ChunkLimits
 }
 
 export const defaultLimits: NetworkLimits = {
@@ -148,7 +148,7 @@ export interface NetworkInit {
   readonly identitySeed: Uint8Array
   /** The secrets of the network, the present one first: at least one. */
   readonly secrets: readonly Uint8Array[]
-  readonly keysOf: (secret: Uint8Array) => NetworkKeys
+  readonly keysOf: (secret: Uint8Array) => HandshakeKeys
   /** TCP port; 0 takes any free one. The default is in the configuration. */
   readonly listenPort: number
   /** Multiaddrs, with or without `/p2p`. */

@@ -2,7 +2,7 @@ import { networkInterfaces } from 'node:os'
 import type { LinkIntent, LinkReport, Links, NetworkBehind } from '../../core/overlay/links.ts'
 import { sameIp } from '../../core/overlay/ip-bytes.ts'
 import type { ProgramResult, RunProgram } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { LinkAddress, LinkState } from './link-plan.ts'
 import { planLinkChanges, queuePackets } from './link-plan.ts'
 

@@ -3,7 +3,7 @@ import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { podsOrder } from '../../core/k3s/shutdown.ts'
 import type { RunProgram, ServiceManager, ServiceState, ServiceUnit } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { lastRuns } from './runs.ts'
 
 /**

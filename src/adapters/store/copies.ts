@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isCode } from '../../files.ts'
+import { isCode } from '../../system/files.ts'
 import type { FileSystem } from './file-system.ts'
 
 /** A copy of a file that is of no use. */

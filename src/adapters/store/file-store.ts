@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { BirthRecord } from '../../core/identity/birth.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { decodeStrict, encodeCanonical } from '../../core/model/codec.ts'
 import type { Store, StoredState, Write } from '../../core/ports.ts'
-import { wordsFor } from '../../system-words.ts'
+import { describeErrno } from '../../errors/errno.ts'
 import { encodeRecords } from './chain-log.ts'
 import { putInPlace, temporary } from './copies.ts'
 import type { StateDocument } from './document.ts'
@@ -128,7 +128,7 @@ export class FileStore implements Store {
     try {
       await this.#replace()
     } catch (error) {
-      const detail = wordsFor(error)
+      const detail = describeErrno(error)
       this.#failure = new MusterError('ERR_STATE_UNSURE', { path: this.#directory, detail }, { cause: error })
       throw this.#failure
     }

@@ -1,6 +1,6 @@
 import { chmod, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { isCode, syncPath } from '../../files.ts'
+import { isCode, syncPath } from '../../system/files.ts'
 import { acquireLock } from './lock.ts'
 
 /** An exclusive lock on a file. It ends with the process, however that ends. */

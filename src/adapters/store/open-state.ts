@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { BirthRecord } from '../../core/identity/birth.ts'
 import type { IdentityDecision } from '../../core/identity/clone.ts'
 import { decideIdentity } from '../../core/identity/clone.ts'

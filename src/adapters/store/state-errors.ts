@@ -1,6 +1,6 @@
-import { MusterError } from '../../errors.ts'
-import { wordsFor } from '../../system-words.ts'
-import { isCode } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { describeErrno } from '../../errors/errno.ts'
+import { isCode } from '../../system/files.ts'
 
 /** Turns the error of a file system call into one that names the directory and what to do. */
 export function stateError(directory: string, error: unknown): MusterError {
@@ -10,7 +10,7 @@ export function stateError(directory: string, error: unknown): MusterError {
   }
   return new MusterError(
     'ERR_STATE_UNREADABLE',
-    { path: directory, detail: wordsFor(error) },
+    { path: directory, detail: describeErrno(error) },
     { cause: error },
   )
 }

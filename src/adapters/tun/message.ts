@@ -15,7 +15,7 @@ const udpSegment = 103
 const udpGro = 104
 
 /** The argument of `sendmsg` and `recvmsg`. */
-export class Message {
+export class MessageHeader {
   readonly #memory = nativeBytes(256)
   readonly #data: NativeBytes
   /** The other end's address in the kernel's form. */

@@ -9,8 +9,8 @@ import type { DropCounts, FrameSocket, PacketFile } from './forwarder.ts'
 import { Forwarder } from './forwarder.ts'
 import { KeyAgreement } from './key-agreement.ts'
 import { LastIntent } from './last-intent.ts'
-import type { LinkKeeperInit } from './link-keeper.ts'
-import { LinkKeeper, watchIntervalMs } from './link-keeper.ts'
+import type { LinkControllerInit } from './link-controller.ts'
+import { LinkController, watchIntervalMs } from './link-controller.ts'
 import { SessionMemory } from './session-memory.ts'
 import { SessionTable } from './session-table.ts'
 import type { TunEvents } from './tun-file.ts'
@@ -38,7 +38,7 @@ export interface OverlayDeviceComponents {
 }
 
 /** Settings of one node's data plane. */
-export interface OverlayDeviceInit extends LinkKeeperInit {
+export interface OverlayDeviceInit extends LinkControllerInit {
   /** Secret of the network, from the token's key schedule; the salt of all session keys. */
   readonly psk: Uint8Array
   readonly self: NodeId
@@ -72,7 +72,7 @@ export function createOverlayDevice(
 class TunOverlay implements UserspaceOverlay {
   readonly #ends: OverlayEnds
   readonly #init: OverlayDeviceInit
-  readonly #keeper: LinkKeeper
+  readonly #keeper: LinkController
   readonly #forwarder: Forwarder
   readonly #last: LastIntent
   #isStarted = false
@@ -92,7 +92,7 @@ class TunOverlay implements UserspaceOverlay {
     const attach = (device: string, onLost: (detail: string) => void): PacketFile =>
       this.#attach(device, onLost)
     const onNetworks = (networks: readonly NetworkBehind[]): void => this.#forwarder.setNetworks(networks)
-    this.#keeper = new LinkKeeper({ links, clock, attach, onNetworks }, init)
+    this.#keeper = new LinkController({ links, clock, attach, onNetworks }, init)
   }
 
   async start(): Promise<{ readonly port: number; readonly publicKey: string }> {

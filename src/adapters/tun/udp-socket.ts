@@ -1,9 +1,9 @@
 import { closeSync } from 'node:fs'
 import koffi from 'koffi'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { errnoName, isRetry, lastError, libc } from './libc.ts'
-import { Message } from './message.ts'
+import { MessageHeader } from './message.ts'
 import type { NativeBytes } from './native-bytes.ts'
 import { nativeBytes } from './native-bytes.ts'
 import type { Family } from './socket-address.ts'
@@ -176,9 +176,9 @@ class FamilySocket {
   readonly #descriptor: number
   readonly #events: UdpEvents
   readonly #poll: ReturnType<typeof koffi.node.poll>
-  readonly #outgoing: Message
+  readonly #outgoing: MessageHeader
   readonly #inbox = nativeBytes(65_536)
-  readonly #incoming = new Message(this.#inbox)
+  readonly #incoming = new MessageHeader(this.#inbox)
   readonly #canBatch: boolean
   /** The sender of the last datagrams, as the kernel and as we write it. */
   readonly #sender = Buffer.alloc(socketAddressBytes)
@@ -189,7 +189,7 @@ class FamilySocket {
     this.#descriptor = descriptor
     this.port = port
     this.#events = events
-    this.#outgoing = new Message(outbox)
+    this.#outgoing = new MessageHeader(outbox)
     for (const [beyondLimit, withinLimit] of sizeOptions) {
       if (!setOption(descriptor, solSocket, beyondLimit, socketBufferBytes))
         setOption(descriptor, solSocket, withinLimit, socketBufferBytes)
@@ -271,7 +271,7 @@ class FamilySocket {
     this.#events.onDrained()
   }
 
-  #senderOf(message: Message): UdpEndpoint {
+  #senderOf(message: MessageHeader): UdpEndpoint {
     const { name } = message
     if (!name.equals(this.#sender)) {
       name.copy(this.#sender)

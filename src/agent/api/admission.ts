@@ -8,10 +8,10 @@ import { fingerprintOf } from '../../core/node/outside.ts'
 import { keysOf, rotated } from '../../core/token/key-schedule.ts'
 import { formatToken, parseToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { KeyFile } from './operator.ts'
-import { signedOrder, signedSettings } from './operator.ts'
-import type { AccessResource, OrderRequest } from './resources.ts'
+import { signedRequest, signedSettings } from './operator.ts'
+import type { AccessResource, SignedRequestBody } from '../../api/resources.ts'
 
 // The operator's orders about who may come in. They are signed where the operator is.
 
@@ -21,7 +21,11 @@ export function fingerprint(nodeId: NodeId): string {
 }
 
 /** Lets a machine in. */
-export function admitOrder(key: KeyFile, present: AccessResource, subject: NodeId): Promise<OrderRequest> {
+export function admitRequest(
+  key: KeyFile,
+  present: AccessResource,
+  subject: NodeId,
+): Promise<SignedRequestBody> {
   return signed(key, present, {
     kind: 'admit',
     networkId: present.networkId,
@@ -34,12 +38,12 @@ export function admitOrder(key: KeyFile, present: AccessResource, subject: NodeI
  * Bans nodes immediately and permanently.
  * @param addresses of each of them, as far as they are known
  */
-export async function banOrder(
+export async function banRequest(
   key: KeyFile,
   present: AccessResource,
   addresses: Readonly<Record<NodeId, readonly string[]>>,
   isForced: boolean,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const order = await signed(key, present, {
     kind: 'ban',
     ...about(present),
@@ -50,11 +54,11 @@ export async function banOrder(
 }
 
 /** Changes who may come in, and who may order. */
-export function accessOrder(
+export function accessRequest(
   key: KeyFile,
   present: AccessResource,
   change: Partial<AccessSettings>,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const { serial, applied, operators } = present
   const settings = { kind: 'access', serial, ...accessSettingsOf(present) } as const
   return signedSettings(
@@ -121,6 +125,10 @@ function about({
   return { networkId, epoch, clusterId }
 }
 
-function signed(key: KeyFile, { operators }: AccessResource, statement: Statement): Promise<OrderRequest> {
-  return signedOrder(key, { operatorKey: operators[0] ?? 'none', operators }, statement)
+function signed(
+  key: KeyFile,
+  { operators }: AccessResource,
+  statement: Statement,
+): Promise<SignedRequestBody> {
+  return signedRequest(key, { operatorKey: operators[0] ?? 'none', operators }, statement)
 }

@@ -1,7 +1,7 @@
 import type { Hash } from '../../core/model/ids.ts'
-import { MusterError } from '../../errors.ts'
-import { AgentError, type AgentSocket, callAgent, followAgent } from './client.ts'
-import type { ReleaseEvent, ReleasesRequest } from './resources.ts'
+import { MusterError } from '../../errors/index.ts'
+import { AgentError, type AgentSocket, callAgent, followAgent } from '../../api/call.ts'
+import type { ReleaseEvent, ReleasesRequest } from '../../api/resources.ts'
 
 /** The machine says something every few seconds. After this silence, it counts as gone. */
 const silenceMs = 60_000

@@ -12,14 +12,14 @@ import {
 import type { ClusterSpec } from '../../core/model/spec.ts'
 import { checkSpecChange } from '../../core/planner/spec-change.ts'
 import { parseToken } from '../../core/token/text.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { loadToken, specOf } from '../token-config.ts'
-import type { SpecResource } from './resources.ts'
+import type { SpecResource } from '../../api/resources.ts'
 
 export { configRelease } from '../../components/config-release.ts'
 
 /** What a site has now. */
-export interface PresentConfig {
+export interface CurrentConfig {
   /** Text of its file. */
   readonly text: string
   readonly spec: Pick<SpecResource, 'networkId' | 'spec'>
@@ -28,7 +28,7 @@ export interface PresentConfig {
 }
 
 /** What another configuration changes on the machines of a site. */
-export interface ConfigOutlook {
+export interface ConfigImpact {
   readonly changes: readonly SiteChange[]
   /** Whether machines that run an image restart for it. */
   readonly restartsMachines: boolean
@@ -39,7 +39,7 @@ export interface ConfigOutlook {
 }
 
 /** Judges a valid configuration before it is ordered for a site. Throws ERR_SITE_CONFIG if it could not go on with it. */
-export function judgeSiteConfig(text: string, present: PresentConfig): ConfigOutlook {
+export function judgeSiteConfig(text: string, present: CurrentConfig): ConfigImpact {
   if (siteFileOf([{ path: '', text }]) === undefined)
     throw refused('it has no token, so it is not the file that all machines share')
   const bytes = Buffer.byteLength(text)
@@ -86,7 +86,7 @@ function specFrom(config: AgentConfig | undefined): ClusterSpec | undefined {
 }
 
 /** Refuses new values for what the founding has fixed. Old files may say something else than the plan. */
-function refuseFrozen({ before, after }: ConfigOutlook['asked'], spec: ClusterSpec, level: number): void {
+function refuseFrozen({ before, after }: ConfigImpact['asked'], spec: ClusterSpec, level: number): void {
   const [changed, differs] = [before, spec].map((each) => {
     const verdict = checkSpecChange(each, after, level)
     return verdict.allowed ? [] : verdict.frozen

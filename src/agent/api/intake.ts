@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Hash } from '../../core/model/ids.ts'
-import { pieceBytesMax } from '../../core/model/limits.ts'
+import { chunkBytesMax } from '../../core/model/limits.ts'
 import type { Installations, Releases } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
-import type { ReleaseEvent } from './resources.ts'
+import { MusterError } from '../../errors/index.ts'
+import type { ReleaseEvent } from '../../api/resources.ts'
 
 /** Longest silence while a release is written. */
 const beatMs = 5_000
@@ -76,7 +76,7 @@ export class Intake {
     let bytes = 0
     for await (const part of request as AsyncIterable<Buffer>) {
       bytes += part.length
-      if (bytes > pieceBytesMax) throw damaged(piece, 'it is too long')
+      if (bytes > chunkBytesMax) throw damaged(piece, 'it is too long')
       parts.push(part)
     }
     const whole = Buffer.concat(parts)

@@ -3,7 +3,7 @@ import {
   newSecret,
   type OperatorKey,
   readOperatorKey,
-  signOrder,
+  signRequest,
   tokenPrimitives,
 } from '../../components/keys.ts'
 import { encodeCanonical } from '../../core/model/codec.ts'
@@ -23,8 +23,8 @@ import { formatToken, parseToken } from '../../core/token/text.ts'
 import type { TokenFormat } from '../../core/token/text.ts'
 import type { NetworkToken, TokenSummary } from '../../core/token/token.ts'
 import { summarize } from '../../core/token/token.ts'
-import { MusterError } from '../../errors.ts'
-import type { IdentityResource, MemberItem, OrderRequest, SpecResource } from './resources.ts'
+import { MusterError } from '../../errors/index.ts'
+import type { IdentityResource, MemberItem, SignedRequestBody, SpecResource } from '../../api/resources.ts'
 import { basesOf, type ReportedSettings } from './settings-request.ts'
 
 export type { OperatorKey } from '../../components/keys.ts'
@@ -82,11 +82,11 @@ export function newestSerial({ operatorSerial, ordered }: SpecResource): number 
 }
 
 /** An order for a new spec, signed with the key in a file. Throws ERR_OPERATOR_KEY, also for another cluster's key. */
-export async function specOrder(
+export async function specRequest(
   key: string | KeyFile,
   present: SpecResource,
   spec: ClusterSpec,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId } = present
   const statement: SpecStatement = {
     kind: 'spec',
@@ -106,34 +106,34 @@ export async function specOrder(
 }
 
 /** An order that a node keeps its key, valid for this start of its agent. Throws ERR_OPERATOR_KEY. */
-export function keepOrder(key: string | KeyFile, present: IdentityResource): Promise<OrderRequest> {
+export function keepRequest(key: string | KeyFile, present: IdentityResource): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId, nodeId, boot } = present
   const statement: KeepStatement = { kind: 'keep', networkId, epoch, clusterId, subject: nodeId, boot }
-  return signedOrder(key, present, statement)
+  return signedRequest(key, present, statement)
 }
 
 /** An order to remove a dead machine; void if the machine has come back since. Throws ERR_OPERATOR_KEY. */
-export function removeOrder(
+export function removeRequest(
   key: string | KeyFile,
   present: SpecResource,
   dead: Pick<MemberItem, 'nodeId' | 'incarnation'>,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId } = present
   const { nodeId: subject, incarnation } = dead
   const statement: RemoveStatement = { kind: 'remove', networkId, epoch, clusterId, subject, incarnation }
-  return signedOrder(key, present, statement)
+  return signedRequest(key, present, statement)
 }
 
 /** An order to found the cluster without these nodes. Throws ERR_OPERATOR_KEY. */
-export function withoutOrder(
+export function withoutRequest(
   key: string | KeyFile,
   present: SpecResource,
   without: readonly NodeId[],
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   // A later order replaces an earlier one. The clock of the operator's machine says which is later.
   const serial = Math.floor(Date.now() / 1_000)
   const statement: WithoutStatement = { kind: 'without', networkId: present.networkId, serial, without }
-  return signedOrder(key, present, statement)
+  return signedRequest(key, present, statement)
 }
 
 /** Who may sign orders, as the API says it. */
@@ -187,13 +187,13 @@ export class KeyFile {
  * Signs an order with an operator key, which must be one of those that may sign. Throws ERR_OPERATOR_KEY, ERR_PASSPHRASE.
  * @param key the path of a key without a passphrase, or a `KeyFile`
  */
-export async function signedOrder(
+export async function signedRequest(
   key: string | KeyFile,
   present: Operators,
   statement: Statement,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const { privateKeyText } = await keyFileOf(key).open(operatorsOf(present))
-  const signed: SignedStatement = { statement, ...signOrder(privateKeyText, statement) }
+  const signed: SignedStatement = { statement, ...signRequest(privateKeyText, statement) }
   return { signed: Buffer.from(encodeCanonical(signed)).toString('hex') }
 }
 
@@ -205,7 +205,7 @@ export async function signedSettings(
   present: Operators,
   request: SettingsRequest,
   reported: ReportedSettings,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const file = keyFileOf(key)
   const { privateKeyText, publicKey } = await file.open(operatorsOf(present))
   const bases = basesOf(reported, privateKeyText)
@@ -215,7 +215,7 @@ export async function signedSettings(
       detail: `the node reports ${request.serial - 1} earlier requests, which cannot be true`,
     })
   if (bases === undefined) await file.review(request, reported.settings, publicKey)
-  return signedOrder(file, present, bases === undefined ? request : { ...request, bases })
+  return signedRequest(file, present, bases === undefined ? request : { ...request, bases })
 }
 
 function keyFileOf(key: string | KeyFile): KeyFile {

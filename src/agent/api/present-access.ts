@@ -1,5 +1,5 @@
 import { tokenPrimitives } from '../../components/keys.ts'
-import { accessOf, accessSettingsOf, shownPass } from '../../core/model/access.ts'
+import { accessOf, accessSettingsOf, presentedTicket } from '../../core/model/access.ts'
 import { levelOf } from '../../core/model/level.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
@@ -8,8 +8,8 @@ import { fromHex } from '../../core/token/primitives.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
 import { pendingRequest } from './pending.ts'
-import type { AccessResource, TokenResource } from './resources.ts'
-import { apiVersion } from './resources.ts'
+import type { AccessResource, TokenResource } from '../../api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 
 /** Who may come into the cluster, and who waits outside. */
 export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): AccessResource {
@@ -76,6 +76,6 @@ export function presentToken(view: NodeView, token: NetworkToken): TokenResource
 /** The operator key for new machines: that of this node's token or, once that was removed, the one that admitted the members. */
 function tokenKeyOf({ chain, own }: NodeView, ofToken: string): string {
   const { operators = [] } = chain.newest ? accessOf(chain.newest.plan.body) : {}
-  const candidates = [ofToken, shownPass(own)?.pass.signer, ...operators]
+  const candidates = [ofToken, presentedTicket(own)?.pass.signer, ...operators]
   return candidates.find((key) => key !== undefined && operators.includes(key)) ?? ofToken
 }

@@ -7,8 +7,8 @@ import { rolloutOf, shownSystem } from '../../core/model/rollout.ts'
 import type { NodeView } from '../../core/node.ts'
 import { rolloutNews } from '../../core/status/rollout.ts'
 import { pendingRequest } from './pending.ts'
-import type { RolloutItem, RolloutResource } from './resources.ts'
-import { apiVersion } from './resources.ts'
+import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 
 /**
  * What is brought to all machines, and how far each one is.

@@ -26,9 +26,9 @@ import type {
   PlanSummary,
   SpecResource,
   StatusResource,
-} from './resources.ts'
+} from '../../api/resources.ts'
 import { pendingRequest } from './pending.ts'
-import { apiVersion } from './resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 
 // Pure functions that turn NodeView and NodeStatus into the resources of the API.
 

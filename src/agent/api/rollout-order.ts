@@ -3,17 +3,17 @@ import { isRunning } from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import type { KeyFile } from './operator.ts'
 import { signedSettings } from './operator.ts'
-import type { OrderRequest, RolloutResource } from './resources.ts'
+import type { SignedRequestBody, RolloutResource } from '../../api/resources.ts'
 
 // The operator's orders about a roll-out. An order always holds the whole wish, so each begins with the one before: who
 // sends a new image keeps the configuration that is rolled out, and the other way round.
 
 /** Signs what is to change in the newest order. Throws ERR_OPERATOR_KEY, ERR_PASSPHRASE. */
-export function rolloutOrder(
+export function rolloutRequest(
   key: KeyFile,
   present: RolloutResource,
   change: Partial<RolloutSettings>,
-): Promise<OrderRequest> {
+): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId, generation, serial, operators } = present
   const { image, config, pace, isPaused, without } = { ...present, ...change }
   return signedSettings(

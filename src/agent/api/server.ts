@@ -20,11 +20,11 @@ import type { NodeStatus } from '../../core/status/types.ts'
 import { why } from '../../core/status/why.ts'
 import type { Network, Distribution } from '../../core/ports.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
-import type { ErrorCode } from '../../errors.ts'
-import { errorText, MusterError } from '../../errors.ts'
+import type { ErrorCode } from '../../errors/index.ts'
+import { errorText, MusterError } from '../../errors/index.ts'
 import type { Agent } from '../agent.ts'
-import type { NodeKeeper } from '../nodes/keeper.ts'
-import type { ApiAddressKeeper } from '../api-address.ts'
+import type { NodeController } from '../nodes/controller.ts'
+import type { ApiAddressController } from '../api-address.ts'
 import { nodeStatus } from '../status.ts'
 import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
@@ -47,8 +47,8 @@ import type {
   ImageKeysResource,
   ReleasesRequest,
   SiteConfigResource,
-} from './resources.ts'
-import { apiVersion } from './resources.ts'
+} from '../../api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 
 /** The longest request is a signed spec, which is much smaller. */
 const bodyBytesMax = 256 * 1_024
@@ -85,9 +85,9 @@ export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
   readonly distribution: Pick<Distribution, 'kubeconfig'>
-  readonly keeper: Pick<NodeKeeper, 'own' | 'drains'>
+  readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
-  readonly apiAddress?: Pick<ApiAddressKeeper, 'address' | 'condition' | 'report'> | undefined
+  readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'take' | 'give'>
 }

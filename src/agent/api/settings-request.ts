@@ -1,4 +1,4 @@
-import { digest, signOrder } from '../../components/keys.ts'
+import { digest, signRequest } from '../../components/keys.ts'
 import { CodecError, decodeStrict } from '../../core/model/codec.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { basesMax } from '../../core/model/limits.ts'
@@ -36,7 +36,7 @@ export function basesOf(reported: ReportedSettings, privateKeyText: string): rea
   if (signed === undefined || !isSettingsRequest(signed.statement)) return undefined
   const { statement } = signed
   // Ed25519 is deterministic: this key made the signature if it makes the same one again.
-  const isOwn = Buffer.compare(signOrder(privateKeyText, statement).signature, signed.signature) === 0
+  const isOwn = Buffer.compare(signRequest(privateKeyText, statement).signature, signed.signature) === 0
   const isReported = statement.clusterId === clusterId && settingsDigest(statement, { digest }) === own
   if (!isOwn || !isReported || statement.bases === undefined) return undefined
   // The new request contains the pending one, so it applies wherever that does, and after it.

@@ -1,4 +1,4 @@
-import type { Logger } from '../../components.ts'
+import type { Logger } from '../../components/index.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
 import { mayLeave } from '../../core/node/departure.ts'
 import type { NodeView } from '../../core/node.ts'

@@ -1,14 +1,14 @@
-import { readConfigPiece, receiveConfig } from '../../components/config-release.ts'
+import { readConfigChunk, receiveConfig } from '../../components/config-release.ts'
 import type { SiteConfig, TrialEnd } from '../../components/site-config.ts'
 import type { Installations } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { Time } from './time.ts'
 
 // Where no image of muster runs, an order can still bring a configuration: the agent alone starts again with it, while
 // k3s and its pods run on. If the machine is not as healthy with it as before, the agent goes back by itself.
 
 /** What a configuration for the agent can break. */
-export interface AgentHealth {
+export interface ConfigHealth {
   /** Ids of the machines that are connected. */
   readonly peers: readonly string[]
   readonly k3sReady: boolean
@@ -17,7 +17,7 @@ export interface AgentHealth {
 /** What `configAlone` needs. */
 export interface ConfigAloneInit {
   readonly site: SiteConfig
-  readonly look: () => AgentHealth
+  readonly look: () => ConfigHealth
   /** Has the agent start again in this process. */
   readonly startAgain: () => void
 }
@@ -42,7 +42,7 @@ export function configAlone({ site, look, startAgain }: ConfigAloneInit): Instal
       await site.tryNext('', { peers: peers.join(','), k3sReady })
       startAgain()
     },
-    readPiece: (piece) => readConfigPiece(site, piece),
+    readPiece: (piece) => readConfigChunk(site, piece),
   }
 }
 
@@ -80,7 +80,7 @@ export async function judgeConfig(
 }
 
 /** What the agent had before and does not have now; empty: nothing. */
-function lackOf({ peers, k3sReady }: AgentHealth, before: Readonly<Record<string, unknown>>): string {
+function lackOf({ peers, k3sReady }: ConfigHealth, before: Readonly<Record<string, unknown>>): string {
   const known = String(before['peers'] ?? '')
     .split(',')
     .filter((id) => id !== '')

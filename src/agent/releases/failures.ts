@@ -1,6 +1,6 @@
 import type { Installed } from '../../core/ports.ts'
-import type { ErrorCode } from '../../errors.ts'
-import { MusterError } from '../../errors.ts'
+import type { ErrorCode } from '../../errors/index.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** They pass by themselves, or when somebody else is done. */
 const passing: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_READY', 'ERR_SLOT_BUSY']

@@ -1,4 +1,4 @@
-import { apiVersion } from '../../agent/api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 import { protocolVersion, version } from '../../version.ts'
 import { type Command, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'

@@ -1,9 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KeyFile } from '../../agent/api/operator.ts'
-import type { AccessResource, MemberList, OrderRequest, OrderResource } from '../../agent/api/resources.ts'
+import type {
+  AccessResource,
+  MemberList,
+  SignedRequestBody,
+  SignedRequestResource,
+} from '../../api/resources.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { sameData } from '../../core/model/same-data.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { agentFlags, type Flag, type Invocation } from '../command.ts'
 import { requireOperatorKey, signingFlags } from '../operator-key.ts'
@@ -33,7 +38,7 @@ export async function isTokenKey(key: KeyFile, { operators, tokenKey }: AccessRe
 
 /** Signs a pass for each member: newcomers follow only machines that the operator let in. */
 export async function admitMembers(invocation: Invocation, present: AccessResource): Promise<void> {
-  const { admitOrder } = await import('../../agent/api/admission.ts')
+  const { admitRequest } = await import('../../agent/api/admission.ts')
   const key = await requireOperatorKey(invocation)
   const { items } = await ask<MemberList>(invocation, '/v1/members')
   const members = items.filter(
@@ -47,17 +52,17 @@ export async function admitMembers(invocation: Invocation, present: AccessResour
     )
   )
     await confirm(invocation)
-  for (const { nodeId } of members) await post(invocation, await admitOrder(key, present, nodeId))
+  for (const { nodeId } of members) await post(invocation, await admitRequest(key, present, nodeId))
 }
 
-export async function post(invocation: Invocation, body: OrderRequest): Promise<OrderResource> {
-  const { callAgent } = await import('../../agent/api/client.ts')
+export async function post(invocation: Invocation, body: SignedRequestBody): Promise<SignedRequestResource> {
+  const { callAgent } = await import('../../api/call.ts')
   const { signal } = invocation
-  return callAgent<OrderResource>(socketOf(invocation), 'POST', '/v1/order', body, { signal })
+  return callAgent<SignedRequestResource>(socketOf(invocation), 'POST', '/v1/order', body, { signal })
 }
 
 /** A change of the access settings, and what to print once it is in force. */
-export interface AccessChange {
+export interface AccessEdit {
   readonly settings: Partial<AccessSettings>
   /** The new secret whose digest `settings` has, in hexadecimal. */
   readonly secret?: string
@@ -69,10 +74,10 @@ export async function changeAccess(
   invocation: Invocation,
   key: KeyFile,
   present: AccessResource,
-  { settings, secret, done }: AccessChange,
+  { settings, secret, done }: AccessEdit,
 ): Promise<void> {
-  const { accessOrder } = await import('../../agent/api/admission.ts')
-  const request = await accessOrder(key, present, settings)
+  const { accessRequest } = await import('../../agent/api/admission.ts')
+  const request = await accessRequest(key, present, settings)
   await post(invocation, secret === undefined ? request : { ...request, secret })
   const after = await poll(invocation, ({ applied }) => applied > present.serial)
   const isIn = (reported: AccessSettings | undefined): boolean =>

@@ -1,9 +1,9 @@
-import type { AccessResource } from '../../agent/api/resources.ts'
+import type { AccessResource } from '../../api/resources.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { whyOutside } from '../../core/status/admission.ts'
 import { formatAge } from '../../core/status/phrases.ts'
-import { formatTable, type TableView } from '../../table.ts'
+import { formatTable, type TableView } from '../../terminal/table.ts'
 
 const admissions: Readonly<Record<AccessResource['admission'], string>> = {
   open: 'every machine that has the token',

@@ -1,15 +1,15 @@
-import type { AccessResource, MemberList, TokenResource } from '../../agent/api/resources.ts'
+import type { AccessResource, MemberList, TokenResource } from '../../api/resources.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import { addressesIn } from '../../core/node/blocked-addresses.ts'
-import { MusterError } from '../../errors.ts'
-import { readSavedText } from '../../saved-text.ts'
+import { MusterError } from '../../errors/index.ts'
+import { readSavedText } from '../../system/saved-text.ts'
 import { ask } from '../agent-access.ts'
 import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { requireOperatorKey } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { confirm, show, showNodes } from '../review.ts'
-import { tellExposure } from '../tell-exposure.ts'
+import { reportExposure } from '../tell-exposure.ts'
 import { admitMembers, begin, changeAccess, isTokenKey, orderFlags, poll, post } from './access-requests.ts'
 import { accessText } from './access-text.ts'
 import { operatorKeyCommands } from './operator-keys.ts'
@@ -39,7 +39,7 @@ lists those that wait). Compare the fingerprint: anybody with the token can have
     flags: orderFlags,
     examples: ['muster admit 12ab-34cd-56ef-7890 --key muster-operator.key'],
     run: async (invocation) => {
-      const { admitOrder, fingerprint } = await import('../../agent/api/admission.ts')
+      const { admitRequest, fingerprint } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       // Check all names before anybody is let in.
       const subjects = invocation.words.map((wanted) =>
@@ -49,7 +49,7 @@ lists those that wait). Compare the fingerprint: anybody with the token can have
         await confirm(invocation)
       const { stderr } = invocation.terminal
       for (const [index, subject] of subjects.entries()) {
-        await post(invocation, await admitOrder(key, present, subject))
+        await post(invocation, await admitRequest(key, present, subject))
         stderr.write(`${invocation.words[index]} may come in\n`)
       }
       if (!(await isTokenKey(key, present)))
@@ -73,7 +73,7 @@ their keys. A stolen machine knows the token, and perhaps a voucher: unless you 
     },
     examples: ['muster ban edge-3 --key muster-operator.key'],
     run: async (invocation) => {
-      const { banOrder, fingerprint } = await import('../../agent/api/admission.ts')
+      const { banRequest, fingerprint } = await import('../../agent/api/admission.ts')
       const { key, present } = await begin(invocation)
       const { items } = await ask<MemberList>(invocation, '/v1/members')
       const subjects = invocation.words.map(
@@ -86,7 +86,7 @@ their keys. A stolen machine knows the token, and perhaps a voucher: unless you 
         subjects.map((id) => [id, addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])]),
       )
       show(invocation, 'It blocks:', Object.values(addresses).flat())
-      await post(invocation, await banOrder(key, present, addresses, invocation.flags.isSet('force')))
+      await post(invocation, await banRequest(key, present, addresses, invocation.flags.isSet('force')))
       const { stderr } = invocation.terminal
       const after = await poll(invocation, ({ banned }) =>
         subjects.every((id) => banned.some(({ nodeId }) => nodeId === id)),
@@ -218,7 +218,7 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   const machines = wholeNumber('machines', flags.text('machines') ?? '', 1, 4_096)
   const until = dateOf(flags.text('until') ?? '')
   const file = flags.text('token-file')
-  if (file !== undefined && file !== '-') tellExposure(terminal, file, 'use the token in it')
+  if (file !== undefined && file !== '-') reportExposure(terminal, file, 'use the token in it')
   const { voucherFor } = await import('../../agent/api/admission.ts')
   const site =
     file === undefined

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { DrainRequest, DrainResource, LeaveRequest, OrderResource } from '../../agent/api/resources.ts'
-import { type ExitCode, errorText } from '../../errors.ts'
+import type { DrainRequest, DrainResource, LeaveRequest, SignedRequestResource } from '../../api/resources.ts'
+import { type ExitCode, errorText } from '../../errors/index.ts'
 import { rootOf, socketOf } from '../agent-access.ts'
 import { durationMs } from '../arguments.ts'
 import type { Flag, Invocation } from '../command.ts'
@@ -35,7 +35,7 @@ export async function leaveDrained(invocation: Invocation, isAwaited: boolean): 
   const body: LeaveRequest = { cancel: false, ...(drainMs === undefined ? {} : { drainMs }) }
   let said = ''
   while (!signal.aborted) {
-    const { reason, message } = await post<OrderResource>(invocation, '/v1/leave', body, signal)
+    const { reason, message } = await post<SignedRequestResource>(invocation, '/v1/leave', body, signal)
     if (message !== said) terminal.stderr.write(`${message}\n`)
     said = message
     if (reason !== 'Draining' || !isAwaited) return
@@ -99,6 +99,6 @@ async function post<T>(
   body: LeaveRequest | DrainRequest,
   signal?: AbortSignal,
 ): Promise<T> {
-  const { callAgent } = await import('../../agent/api/client.ts')
+  const { callAgent } = await import('../../api/call.ts')
   return callAgent<T>(socketOf(invocation), 'POST', path, body, signal === undefined ? {} : { signal })
 }

@@ -5,8 +5,8 @@ import type {
   MemberList,
   PeerList,
   PlanResource,
-} from '../../agent/api/resources.ts'
-import { formatTable } from '../../table.ts'
+} from '../../api/resources.ts'
+import { formatTable } from '../../terminal/table.ts'
 import { ask } from '../agent-access.ts'
 import { agentFlags, type Command, outputFlag } from '../command.ts'
 import { formatOf, printList, printResource } from '../render.ts'

@@ -1,5 +1,5 @@
 import type { OperatorKey } from '../../agent/api/operator.ts'
-import { apiVersion } from '../../agent/api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 import { usage } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { newPassphraseOf, passphraseFlag, passphraseOf } from '../operator-key.ts'

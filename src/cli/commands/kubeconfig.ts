@@ -1,11 +1,6 @@
 import { X509Certificate } from 'node:crypto'
-import type {
-  KubeconfigResource,
-  PlanResource,
-  SpecResource,
-  StatusResource,
-} from '../../agent/api/resources.ts'
-import { MusterError } from '../../errors.ts'
+import type { KubeconfigResource, PlanResource, SpecResource, StatusResource } from '../../api/resources.ts'
+import { MusterError } from '../../errors/index.ts'
 import { ask } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'

@@ -1,6 +1,6 @@
-import type { ExitCode } from '../../errors.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import type { Lab } from '../../lab/lab.ts'
-import { plainText } from '../../log-line.ts'
+import { plainText } from '../../terminal/log-line.ts'
 import { wholeNumber } from '../arguments.ts'
 import type { Command, Flag, Invocation, Positional } from '../command.ts'
 import { labOf } from './lab.ts'

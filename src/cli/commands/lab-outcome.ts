@@ -1,6 +1,6 @@
-import { type ExitCode, MusterError } from '../../errors.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import type { GoalReport } from '../../lab/observe.ts'
-import { plainText } from '../../log-line.ts'
+import { plainText } from '../../terminal/log-line.ts'
 import { usage } from '../arguments.ts'
 import type { Flag, Invocation } from '../command.ts'
 
@@ -10,7 +10,7 @@ export const labNameFlag: Readonly<Record<'name', Flag>> = {
 }
 
 /** The result of waiting for the hosts or machines of a lab, and what to print about it. */
-export interface Outcome extends GoalReport {
+export interface LabOutcome extends GoalReport {
   readonly goal: string
   readonly elapsedMs: number
   readonly timeoutMs: number
@@ -30,7 +30,7 @@ export function refuseBesideConfig({ flags }: Invocation, names: readonly string
 }
 
 /** Prints how to go on. Throws ERR_NOT_READY or ERR_TIMEOUT if the goal was not reached. */
-export function tellOutcome({ terminal, signal, flags }: Invocation, outcome: Outcome): ExitCode {
+export function reportOutcome({ terminal, signal, flags }: Invocation, outcome: LabOutcome): ExitCode {
   const seconds = (outcome.elapsedMs / 1_000).toFixed(1)
   if (outcome.reached) {
     const lines = outcome.hints().map(([what, command]) => `  ${what.padEnd(36)} ${command}\n`)

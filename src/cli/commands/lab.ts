@@ -1,22 +1,22 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { apiVersion } from '../../agent/api/resources.ts'
-import type { ExitCode } from '../../errors.ts'
+import { apiVersion } from '../../api/resources.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import type { NetworkMode } from '../../lab/addresses.ts'
 import type { Admission } from '../../core/model/access.ts'
 import type { Lab } from '../../lab/lab.ts'
 import type { LabGoal } from '../../lab/observe.ts'
 import type { LabOptions } from '../../lab/up.ts'
-import { Redraw } from '../../redraw.ts'
-import { formatTable } from '../../table.ts'
+import { Redraw } from '../../terminal/redraw.ts'
+import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, resourceText } from '../render.ts'
 import { labHints } from './lab-hints.ts'
-import { labNameFlag, refuseBesideConfig, tellOutcome } from './lab-outcome.ts'
+import { labNameFlag, refuseBesideConfig, reportOutcome } from './lab-outcome.ts'
 
 /** The lab that `--name` names. Throws ERR_LAB_ABSENT. */
 export async function labOf({ flags }: Invocation): Promise<Lab> {
@@ -202,7 +202,7 @@ async function waitAndTell(invocation: Invocation, lab: Lab, goal: LabGoal): Pro
     signal,
     onLook: (hosts, elapsedMs) => view.show(hosts, elapsedMs),
   })
-  return tellOutcome(invocation, {
+  return reportOutcome(invocation, {
     ...result,
     goal,
     timeoutMs,

@@ -1,5 +1,5 @@
-import type { LeaveRequest, OrderResource, StatusResource } from '../../agent/api/resources.ts'
-import type { ExitCode } from '../../errors.ts'
+import type { LeaveRequest, SignedRequestResource, StatusResource } from '../../api/resources.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { ask, socketOf } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
 import { leaveDrained } from './draining.ts'
@@ -38,9 +38,14 @@ export class Goodbye {
     if (!this.#isOurs) return
     const { stderr } = this.#invocation.terminal
     try {
-      const { callAgent } = await import('../../agent/api/client.ts')
+      const { callAgent } = await import('../../api/call.ts')
       const body: LeaveRequest = { cancel: true }
-      const answer = await callAgent<OrderResource>(socketOf(this.#invocation), 'POST', '/v1/leave', body)
+      const answer = await callAgent<SignedRequestResource>(
+        socketOf(this.#invocation),
+        'POST',
+        '/v1/leave',
+        body,
+      )
       stderr.write(`the leave request is cancelled: ${answer.message}\n`)
     } catch (error) {
       stderr.write(

@@ -1,10 +1,10 @@
-import { apiVersion } from '../../agent/api/resources.ts'
-import type { ExitCode } from '../../errors.ts'
-import { MusterError } from '../../errors.ts'
+import { apiVersion } from '../../api/resources.ts'
+import type { ExitCode } from '../../errors/index.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { Machine } from '../../os/boot/machine.ts'
 import type { StageProblem } from '../../os/boot/stage-report.ts'
 import { formatAge } from '../../core/status/phrases.ts'
-import { formatTable } from '../../table.ts'
+import { formatTable } from '../../terminal/table.ts'
 import { usage } from '../arguments.ts'
 import { rootOf, socketPathOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
@@ -117,7 +117,7 @@ async function apply(invocation: Invocation): Promise<ExitCode> {
  * machine restarts now: then nothing else may be done. After a failure, which is printed, the boot goes on.
  */
 async function restartsAtOnce(machine: Machine): Promise<boolean> {
-  const { errorText } = await import('../../errors.ts')
+  const { errorText } = await import('../../errors/index.ts')
   const { beginBoot } = await import('../../os/install/running.ts')
   try {
     const { restart, notes } = await beginBoot(machine.root)

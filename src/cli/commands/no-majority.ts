@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../agent/api/resources.ts'
+import type { StatusResource } from '../../api/resources.ts'
 import { ask } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
 

@@ -2,13 +2,13 @@ import type {
   IdentityResource,
   LeaveRequest,
   MemberList,
-  OrderResource,
+  SignedRequestResource,
   SpecResource,
   StartRequest,
-} from '../../agent/api/resources.ts'
+} from '../../api/resources.ts'
 import type { KeyFile } from '../../agent/api/operator.ts'
 import { formatAge } from '../../core/status/phrases.ts'
-import type { MusterError } from '../../errors.ts'
+import type { MusterError } from '../../errors/index.ts'
 import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'
@@ -86,8 +86,8 @@ is still there much later. Signed with the operator key.`,
         { name: invocation.words[0] ?? '', nodeId: dead.nodeId },
       ])
       const answer = await signed(invocation, async (key) => {
-        const { removeOrder } = await import('../../agent/api/operator.ts')
-        return removeOrder(key, present, dead)
+        const { removeRequest } = await import('../../agent/api/operator.ts')
+        return removeRequest(key, present, dead)
       })
       const lacking = await noMajorityText(invocation)
       if (lacking !== undefined) return void invocation.terminal.stderr.write(`${lacking}\n`)
@@ -125,8 +125,8 @@ with the operator key; if the token has none, root on this machine decides.`,
         present.operatorKey === 'none'
           ? await post(invocation, '/v1/identity/keep', {})
           : await signed(invocation, async (key) => {
-              const { keepOrder } = await import('../../agent/api/operator.ts')
-              return keepOrder(key, present)
+              const { keepRequest } = await import('../../agent/api/operator.ts')
+              return keepRequest(key, present)
             })
       invocation.terminal.stderr.write(`${answer.message}\n`)
     },
@@ -159,8 +159,8 @@ none, root decides.`,
         present.operatorKey === 'none'
           ? await post(invocation, '/v1/start', { without: ids } satisfies StartRequest)
           : await signed(invocation, async (key) => {
-              const { withoutOrder } = await import('../../agent/api/operator.ts')
-              return withoutOrder(key, present, ids)
+              const { withoutRequest } = await import('../../agent/api/operator.ts')
+              return withoutRequest(key, present, ids)
             })
       invocation.terminal.stderr.write(`${answer.message}\n`)
     },
@@ -201,12 +201,12 @@ function unheard(text: string): MusterError {
 async function signed(
   invocation: Invocation,
   make: (key: KeyFile) => Promise<object>,
-): Promise<OrderResource> {
+): Promise<SignedRequestResource> {
   return post(invocation, '/v1/order', await make(await requireOperatorKey(invocation)))
 }
 
-async function post(invocation: Invocation, path: string, body: object): Promise<OrderResource> {
-  const { callAgent } = await import('../../agent/api/client.ts')
+async function post(invocation: Invocation, path: string, body: object): Promise<SignedRequestResource> {
+  const { callAgent } = await import('../../api/call.ts')
   const { signal } = invocation
-  return callAgent<OrderResource>(socketOf(invocation), 'POST', path, body, { signal })
+  return callAgent<SignedRequestResource>(socketOf(invocation), 'POST', path, body, { signal })
 }

@@ -1,5 +1,5 @@
-import type { AccessResource } from '../../agent/api/resources.ts'
-import { MusterError } from '../../errors.ts'
+import type { AccessResource } from '../../api/resources.ts'
+import { MusterError } from '../../errors/index.ts'
 import { usage } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { admitMembers, begin, changeAccess, orderFlags } from './access-requests.ts'

@@ -1,4 +1,4 @@
-import type { ExitCode } from '../../errors.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import type * as changes from '../rollout/change.ts'

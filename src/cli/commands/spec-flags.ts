@@ -1,5 +1,5 @@
 import { dataPathOf, flagValueFault, secretFlagAdvice } from '../../config/index.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { persistentPaths, systemPaths } from '../../os/model/layout.ts'
 import type { SpecChange } from '../spec-changes.ts'
 

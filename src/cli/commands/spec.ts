@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   apiVersion,
-  type OrderRequest,
-  type OrderResource,
+  type SignedRequestBody,
+  type SignedRequestResource,
   type SpecResource,
-} from '../../agent/api/resources.ts'
+} from '../../api/resources.ts'
 import { CodecError } from '../../core/model/codec.ts'
 import type { ClusterSpec } from '../../core/model/spec.ts'
 import { specCodec } from '../../core/model/wire.ts'
-import { MusterError } from '../../errors.ts'
-import { readGivenBytes, textOfBytes } from '../../saved-text.ts'
-import { formatTable } from '../../table.ts'
+import { MusterError } from '../../errors/index.ts'
+import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
+import { formatTable } from '../../terminal/table.ts'
 import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
@@ -115,7 +115,7 @@ async function order(
   wish: (spec: ClusterSpec, serial: number) => ClusterSpec | Promise<ClusterSpec>,
 ): Promise<void> {
   const { flags, terminal } = invocation
-  const { newestSerial, specOrder } = await import('../../agent/api/operator.ts')
+  const { newestSerial, specRequest } = await import('../../agent/api/operator.ts')
   const { refuseFlagValues, withoutFlagSecrets } = await import('./spec-flags.ts')
   const { checkSpecChange } = await import('../../core/planner/spec-change.ts')
   const key = await operatorKeyOf(invocation)
@@ -142,7 +142,7 @@ async function order(
         `warning: controlPlane ${wanted.controlPlane} gives ${wanted.controlPlane - 1}: etcd needs an odd number\n`,
       )
     if (!isToSend || key === undefined) return
-    const outcome = await send(invocation, present, await specOrder(key, present, wanted), (spec) => {
+    const outcome = await send(invocation, present, await specRequest(key, present, wanted), (spec) => {
       const lacking = specChanges(spec, wanted).map((one) => one.key)
       return !changes.some((one) => lacking.includes(one.key))
     })
@@ -177,15 +177,15 @@ async function warnOfFlags({ terminal }: Invocation, changes: readonly SpecChang
 async function send(
   invocation: Invocation,
   before: SpecResource,
-  body: OrderRequest,
+  body: SignedRequestBody,
   isIn: (spec: ClusterSpec) => boolean,
 ): Promise<string | undefined> {
   const { signal } = invocation
-  const { callAgent } = await import('../../agent/api/client.ts')
+  const { callAgent } = await import('../../api/call.ts')
   const { newestSerial } = await import('../../agent/api/operator.ts')
   const serial = newestSerial(before) + 1
   try {
-    await callAgent<OrderResource>(socketOf(invocation), 'POST', '/v1/order', body, { signal })
+    await callAgent<SignedRequestResource>(socketOf(invocation), 'POST', '/v1/order', body, { signal })
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'ERR_ORDER_REFUSED')) throw error
     if (newestSerial(await ask<SpecResource>(invocation, '/v1/spec')) < serial) throw error

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StatusResource, WhyResource } from '../../agent/api/resources.ts'
-import { type ExitCode, MusterError } from '../../errors.ts'
+import type { StatusResource, WhyResource } from '../../api/resources.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { ask, socketOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource, resourceText } from '../render.ts'
-import { Redraw } from '../../redraw.ts'
-import { folded } from '../../table.ts'
+import { Redraw } from '../../terminal/redraw.ts'
+import { folded } from '../../terminal/table.ts'
 import { statusText } from '../resources.ts'
 
 export const statusCommands: readonly Command[] = [
@@ -52,7 +52,7 @@ function textOf(invocation: Invocation, status: StatusResource): Promise<string>
 /** Shows every change until it is interrupted, with ages that go on. If the agent stops, waits until it is back. */
 async function watch(invocation: Invocation): Promise<ExitCode> {
   const { signal, terminal } = invocation
-  const { watchAgent } = await import('../../agent/api/client.ts')
+  const { watchAgent } = await import('../../api/call.ts')
   const isData = formatOf(invocation) === 'json'
   const isScreen = terminal.stdout.isTTY === true && !isData
   const screen = new Redraw(terminal.stdout)

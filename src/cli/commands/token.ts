@@ -1,14 +1,14 @@
 import { rmSync } from 'node:fs'
-import { apiVersion } from '../../agent/api/resources.ts'
-import type { Fault } from '../../config/index.ts'
+import { apiVersion } from '../../api/resources.ts'
+import type { RuleViolation } from '../../config/index.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import type { BootstrapSetting } from '../../core/model/spec.ts'
 import { describeBootstrap } from '../../core/model/spec.ts'
-import { readGivenBytes, textOfBytes } from '../../saved-text.ts'
+import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type FlagValues, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
-import { tellExposure } from '../tell-exposure.ts'
+import { reportExposure } from '../tell-exposure.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 
 export const tokenCommands: readonly Command[] = [
@@ -108,7 +108,7 @@ async function newToken(invocation: Invocation): Promise<void> {
 async function checkAddresses(addresses: string, { stderr }: Invocation['terminal']): Promise<void> {
   const { overlayFaults } = await import('../../config/index.ts')
   const { k3s } = (await import('../../core/model/spec.ts')).defaultSpec
-  const told = ({ message, suggestion = '' }: Fault): string =>
+  const told = ({ message, suggestion = '' }: RuleViolation): string =>
     `--addresses ${addresses}: ${message}. ${suggestion}`.trim()
   // The configuration can change the networks of pods and services: an overlap with the defaults is only a warning.
   const error = overlayFaults(addresses, '', { ...k3s, clusterCidr: '', serviceCidr: '' }).find(
@@ -123,7 +123,7 @@ async function inspect(invocation: Invocation): Promise<void> {
   const { inspectToken } = await import('../../agent/api/operator.ts')
   const file = flags.text('file')
   const summary = inspectToken(await tokenText(words[0], file, terminal.stdin))
-  if (file !== undefined) tellExposure(terminal, file, 'use the token in it')
+  if (file !== undefined) reportExposure(terminal, file, 'use the token in it')
   const resource = { apiVersion, kind: 'Token', ...summary } as const
   await printResource(terminal, formatOf(invocation), resource, () => {
     const facts: readonly (readonly [string, string])[] = [

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import type { ExitCode } from '../../errors.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import type { VmLab } from '../../lab/vm/vm-lab.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import type { Command, Flag, Invocation, Positional } from '../command.ts'

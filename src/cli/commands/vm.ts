@@ -1,15 +1,15 @@
-import { apiVersion } from '../../agent/api/resources.ts'
-import type { ExitCode } from '../../errors.ts'
+import { apiVersion } from '../../api/resources.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import type { VmNetworkMode } from '../../lab/vm/addresses.ts'
 import type { VmGoal } from '../../lab/vm/observe.ts'
 import type { VmOptions } from '../../lab/vm/up.ts'
 import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
-import { formatTable } from '../../table.ts'
+import { formatTable } from '../../terminal/table.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { formatOf, printResource } from '../render.ts'
-import { labNameFlag, refuseBesideConfig, spelledCommand, tellOutcome } from './lab-outcome.ts'
+import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
 
 /** The lab that `--name` names. Throws ERR_VM_ABSENT. */
 export async function vmLabOf({ flags }: Invocation): Promise<VmLab> {
@@ -183,7 +183,7 @@ async function waitAndTell(invocation: Invocation, lab: VmLab, goal: VmGoal): Pr
     signal,
     onLook: (machines, elapsedMs) => view.show(machines, elapsedMs),
   })
-  return tellOutcome(invocation, {
+  return reportOutcome(invocation, {
     ...result,
     goal,
     timeoutMs,

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { StatusResource } from '../../agent/api/resources.ts'
-import { type ExitCode, MusterError } from '../../errors.ts'
+import type { StatusResource } from '../../api/resources.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { ask } from '../agent-access.ts'
 import { didYouMean, durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation } from '../command.ts'

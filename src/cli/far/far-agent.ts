@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { Duplex, type Readable } from 'node:stream'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { FarMachine, Invocation } from '../command.ts'
 import type { Destination } from './destination.ts'
 import { relayCommand, relayGreeting } from './scripts.ts'
@@ -12,7 +12,7 @@ interface Link {
 }
 
 /** The API of an agent on another machine, through one connection of ssh for all requests of a command. */
-export class FarAgent implements FarMachine {
+export class RemoteAgent implements FarMachine {
   readonly path: string
   readonly sshArguments: readonly string[]
   readonly #destination: Destination

@@ -1,6 +1,6 @@
 import { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { Invocation } from '../command.ts'
 import type { Destination } from './destination.ts'
 import { rootCommand } from './scripts.ts'

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
-import type { ExitCode } from '../../errors.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { usage } from '../arguments.ts'
 import { type Invocation, subjectOf } from '../command.ts'
 import { type Destination, readDestination } from './destination.ts'
-import { FarAgent } from './far-agent.ts'
+import { RemoteAgent } from './far-agent.ts'
 import { musterCommand } from './scripts.ts'
 import { Ssh } from './ssh.ts'
 
@@ -15,7 +15,7 @@ const fileFlags = ['key', 'config'] as const
  * keys and files stay on this computer; one about the machine runs there.
  * @param argv the command line without `--host`
  */
-export async function runFar(
+export async function runRemote(
   host: string,
   invocation: Invocation,
   argv: readonly string[],
@@ -25,7 +25,7 @@ export async function runFar(
   if (subjectOf(command, flags) === 'machine') return runThere(destination, invocation, argv)
   const root = flags.text('root')
   const socket = flags.text('socket') ?? (root === undefined ? '' : join(root, '/run/muster/agent.sock'))
-  const farAgent = new FarAgent(destination, socket, invocation)
+  const farAgent = new RemoteAgent(destination, socket, invocation)
   try {
     return (await command.run({ ...invocation, farAgent })) ?? 0
   } catch (error) {

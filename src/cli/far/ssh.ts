@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, type StdioOptions } from 'node:child_process'
 import type { Readable } from 'node:stream'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { Invocation } from '../command.ts'
 import type { Destination } from './destination.ts'
 import { farCodes } from './scripts.ts'

@@ -1,15 +1,15 @@
-import type { ConfigOutlook } from '../../agent/api/config-order.ts'
+import type { ConfigImpact } from '../../agent/api/config-order.ts'
 import {
   apiVersion,
   type RolloutItem,
   type RolloutResource,
   type SiteConfigResource,
   type SpecResource,
-} from '../../agent/api/resources.ts'
+} from '../../api/resources.ts'
 import { type SiteChange, withoutSecrets } from '../../config/index.ts'
 import { rolloutOf } from '../../core/model/rollout.ts'
-import { type ExitCode, MusterError } from '../../errors.ts'
-import { formatTable, type TableView } from '../../table.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
+import { formatTable, type TableView } from '../../terminal/table.ts'
 import { ask, socketOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
@@ -95,7 +95,7 @@ interface ConfigPreview {
 }
 
 function previewOf(
-  { changes, asked, restartsMachines, restartsAgents }: ConfigOutlook,
+  { changes, asked, restartsMachines, restartsAgents }: ConfigImpact,
   { spec }: Pick<SpecResource, 'spec'>,
   { items }: RolloutResource,
   without: readonly string[],

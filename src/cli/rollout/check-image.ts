@@ -1,15 +1,15 @@
-import type { RolloutItem, RolloutResource } from '../../agent/api/resources.ts'
+import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
-import { refuseSkew } from '../../core/node/rollout-orders.ts'
+import { refuseSkew } from '../../core/node/rollout-requests.ts'
 import { listed } from '../../core/status/phrases.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { SiteImage } from '../../os/install/site-image.ts'
 import type { Architecture } from '../../os/model/manifest.ts'
 import { compareVersions } from '../../os/model/version.ts'
 
 /** What a site has to know of an image before it is ordered. */
-export interface ImageFacts extends Pick<SiteImage, 'architecture' | 'rootBytes'> {
+export interface ImageSummary extends Pick<SiteImage, 'architecture' | 'rootBytes'> {
   readonly release: Pick<Release, 'id' | 'version' | 'k3sVersion'>
 }
 
@@ -20,7 +20,7 @@ const architectures: Readonly<Record<string, Architecture>> = { x64: 'x86_64', a
  * do not count. Throws ERR_SITE_SKEW, ERR_SITE_ARCHITECTURE, ERR_SITE_NEWER, ERR_SITE_ROOM.
  */
 export function checkImage(
-  { release, architecture, rootBytes }: ImageFacts,
+  { release, architecture, rootBytes }: ImageSummary,
   { items }: Pick<RolloutResource, 'items'>,
   without: readonly NodeId[],
 ): void {

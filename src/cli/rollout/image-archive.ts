@@ -1,4 +1,4 @@
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { headOf, paddingOf, tarBytes, tarEnd } from '../../os/image/tar.ts'
 import { imageFiles } from '../../os/model/layout.ts'
 import type { ImageManifest } from '../../os/model/manifest.ts'

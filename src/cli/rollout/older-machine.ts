@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
 import type { Invocation } from '../command.ts'
 import type { Destination } from '../far/destination.ts'

@@ -1,13 +1,13 @@
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { MemberItem, MemberList, StatusResource } from '../../agent/api/resources.ts'
+import type { MemberItem, MemberList, StatusResource } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
-import type { Pace } from '../../core/model/rollout.ts'
+import type { RolloutStrategy } from '../../core/model/rollout.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
-import { awaitedServers, isOpen } from '../../core/planner/outlook.ts'
+import { awaitedServers, isOpen } from '../../core/planner/schedule.ts'
 import { are, listed } from '../../core/status/phrases.ts'
 import { clockText } from '../../core/status/rollout.ts'
-import { type ExitCode, MusterError } from '../../errors.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import type { ImageSource } from '../../os/ports.ts'
 import { ask } from '../agent-access.ts'
 import type { Flag, Invocation } from '../command.ts'
@@ -33,7 +33,7 @@ export const sshKeyFlag: Readonly<Record<'ssh-key', Flag>> = {
 /** What the machines are to run, and how fast. */
 export interface OlderSiteOrder {
   readonly image: { readonly source: ImageSource }
-  readonly change: { readonly pace: Pace; readonly without: readonly NodeId[] }
+  readonly change: { readonly pace: RolloutStrategy; readonly without: readonly NodeId[] }
 }
 
 /** Times in milliseconds. */

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KeyFile } from '../../agent/api/operator.ts'
-import type { OrderResource, RolloutResource } from '../../agent/api/resources.ts'
+import type { SignedRequestResource, RolloutResource } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { ask, requireOperator, socketOf } from '../agent-access.ts'
 import { didYouMean, usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
@@ -47,14 +47,14 @@ export async function giveOrder(
   present: RolloutResource,
   change: Partial<RolloutSettings>,
 ): Promise<GivenOrder> {
-  const { rolloutOrder } = await import('../../agent/api/rollout-order.ts')
-  const { callAgent } = await import('../../agent/api/client.ts')
+  const { rolloutRequest } = await import('../../agent/api/rollout-order.ts')
+  const { callAgent } = await import('../../api/call.ts')
   const { image, config } = { ...present, ...change }
   const order: GivenOrder = { serial: present.serial + 1, image, config }
-  const body = await rolloutOrder(key, present, change)
+  const body = await rolloutRequest(key, present, change)
   try {
     // ^C comes before it or after it: nobody has to wonder whether the order was given.
-    await callAgent<OrderResource>(socketOf(invocation), 'POST', '/v1/order', body)
+    await callAgent<SignedRequestResource>(socketOf(invocation), 'POST', '/v1/order', body)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ERR_ORDER_REFUSED')
       refuseReplaced(order, await askRollout(invocation))

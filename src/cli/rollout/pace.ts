@@ -1,5 +1,5 @@
 import { membersMax, textBytesMax } from '../../core/model/limits.ts'
-import type { Pace } from '../../core/model/rollout.ts'
+import type { RolloutStrategy } from '../../core/model/rollout.ts'
 import { clockText } from '../../core/status/rollout.ts'
 import { usage } from '../arguments.ts'
 import type { FlagValues } from '../command.ts'
@@ -14,9 +14,9 @@ const minutesOfDay = 1_440
  */
 export function paceOf(
   flags: FlagValues,
-  before: Pace,
+  before: RolloutStrategy,
   offset: number = new Date().getTimezoneOffset(),
-): Pace {
+): RolloutStrategy {
   const [workers, window, check] = [flags.text('max-unavailable'), flags.text('window'), flags.text('check')]
   if (check !== undefined && (/[\r\n]/.test(check) || check.length > textBytesMax))
     throw usage(
@@ -30,7 +30,7 @@ export function paceOf(
   }
 }
 
-function readWorkers(text: string): Pick<Pace, 'workers' | 'isShare'> {
+function readWorkers(text: string): Pick<RolloutStrategy, 'workers' | 'isShare'> {
   const [, digits = '', percent = ''] = /^(\d{1,4})(%?)$/.exec(text) ?? []
   const [workers, isShare] = [Number(digits), percent === '%']
   if (workers < 1 || workers > (isShare ? 100 : membersMax))
@@ -41,7 +41,7 @@ function readWorkers(text: string): Pick<Pace, 'workers' | 'isShare'> {
 }
 
 /** The plan has the times in UTC: it is the same for machines and operators in all time zones. */
-function readWindow(text: string, offset: number): Pace['window'] {
+function readWindow(text: string, offset: number): RolloutStrategy['window'] {
   if (text === 'always') return null
   const [from, until] = text.split('-').map(minuteOf)
   if (text.split('-').length !== 2 || from === undefined || until === undefined || from === until)
@@ -63,7 +63,7 @@ function shifted(minute: number, by: number): number {
  * The pace in words, for example `one worker at a time, from 22:00 to 04:00 UTC`. Where the clock of this computer differs
  * from UTC, its times stand beside.
  */
-export function paceText(pace: Pace, offset: number = new Date().getTimezoneOffset()): string {
+export function paceText(pace: RolloutStrategy, offset: number = new Date().getTimezoneOffset()): string {
   const { workers, isShare, window } = pace
   const count = isShare
     ? `up to ${workers} % of the workers at once`

@@ -1,8 +1,8 @@
-import type { RolloutItem, RolloutResource } from '../../agent/api/resources.ts'
+import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
 import { awaitedBy, targetText } from '../../core/status/rollout-machine.ts'
-import { type Column, folded, formatTable, type TableView } from '../../table.ts'
+import { type Column, folded, formatTable, type TableView } from '../../terminal/table.ts'
 import { paceText } from './pace.ts'
 
 // How people see a roll-out: what it waits for, and what each machine has and waits for.

@@ -14,7 +14,7 @@ import { compareBallots, leapsFrom } from './ballot.ts'
 import type { Electorate } from './electorate.ts'
 import { countsAsVoter, voteClaim } from './electorate.ts'
 import type { Register } from './register.ts'
-import { termsFlaw } from './terms.ts'
+import { termsViolation } from './terms.ts'
 
 // The acceptor of single-decree Paxos as pure steps: register and message in, register and reply out.
 // The caller must make the new register durable before it sends the reply.
@@ -141,7 +141,7 @@ function barredFrom(
   }
   if ((terms === null) !== electorate.generation > 0)
     return no('BadTerms', 'terms belong to the charter alone')
-  const flaw = terms === null ? undefined : termsFlaw(terms)
+  const flaw = terms === null ? undefined : termsViolation(terms)
   if (flaw !== undefined) return no('BadTerms', flaw)
   if (!countsAsVoter(electorate, terms, self)) return no('NotAVoter', 'this node has no vote here')
   if (!countsAsVoter(electorate, terms, from)) return no('NotAVoter', 'the proposer has no vote here')

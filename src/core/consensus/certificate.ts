@@ -5,7 +5,7 @@ import type { Ballot, Certificate, CharterTerms, PlanHeader, Vote, VoteClaim } f
 import { planHash } from '../model/plan-hash.ts'
 import type { Electorate } from './electorate.ts'
 import { countsAsVoter, quorumOf, voteClaim } from './electorate.ts'
-import { termsFlaw } from './terms.ts'
+import { termsViolation } from './terms.ts'
 
 /**
  * A certificate of these votes if they are a quorum. The votes must all be for one plan in one ballot and
@@ -31,7 +31,7 @@ export function voteIsGenuine(claim: VoteClaim, vote: Vote, crypto: Crypto): boo
 }
 
 /** The flaw of a certificate for this header on top of its parent, or undefined if it proves the decision. */
-export function certificateFlaw(
+export function certificateViolation(
   electorate: Electorate,
   header: PlanHeader,
   certificate: Certificate,
@@ -71,7 +71,7 @@ function flawOf(
   if (header.generation !== electorate.generation) return 'another generation'
   if (header.parentHash !== electorate.parentHash) return 'another parent'
   if ((terms === null) !== header.generation > 0) return 'terms belong to the charter alone'
-  const flaw = terms === null ? undefined : termsFlaw(terms)
+  const flaw = terms === null ? undefined : termsViolation(terms)
   if (flaw !== undefined) return flaw
 
   const claim = voteClaim(electorate, planHash(header, crypto), ballot, terms)

@@ -2,7 +2,7 @@ import type { Crypto } from '../model/crypto.ts'
 import type { Hash } from '../model/ids.ts'
 import type { CertifiedHeader, CertifiedPlan } from '../model/plan.ts'
 import { bodyHash, planHash } from '../model/plan-hash.ts'
-import { certificateFlaw } from './certificate.ts'
+import { certificateViolation } from './certificate.ts'
 import type { Electorate } from './electorate.ts'
 
 /** Every certified header since the charter, and the newest plan whole. */
@@ -73,7 +73,7 @@ export function extendChain(
       // It may belong to a fork whose beginning we have not seen: request the whole chain.
       return { kind: 'gap', from: 0 }
     }
-    const flaw = certificateFlaw(electorate, link.header, link.certificate, crypto)
+    const flaw = certificateViolation(electorate, link.header, link.certificate, crypto)
     if (flaw !== undefined) return { kind: 'invalid', flaw }
     if (clusterId !== undefined && clusterId !== link.header.clusterId) {
       return { kind: 'invalid', flaw: 'another cluster id' }
@@ -113,7 +113,7 @@ function forkOrInvalid(chain: Chain, networkId: Hash, link: CertifiedHeader, cry
     parentHash: parent === undefined ? '' : planHash(parent.header, crypto),
     voters: parent?.header.voters ?? [],
   }
-  const flaw = certificateFlaw(electorate, link.header, link.certificate, crypto)
+  const flaw = certificateViolation(electorate, link.header, link.certificate, crypto)
   if (flaw !== undefined) return { kind: 'invalid', flaw }
   return { kind: 'fork', clusterId: link.header.clusterId, generation }
 }

@@ -56,7 +56,7 @@ export function sameSetting(a: BootstrapSetting, b: BootstrapSetting): boolean {
  * The flaw of terms that contradict themselves, such as a quorum that does not match the setting; undefined if they are
  * consistent.
  */
-export function termsFlaw(terms: CharterTerms): string | undefined {
+export function termsViolation(terms: CharterTerms): string | undefined {
   const { setting, list, without, quorum } = terms
   const sorted = sortedIds(list)
   if (sorted.length !== list.length || sorted.some((id, index) => id !== list[index]))

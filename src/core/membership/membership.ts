@@ -27,7 +27,7 @@ import { Gossip } from './gossip.ts'
 import type { OwnChanges } from './own-record.ts'
 import { changedRecord, refutingRecord, signRecord } from './own-record.ts'
 import { compareOffer, contentDigest } from './record-merge.ts'
-import { isLarge, PacedNews, PacedView, paceMs } from './pace.ts'
+import { isLarge, RecordThrottle, ViewThrottle, paceMs } from './throttle.ts'
 import { RecordTable } from './record-table.ts'
 import { Strangers } from './strangers.ts'
 import { suspicionLimits, Suspicions } from './suspicion.ts'
@@ -61,8 +61,8 @@ export class Membership {
   readonly #allowances = new Allowances()
   readonly #strangers = new Strangers()
   readonly #comparisons: Comparisons
-  readonly #paced: PacedView
-  readonly #pacedNews = new PacedNews()
+  readonly #paced: ViewThrottle
+  readonly #pacedNews = new RecordThrottle()
   readonly #contacts = new Memo<readonly PeerAddress[]>()
   #chosen: readonly NodeId[] = []
   #timers: SpecTimers
@@ -83,7 +83,7 @@ export class Membership {
     this.#now = init.now
     this.#own = signRecord(init.crypto, init.own)
     this.#table = new RecordTable(this.#own, init.crypto, init.random, init.now)
-    this.#paced = new PacedView(this.#table)
+    this.#paced = new ViewThrottle(this.#table)
     this.#retries = new DeadRetries(init.random)
     this.#comparisons = new Comparisons(
       {

@@ -27,10 +27,10 @@ interface Entry {
 }
 
 /** The offered record is the one that the table holds. */
-const heardAgain: Offer = { kind: 'known', order: 'same', clone: '' }
+const heardAgain: OfferResult = { kind: 'known', order: 'same', clone: '' }
 
 /** The result of offering a record to the table. */
-export type Offer =
+export type OfferResult =
   | {
       readonly kind: 'accepted'
       /** Whether the member was known, and neither dead nor gone. */
@@ -123,7 +123,7 @@ export class RecordTable {
   }
 
   /** Merges a record that another node sent. Must not be called with a record of this node's own key. */
-  offer(signed: SignedRecord, now: Instant): Offer {
+  offer(signed: SignedRecord, now: Instant): OfferResult {
     const { record } = signed
     const id = record.nodeId
     const entry = this.#entries.get(id)

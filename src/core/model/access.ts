@@ -23,7 +23,7 @@ export interface Voucher {
 }
 
 /** Leave for one machine to come in. It names the machine, so that nobody else can use it. */
-export interface Pass {
+export interface JoinTicket {
   readonly nodeId: NodeId
   /** When the operator signed it or its voucher. A machine that was retired needs a newer one. */
   readonly serial: number
@@ -82,7 +82,10 @@ export function accessOf(body: { readonly access?: Access; readonly operatorKey:
 }
 
 /** What the operator, or a voucher's key, signs to let a machine in. */
-export function admitClaim(networkId: Hash, { nodeId, serial }: Pick<Pass, 'nodeId' | 'serial'>): object {
+export function admitClaim(
+  networkId: Hash,
+  { nodeId, serial }: Pick<JoinTicket, 'nodeId' | 'serial'>,
+): object {
   return { kind: 'admit', networkId, subject: nodeId, serial }
 }
 
@@ -93,8 +96,8 @@ export function voucherClaim(networkId: Hash, voucher: Omit<Voucher, 'signature'
 }
 
 /** A machine's pass, with the voucher that it was made of, if it was. */
-export interface ShownPass {
-  readonly pass: Pass
+export interface PresentedTicket {
+  readonly pass: JoinTicket
   readonly voucher: Voucher | undefined
 }
 
@@ -104,7 +107,7 @@ export interface PassRule extends Pick<AccessSettings, 'admission' | 'operators'
 }
 
 /** Whether a pass was signed by an operator or, where vouchers count, with a voucher that an operator signed. */
-export function isGenuinePass({ pass, voucher }: ShownPass, rule: PassRule, crypto: Crypto): boolean {
+export function isGenuineTicket({ pass, voucher }: PresentedTicket, rule: PassRule, crypto: Crypto): boolean {
   const { networkId, operators, admission } = rule
   const isOrder = operators.includes(pass.signer)
   const isVouched = admission === 'voucher' && voucher?.key === pass.signer && voucher.serial === pass.serial
@@ -125,7 +128,7 @@ const passForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
 const voucherForm = /^(\d{1,4})\.(\d{1,12})\.(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
 
 /** The pass as texts for `specKeys`. */
-export function writePass({ pass, voucher }: ShownPass): Readonly<Record<string, string>> {
+export function writeTicket({ pass, voucher }: PresentedTicket): Readonly<Record<string, string>> {
   const { serial, signer, signature } = pass
   const texts = { pass: [serial, signer, hexOf(signature)].join('.') }
   if (voucher === undefined) return texts
@@ -133,18 +136,18 @@ export function writePass({ pass, voucher }: ShownPass): Readonly<Record<string,
   return { ...texts, voucher: [machines, until, voucher.serial, key, hexOf(voucher.signature)].join('.') }
 }
 
-const read = new WeakMap<object, ShownPass | undefined>()
+const read = new WeakMap<object, PresentedTicket | undefined>()
 
 /** The pass that a machine shows in its record; undefined if there is none. It may be a false one. */
-export function shownPass({
+export function presentedTicket({
   nodeId,
   specKeys,
-}: Pick<MemberRecord, 'nodeId' | 'specKeys'>): ShownPass | undefined {
+}: Pick<MemberRecord, 'nodeId' | 'specKeys'>): PresentedTicket | undefined {
   if (!read.has(specKeys)) read.set(specKeys, readPass(nodeId, specKeys))
   return read.get(specKeys)
 }
 
-function readPass(nodeId: NodeId, specKeys: MemberRecord['specKeys']): ShownPass | undefined {
+function readPass(nodeId: NodeId, specKeys: MemberRecord['specKeys']): PresentedTicket | undefined {
   const [, serial, signer, signature] = passForm.exec(specKeys['pass'] ?? '') ?? []
   if (serial === undefined || signer === undefined || signature === undefined) return undefined
   const pass = { nodeId, serial: Number(serial), signer, signature: bytesOf(signature) }

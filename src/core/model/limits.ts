@@ -12,7 +12,7 @@ export const messageBytesMax: number = 2 * 1_024 * 1_024
  * One piece of a release. Pieces of files are much smaller; a list of pieces this long names those of an image of several
  * gigabytes.
  */
-export const pieceBytesMax: number = 2 * 1_024 * 1_024
+export const chunkBytesMax: number = 2 * 1_024 * 1_024
 
 /** Voters of one generation: more adds latency, not safety. */
 export const votersMax = 7

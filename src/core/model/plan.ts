@@ -1,4 +1,4 @@
-import type { Access, Pass } from './access.ts'
+import type { Access, JoinTicket } from './access.ts'
 import type { WrittenCause } from './cause.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { Rollout } from './rollout.ts'
@@ -109,7 +109,7 @@ export interface PlanBody {
   /** Who may come in. From level 2 on; `accessOf` reads it. */
   readonly access?: Access
   /** The passes of the machines that this plan takes in, sorted by node. From level 2 on. */
-  readonly passes?: readonly Pass[]
+  readonly passes?: readonly JoinTicket[]
   /** Null: nothing was ever rolled out. From level 2 on; `rolloutOf` reads it. */
   readonly rollout?: Rollout | null
   /** From level 3 on. */

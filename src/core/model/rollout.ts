@@ -17,7 +17,7 @@ export interface Release {
 }
 
 /** How fast a roll-out goes, and when. */
-export interface Pace {
+export interface RolloutStrategy {
   /** How many workers may restart at once: a number, or a share of them in percent (one at least). */
   readonly workers: number
   readonly isShare: boolean
@@ -31,14 +31,14 @@ export interface Pace {
 export interface RolloutSettings {
   readonly image: Release | null
   readonly config: Release | null
-  readonly pace: Pace
+  readonly pace: RolloutStrategy
   readonly isPaused: boolean
   /** Machines for which the others do not wait, sorted. */
   readonly without: readonly NodeId[]
 }
 
 /** Leave for one machine to restart. Its number is the generation of the plan that gave it. */
-export interface Turn {
+export interface RebootLease {
   readonly nodeId: NodeId
   readonly number: number
 }
@@ -58,7 +58,7 @@ export interface Rollout extends RolloutSettings {
   /** Generation of the plan that last changed the roll-out: a check must have succeeded since. */
   readonly since: number
   /** Sorted by node. */
-  readonly turns: readonly Turn[]
+  readonly turns: readonly RebootLease[]
   /** While there is one, nobody gets a turn. Another order of the operator ends that. Sorted by node. */
   readonly failures: readonly TurnFailure[]
 }

@@ -1,4 +1,4 @@
-import type { Access, Pass, Voucher } from './access.ts'
+import type { Access, JoinTicket, Voucher } from './access.ts'
 import type { Codec } from './codec.ts'
 import {
   boolean,
@@ -37,7 +37,7 @@ import type {
   Retired,
   Vote,
 } from './plan.ts'
-import type { Pace, Release, Rollout } from './rollout.ts'
+import type { RolloutStrategy, Release, Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec, SpecTimers } from './spec.ts'
 import { shortestTimers } from './spec.ts'
 import type { EtcdMember, SignedStatement, Statement } from './statement.ts'
@@ -121,7 +121,7 @@ export const releaseCodec: Codec<Release> = struct({
   k3sVersion: short,
 })
 const minute = integer(0, 1_439)
-const pace: Codec<Pace> = struct({
+const pace: Codec<RolloutStrategy> = struct({
   workers: integer(1, limits.membersMax),
   isShare: boolean,
   window: nullable(struct({ from: minute, until: minute })),
@@ -306,7 +306,7 @@ const access: Codec<Access> = structWith(
   },
   { unblocked },
 )
-const pass: Codec<Pass> = struct({ nodeId: id, serial: count, signer: hexKey, signature })
+const pass: Codec<JoinTicket> = struct({ nodeId: id, serial: count, signer: hexKey, signature })
 
 const rollout: Codec<Rollout> = struct({
   ...rolloutSettings,

@@ -6,7 +6,7 @@ import { registerCodec } from '../consensus/register.ts'
 import type { Membership } from '../membership/membership.ts'
 import { decodeTree } from '../model/codec.ts'
 import { Memo } from '../model/memo.ts'
-import { Facet } from '../model/facet.ts'
+import { Selector } from '../model/selector.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import type { ConsensusMessage } from '../model/message.ts'
@@ -19,13 +19,13 @@ import type { PlannedView, PlannerContext, Planned } from '../planner/context.ts
 import { nextPlanningAt, sameToPlanner } from '../planner/context.ts'
 import { judge } from '../planner/judge.ts'
 import { planNext } from '../planner/next.ts'
-import { untilWindowTurns } from '../planner/outlook.ts'
+import { untilWindowTurns } from '../planner/schedule.ts'
 import type { Wait } from '../planner/notes.ts'
 import { deedSentence } from '../planner/sentences.ts'
 import { settingsDigest } from './own-record.ts'
-import type { FoundingOffer, FoundingSituation } from './founding.ts'
-import { admitFounding, foundingElectors, offerFounding } from './founding.ts'
-import type { Door } from './door.ts'
+import type { BootstrapOffer, BootstrapSituation } from './bootstrap.ts'
+import { admitBootstrap, bootstrapElectors, offerBootstrap } from './bootstrap.ts'
+import type { AdmissionControl } from './admission-control.ts'
 import type { Execution } from './execution.ts'
 import type { History } from './history.ts'
 import type { Keyring } from './keyring.ts'
@@ -33,7 +33,7 @@ import type { NodeView } from './node-view.ts'
 import type { NodeContext } from './outbox.ts'
 import type { Refusals } from './refusals.ts'
 import { SeenIdentities } from './seen.ts'
-import type { Words } from './words.ts'
+import type { Statements } from './statements.ts'
 
 /** How long a machine that could found a cluster by itself first listens for one that it should join. */
 const listenMs = 10_000
@@ -47,10 +47,10 @@ export interface DecisionSources {
   readonly random: Random
   readonly history: History
   readonly membership: Membership
-  readonly words: Words
+  readonly words: Statements
   readonly execution: Execution
   readonly refusals: Refusals
-  readonly door: Door
+  readonly door: AdmissionControl
   readonly keyring: Keyring
 }
 
@@ -66,7 +66,7 @@ export class Decisions {
   readonly #specHash: Hash
   readonly #offered = new Memo<CharterTerms | undefined>()
   readonly #electors = new Memo<readonly NodeId[]>()
-  readonly #plannedView = new Facet<PlannedView>(sameToPlanner)
+  readonly #plannedView = new Selector<PlannedView>(sameToPlanner)
   readonly #planned = new Memo<Planned>()
   readonly #ballots = new TokenBuckets(ballotsPerSecond, ballotsAtOnce)
   #isSeenToWrite = false
@@ -99,7 +99,7 @@ export class Decisions {
       {
         terms: () => this.#terms(),
         electors: (terms) => this.#electorsUnder(terms),
-        admits: (terms, proposer) => admitFounding(this.#situation(), terms, proposer),
+        admits: (terms, proposer) => admitBootstrap(this.#situation(), terms, proposer),
         // Only `auto` asks everybody it has heard of. Elsewhere, invented names would only count as too many.
         hear: (ids) => void (context.init.bootstrap.mode === 'auto' && this.hear(ids)),
         alive: (id) => sources.membership.isAlive(id),
@@ -135,8 +135,8 @@ export class Decisions {
   }
 
   /** What this node offers or waits for at the founding; undefined once there is a plan. */
-  get founding(): FoundingOffer | undefined {
-    return this.#sources.history.plan === undefined ? offerFounding(this.#situation()) : undefined
+  get founding(): BootstrapOffer | undefined {
+    return this.#sources.history.plan === undefined ? offerBootstrap(this.#situation()) : undefined
   }
 
   /** Why the last attempt could not draft a charter with these machines; undefined if it could. */
@@ -290,7 +290,7 @@ export class Decisions {
         // In a large network, most views before the founding are too small for it.
         if (membership.view().members.length < charterQuorum(this.#context.init.bootstrap, 0))
           return undefined
-        const offer = offerFounding(this.#situation())
+        const offer = offerBootstrap(this.#situation())
         return offer.kind === 'offer' ? offer.terms : undefined
       },
     )
@@ -299,10 +299,10 @@ export class Decisions {
   #electorsUnder(terms: CharterTerms): readonly NodeId[] {
     const { now } = this.#context.moment
     const view = this.#sources.membership.view()
-    return this.#electors.of(now, [view, terms], () => foundingElectors(this.#situation(), terms))
+    return this.#electors.of(now, [view, terms], () => bootstrapElectors(this.#situation(), terms))
   }
 
-  #situation(): FoundingSituation {
+  #situation(): BootstrapSituation {
     const { self, bootstrap, spec, facts } = this.#context.init
     const { history, membership, words } = this.#sources
     return {

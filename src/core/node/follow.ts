@@ -1,7 +1,7 @@
 import type { Chain } from '../consensus/chain.ts'
 import { emptyChain, extendChain } from '../consensus/chain.ts'
 import type { Extension } from '../consensus/chain.ts'
-import type { Flaw } from '../planner/judge-rule.ts'
+import type { Violation } from '../planner/judge-rule.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
 import { headersPendingMax } from '../model/limits.ts'
@@ -36,7 +36,7 @@ export interface FollowWaiting {
 /** What `Follow` asks the rest of the node. */
 export interface FollowSources {
   /** Why this node does not follow the newest plan of `offered` from `held`; undefined: it does. */
-  readonly vet: (held: Chain, offered: Chain) => Flaw | undefined
+  readonly vet: (held: Chain, offered: Chain) => Violation | undefined
   /** Whether the operator let a node in, as far as this machine's file asks for that. */
   readonly isLetIn: (id: NodeId) => boolean
   /** Whether it does. */
@@ -44,7 +44,7 @@ export interface FollowSources {
 }
 
 /** An offered chain, compared with the one that this node holds; or why the newest plan is not followed. */
-export type Offered = Extension | ({ readonly kind: 'refused'; readonly chain: Chain } & Flaw)
+export type Offered = Extension | ({ readonly kind: 'refused'; readonly chain: Chain } & Violation)
 
 /**
  * Decides when a node without a plan follows one. Join beats init, but an old machine may bring the plan of a cluster

@@ -11,10 +11,10 @@ import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { SystemReport } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { Wait } from '../planner/notes.ts'
-import type { DoorView, RefusedPlan } from '../status/types.ts'
+import type { AdmissionView, RefusedPlan } from '../status/types.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { StoredState } from '../ports.ts'
-import type { FoundingOffer } from './founding.ts'
+import type { BootstrapOffer } from './bootstrap.ts'
 import type { FollowWaiting } from './follow.ts'
 import type { Refusal } from './refusals.ts'
 
@@ -87,7 +87,7 @@ export interface NodeView {
   readonly own: MemberRecord
   readonly connected: readonly NodeId[]
   readonly consensus: ConsensusView
-  readonly founding: FoundingOffer | undefined
+  readonly founding: BootstrapOffer | undefined
   /** Why no charter can be made, or why this machine has no overlay although there is a plan. */
   readonly clusterObstacle:
     | { readonly reason: string; readonly message: string; readonly hint: string }
@@ -96,7 +96,7 @@ export interface NodeView {
   readonly following: readonly FollowWaiting[]
   readonly forks: readonly ForkReport[]
   readonly refusedPlan: RefusedPlan | undefined
-  readonly door: DoorView
+  readonly door: AdmissionView
   /** The network's secrets, in hex, the present one first. */
   readonly secrets: readonly string[]
   /** How far the system of this machine is with a roll-out. */

@@ -6,7 +6,7 @@ import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { admitNewcomers } from '../planner/access.ts'
 import { isPresent } from '../planner/context.ts'
-import type { Guest } from '../status/types.ts'
+import type { PendingNode } from '../status/types.ts'
 import type { NodeInit } from './node-view.ts'
 
 /** 64 bits of a node's key as `12ab-34cd-56ef-7890`: short enough to compare two screens, too long to imitate. */
@@ -25,7 +25,7 @@ export function withoutPlace(
   view: MembershipView,
   { networkId, crypto }: Pick<NodeInit, 'networkId' | 'crypto'>,
   clock: number,
-): readonly Guest[] {
+): readonly PendingNode[] {
   if (plan === undefined) return []
   const { body } = plan
   const placed = new Set(body.assignments.map(({ nodeId }) => nodeId))

@@ -9,7 +9,7 @@ import type { MemberRecord, NodeFacts } from '../model/member.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { K3sObservation, K3sUnseen } from '../k3s/types.ts'
 import { specDigest } from '../planner/spec-change.ts'
-import { firstPass } from './door.ts'
+import { firstPass } from './admission-control.ts'
 import type { NodeInit } from './node-view.ts'
 
 /** The value under the state key `leaving`: a node that is leaving stays so after a restart. */

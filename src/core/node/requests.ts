@@ -4,16 +4,16 @@ import type { Membership } from '../membership/membership.ts'
 import { mayLeave } from './departure.ts'
 import type { History } from './history.ts'
 import type { Keyring } from './keyring.ts'
-import { operatorOnly } from './orders.ts'
+import { operatorOnly } from './signed-requests.ts'
 import type { NodeContext } from './outbox.ts'
-import type { Words } from './words.ts'
+import type { Statements } from './statements.ts'
 
 /** The parts of the node that requests concern. */
 export interface RequestParts {
   readonly history: History
   readonly keyring: Keyring
   readonly membership: Membership
-  readonly words: Words
+  readonly words: Statements
 }
 
 /** Carries out what root asks for over the local API. */

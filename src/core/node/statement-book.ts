@@ -1,4 +1,4 @@
-import { accessOf, shownPass } from '../model/access.ts'
+import { accessOf, presentedTicket } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
@@ -104,13 +104,14 @@ export class StatementBook {
       if (statement.clusterId !== scope.clusterId) return 'another cluster'
       if (statement.epoch !== scope.epoch) return 'another epoch'
     }
-    if (isOrder(statement) && !scope.operators.includes(signer)) return 'not the operator of this cluster'
+    if (isSignedRequest(statement) && !scope.operators.includes(signer))
+      return 'not the operator of this cluster'
     return undefined
   }
 
   #genuine({ statement, signer, signature }: SignedStatement, scope: StatementScope): boolean {
     // Without an operator key, root on any machine of the network may order the founding to continue.
-    if (isOrder(statement) && !(statement.kind === 'without' && scope.operators.length === 0)) {
+    if (isSignedRequest(statement) && !(statement.kind === 'without' && scope.operators.length === 0)) {
       return (
         scope.operators.includes(signer) &&
         this.#crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
@@ -121,7 +122,7 @@ export class StatementBook {
 }
 
 /** Whether this kind of statement is an order of the operator, not testimony of a node. */
-export function isOrder(statement: Statement): boolean {
+export function isSignedRequest(statement: Statement): boolean {
   return ['spec', 'without', 'keep', 'remove', 'access', 'ban', 'admit', 'rollout'].includes(statement.kind)
 }
 
@@ -214,7 +215,7 @@ function hasTurn(body: ClusterPlan['body'], number: number): boolean {
 /** Whether this is a leave that its machine shows by now: if it counted, nodes would hand it to each other for ever. */
 export function isShown(statement: Statement, recordOf: (id: NodeId) => MemberRecord | undefined): boolean {
   const record = statement.kind === 'admit' ? recordOf(statement.subject) : undefined
-  const shown = record && shownPass(record)?.pass.serial
+  const shown = record && presentedTicket(record)?.pass.serial
   return shown !== undefined && statement.kind === 'admit' && statement.serial <= shown
 }
 

@@ -1,5 +1,5 @@
 import type { Instant, NodeId } from '../model/ids.ts'
-import { sameUnder } from '../model/facet.ts'
+import { sameUnder } from '../model/selector.ts'
 import type { MemberView, ViewOf } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type { DeadStatement, SilentStatement, StalledStatement } from '../model/statement.ts'

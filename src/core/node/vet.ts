@@ -6,8 +6,8 @@ import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { CertifiedPlan } from '../model/plan.ts'
 import { judge, judgeAlone } from '../planner/judge.ts'
-import type { Flaw } from '../planner/judge-rule.ts'
-import { flaw } from '../planner/judge-rule.ts'
+import type { Violation } from '../planner/judge-rule.ts'
+import { violation } from '../planner/judge-rule.ts'
 import { baselineOf, judgeReplay, judgeSerials, requestsAfter } from '../planner/provenance.ts'
 import type { RefusedPlan } from '../status/types.ts'
 import type { NodeInit } from './node-view.ts'
@@ -25,7 +25,7 @@ export function vetPlan(
   offered: Chain,
   isLetIn: (id: NodeId) => boolean,
   refused?: Pick<RefusedPlan, 'generation' | 'hash'>,
-): Flaw | undefined {
+): Violation | undefined {
   const { plan } = offered.newest as CertifiedPlan
   const isNext = offered.headers.length === held.headers.length + 1
   const verdict = isNext
@@ -38,7 +38,7 @@ export function vetPlan(
   const { operatorKey, prefix6 } = held.newest.plan.body
   return plan.body.operatorKey === operatorKey && plan.body.prefix6 === prefix6
     ? undefined
-    : flaw('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
+    : violation('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
 }
 
 /** Checks what may not have changed in the plans that a node has missed, or only with the operator's signature. */
@@ -47,17 +47,17 @@ function vetGap(
   { headers, newest }: Chain,
   refused: Pick<RefusedPlan, 'generation' | 'hash'> | undefined,
   crypto: Crypto,
-): Flaw | undefined {
+): Violation | undefined {
   const { plan } = newest as CertifiedPlan
   const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
   if (first !== plan.header.baseline)
-    return flaw('ProvenanceChanged', 'the plan starts from other settings than the plans before it')
+    return violation('ProvenanceChanged', 'the plan starts from other settings than the plans before it')
   if (held.newest === undefined) return undefined
   const { header, body } = held.newest.plan
   if (levelOf(plan.header) < levelOf(header))
-    return flaw('LevelLowered', 'the level of a cluster never goes back')
+    return violation('LevelLowered', 'the level of a cluster never goes back')
   if (body.caHash !== '' && plan.body.caHash !== body.caHash)
-    return flaw('CaHashChanged', 'the CA of an active cluster is fixed')
+    return violation('CaHashChanged', 'the CA of an active cluster is fixed')
   const found = judgeSerials(body, plan.body, crypto)
   if (found !== undefined) return found
   // Below level 3 a higher serial cannot be checked. It is believed, unless the plan descends from one that broke the rules.
@@ -73,21 +73,21 @@ function vetFounding(
   init: NodeInit,
   { headers, newest }: Chain,
   isLetIn: (id: NodeId) => boolean,
-): Flaw | undefined {
+): Violation | undefined {
   const { body } = (newest as CertifiedPlan).plan
   const access = accessOf(body)
   if (![body.operatorKey, ...access.operators].includes(init.operatorKey))
-    return flaw('OperatorKeyDiffers', 'the cluster has another operator than the token of this machine')
-  if (body.prefix6 !== init.prefix6) return flaw('PrefixDiffers', 'the cluster has another IPv6 prefix')
+    return violation('OperatorKeyDiffers', 'the cluster has another operator than the token of this machine')
+  if (body.prefix6 !== init.prefix6) return violation('PrefixDiffers', 'the cluster has another IPv6 prefix')
   const { terms, votes } = headers[0]!.certificate
   const { bootstrap } = init
   if (init.isBootstrapInToken === true && terms !== null && !sameSetting(terms.setting, bootstrap))
-    return flaw('BootstrapDiffers', 'the cluster was founded in another way than the token says')
+    return violation('BootstrapDiffers', 'the cluster was founded in another way than the token says')
   if (bootstrap.mode === 'voters' && !votes.some(({ voter }) => bootstrap.voters.includes(voter)))
-    return flaw('BootstrapDiffers', 'none of the machines under `voters` has founded this cluster')
+    return violation('BootstrapDiffers', 'none of the machines under `voters` has founded this cluster')
   if ((init.admission ?? 'open') === 'open') return undefined
   if (access.admission === 'open')
-    return flaw(
+    return violation(
       'OpenCluster',
       "the cluster takes in everybody who has the token, and this machine's file asks for one that does not (`admission`)",
     )
@@ -95,5 +95,5 @@ function vetFounding(
   // A machine that lost its disk meanwhile votes with a new key for a charter that has its former one.
   const isStranger = (id: NodeId): boolean => !founders.has(id) && !isLetIn(id)
   const stranger = headers.length === 1 ? votes.find(({ voter }) => isStranger(voter)) : undefined
-  return stranger && flaw('NotLetIn', 'a machine that nobody let in has voted for the charter')
+  return stranger && violation('NotLetIn', 'a machine that nobody let in has voted for the charter')
 }

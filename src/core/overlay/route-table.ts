@@ -25,7 +25,7 @@ export type DropReason =
   | 'wrong-destination'
 
 /** Where a packet goes. */
-export type Verdict =
+export type RouteDecision =
   | { readonly kind: 'peer'; readonly peer: NodeId }
   | { readonly kind: 'deliver' }
   | { readonly kind: 'drop'; readonly reason: DropReason }
@@ -36,8 +36,8 @@ interface Route {
 }
 
 const none: readonly Route[] = []
-const deliver: Verdict = { kind: 'deliver' }
-const drops: { readonly [R in DropReason]: Verdict } = {
+const deliver: RouteDecision = { kind: 'deliver' }
+const drops: { readonly [R in DropReason]: RouteDecision } = {
   malformed: { kind: 'drop', reason: 'malformed' },
   multicast: { kind: 'drop', reason: 'multicast' },
   'no-route': { kind: 'drop', reason: 'no-route' },
@@ -53,7 +53,7 @@ export class RouteTable {
   readonly #self: NodeId
   /** Keyed by the last four bytes of the address; a bucket rarely holds more than one. */
   readonly #buckets = new Map<number, Route[]>()
-  readonly #peerVerdicts = new Map<NodeId, Verdict>()
+  readonly #peerVerdicts = new Map<NodeId, RouteDecision>()
   readonly #networks: NetworkTable
 
   /**
@@ -88,7 +88,7 @@ export class RouteTable {
   }
 
   /** What becomes of a packet that this machine sends: `size` bytes from `at` on. */
-  outgoing(bytes: Uint8Array, at = 0, size: number = bytes.length - at): Verdict {
+  outgoing(bytes: Uint8Array, at = 0, size: number = bytes.length - at): RouteDecision {
     const header = readPacketHeader(bytes, at, size)
     if (header === undefined) return drops.malformed
     if (isMulticast(bytes, header, at)) return drops.multicast
@@ -99,7 +99,7 @@ export class RouteTable {
   }
 
   /** What becomes of a packet that `sender`'s key sealed. */
-  incoming(sender: NodeId, bytes: Uint8Array, at = 0, size: number = bytes.length - at): Verdict {
+  incoming(sender: NodeId, bytes: Uint8Array, at = 0, size: number = bytes.length - at): RouteDecision {
     const header = readPacketHeader(bytes, at, size)
     if (header === undefined) return drops.malformed
     if (isMulticast(bytes, header, at)) return drops.multicast

@@ -1,5 +1,5 @@
-import type { Access, Pass, PassRule, ShownPass, Voucher } from '../model/access.ts'
-import { accessOf, accessSettingsOf, isGenuinePass, shownPass } from '../model/access.ts'
+import type { Access, JoinTicket, PassRule, PresentedTicket, Voucher } from '../model/access.ts'
+import { accessOf, accessSettingsOf, isGenuineTicket, presentedTicket } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
@@ -18,7 +18,7 @@ import type { PassFault } from './notes.ts'
 export interface AccessChange {
   readonly order?: SignedOf<'access'> | undefined
   readonly bans?: readonly SignedOf<'ban'>[]
-  readonly passes?: readonly Pass[]
+  readonly passes?: readonly JoinTicket[]
   /** Vouchers of these passes that no plan has named yet. */
   readonly vouchers?: readonly Voucher[]
 }
@@ -68,7 +68,7 @@ export function pendingAccess(
 /** Machines that may come in, and those that may not. */
 export interface Admitted {
   readonly nodes: readonly NodeId[]
-  readonly passes: readonly Pass[]
+  readonly passes: readonly JoinTicket[]
   readonly vouchers: readonly Voucher[]
   readonly refused: readonly { readonly node: NodeId; readonly fault: PassFault }[]
 }
@@ -91,7 +91,7 @@ export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[])
   if (access.admission === 'open') return { nodes: wanted, passes: [], vouchers: [], refused: [] }
   const used = new Map(access.vouchers.map(({ voucher, used: count }) => [voucher.key, count]))
   const fresh = new Map<string, Voucher>()
-  const passes: Pass[] = []
+  const passes: JoinTicket[] = []
   const refused: { readonly node: NodeId; readonly fault: PassFault }[] = []
   for (const node of wanted) {
     const shown = genuinePassOf(input.recordOf(node), { ...access, networkId: input.networkId }, input.crypto)
@@ -125,7 +125,7 @@ export function provenClock({ newestPass }: Pick<Access, 'newestPass'>, clock: n
 }
 
 function faultOf(
-  shown: ShownPass | undefined,
+  shown: PresentedTicket | undefined,
   former: Retired | undefined,
   used: ReadonlyMap<string, number>,
   clock: number,
@@ -156,7 +156,7 @@ export function newestPassOf(
 }
 
 /** Whether a pass was signed after its machine was retired: an old one lets nobody in again. */
-export function isNewEnough(pass: Pass, former: Pick<Retired, 'after'> | undefined): boolean {
+export function isNewEnough(pass: JoinTicket, former: Pick<Retired, 'after'> | undefined): boolean {
   return pass.serial > (former?.after ?? -1)
 }
 
@@ -171,14 +171,14 @@ export function genuinePassOf(
   record: Pick<MemberRecord, 'nodeId' | 'specKeys'> | undefined,
   rule: PassRule,
   crypto: Crypto,
-): ShownPass | undefined {
-  const shown = record && shownPass(record)
+): PresentedTicket | undefined {
+  const shown = record && presentedTicket(record)
   if (record === undefined || shown === undefined) return undefined
   const key = `${rule.networkId} ${rule.admission} ${rule.operators.join()}`
   const before = checked.get(record.specKeys)
   if (before?.rule === key && before.verify === crypto.verifyOperator)
     return before.isGenuine ? shown : undefined
-  const isGenuine = isGenuinePass(shown, rule, crypto)
+  const isGenuine = isGenuineTicket(shown, rule, crypto)
   checked.set(record.specKeys, { rule: key, verify: crypto.verifyOperator, isGenuine })
   return isGenuine ? shown : undefined
 }

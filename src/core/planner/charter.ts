@@ -1,4 +1,4 @@
-import { firstAccess, shownPass } from '../model/access.ts'
+import { firstAccess, presentedTicket } from '../model/access.ts'
 import { overlaps } from '../addresses/prefix.ts'
 import { shortId, sortedIds } from '../model/ids.ts'
 import { announced, levelMax } from '../model/level.ts'
@@ -10,7 +10,7 @@ import { admitNewcomers, changedAccess } from './access.ts'
 import type { CharterInput, CharterResult } from './context.ts'
 import { isPresent } from './context.ts'
 import { bodyAt, withProvenance, withTeam } from './draft.ts'
-import { candidate, serverObstacle } from './fitness.ts'
+import { candidate, serverBlocker } from './fitness.ts'
 import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
 import { charterVoters } from './voters.ts'
@@ -77,7 +77,7 @@ export function planCharter(input: CharterInput): CharterResult {
   const factsOf = (id: string) => members.get(id)?.record.facts
   const canServe = (id: string): boolean => {
     const facts = factsOf(id)
-    return facts !== undefined && serverObstacle(facts) === undefined
+    return facts !== undefined && serverBlocker(facts) === undefined
   }
   const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
   const voters = charterVoters(admitted.map(candidateOf), canServe)
@@ -133,7 +133,7 @@ function notLetIn(
     const why = fault === 'voucher-full' ? 'its voucher is used up' : 'it is not admitted'
     return { ...refused, message: `${who}: ${why}.`, hint: `Let ${admit}` }
   }
-  const until = record && shownPass(record)?.voucher?.until
+  const until = record && presentedTicket(record)?.voucher?.until
   return {
     ...refused,
     message: `${who}. ${expirySentence(until, clock)}`,

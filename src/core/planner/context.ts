@@ -1,7 +1,7 @@
 import type { Admission } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
-import { sameUnder } from '../model/facet.ts'
+import { sameUnder } from '../model/selector.ts'
 import type { MemberOf, MemberView, ViewOf } from '../model/member.ts'
 import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
 import type { ClusterSpec } from '../model/spec.ts'

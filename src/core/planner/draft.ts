@@ -1,4 +1,4 @@
-import type { Access, Pass } from '../model/access.ts'
+import type { Access, JoinTicket } from '../model/access.ts'
 import { accessOf } from '../model/access.ts'
 import type { Cause } from '../model/cause.ts'
 import { writeCause } from '../model/cause.ts'
@@ -38,7 +38,7 @@ export interface Draft {
   readonly voters: readonly NodeId[]
   readonly access: Access
   /** Of the machines that this plan takes in. */
-  readonly passes: readonly Pass[]
+  readonly passes: readonly JoinTicket[]
   readonly rollout: Rollout
   readonly evidence: readonly SignedStatement[]
   /** What this plan does. If there is nothing, no plan is proposed. */

@@ -102,7 +102,7 @@ export function withBanned(
 }
 
 /** The operator's order to remove this node, given for the same incarnation whose death is proven. */
-export function removalOrder(
+export function removalRequest(
   statements: readonly SignedStatement[],
   { header, body }: ClusterPlan,
   node: NodeId,

@@ -18,7 +18,7 @@ export interface Candidate {
 }
 
 /** Why this machine cannot be a k3s server, or undefined if it can. */
-export function serverObstacle(facts: NodeFacts): string | undefined {
+export function serverBlocker(facts: NodeFacts): string | undefined {
   if (!facts.durable) return 'it has no installed disk'
   if (!facts.roles.includes('control-plane')) return 'its configuration forbids the control plane'
   if (!serverArchitectures.includes(facts.arch)) return `k3s has no server for ${facts.arch}`

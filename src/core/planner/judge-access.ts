@@ -1,5 +1,5 @@
 import type { Access } from '../model/access.ts'
-import { accessOf, firstAccess, isGenuinePass } from '../model/access.ts'
+import { accessOf, firstAccess, isGenuineTicket } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import { sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
@@ -7,8 +7,8 @@ import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { changedAccess, isNewEnough } from './access.ts'
 import { statementsOf } from './evidence.ts'
-import type { Flaw } from './judge-rule.ts'
-import { flaw } from './judge-rule.ts'
+import type { Violation } from './judge-rule.ts'
+import { violation } from './judge-rule.ts'
 
 /**
  * Judges who may come in: settings change only by order, a ban is for ever, and where admission is not open, every
@@ -18,11 +18,11 @@ export function judgeAccess(
   parent: ClusterPlan | undefined,
   plan: ClusterPlan,
   crypto: Crypto,
-): Flaw | undefined {
+): Violation | undefined {
   const { access, evidence } = plan.body
   // `judgeShape` refuses these forms at level 1.
   if (levelOf(plan.header) === 1) return undefined
-  if (access === undefined) return flaw('AccessMissing', 'the plan does not say who may come in')
+  if (access === undefined) return violation('AccessMissing', 'the plan does not say who may come in')
   const before =
     parent === undefined ? firstAccess(plan.body.operatorKey, access.admission) : accessOf(parent.body)
   return (
@@ -38,23 +38,23 @@ export function judgeAccess(
       }),
     )
       ? undefined
-      : flaw('AccessChanged', 'who may come in changes only by order of the operator'))
+      : violation('AccessChanged', 'who may come in changes only by order of the operator'))
   )
 }
 
-function judgeOrders(before: Access, after: Access, { header, body }: ClusterPlan): Flaw | undefined {
+function judgeOrders(before: Access, after: Access, { header, body }: ClusterPlan): Violation | undefined {
   const orders = statementsOf(body.evidence, 'access', header)
   const [order] = orders
-  if (orders.length > 1) return flaw('AccessOrders', 'a plan carries out one order about access')
+  if (orders.length > 1) return violation('AccessOrders', 'a plan carries out one order about access')
   if (order === undefined) return undefined
   const { serial, admission, operators } = order.statement
-  if (serial <= before.serial) return flaw('SerialUsed', 'the order about access is an old one')
-  if (!sameData(operators, sortedIds(operators))) return flaw('AccessForm', 'operators are not sorted')
+  if (serial <= before.serial) return violation('SerialUsed', 'the order about access is an old one')
+  if (!sameData(operators, sortedIds(operators))) return violation('AccessForm', 'operators are not sorted')
   return operators.length === 0 && (admission !== 'open' || before.operators.length > 0)
-    ? flaw('NoOperator', 'without an operator, nobody could let machines in')
+    ? violation('NoOperator', 'without an operator, nobody could let machines in')
     : after.serial === serial
       ? undefined
-      : flaw('AccessChanged', 'the plan has another serial than its order')
+      : violation('AccessChanged', 'the plan has another serial than its order')
 }
 
 function judgeNewcomers(
@@ -62,15 +62,16 @@ function judgeNewcomers(
   access: Access,
   { header, body }: ClusterPlan,
   crypto: Crypto,
-): Flaw | undefined {
+): Violation | undefined {
   const { passes = [], assignments, retired } = body
   const before = new Set(parent?.body.assignments.map(({ nodeId }) => nodeId))
   const newcomers = assignments.flatMap(({ nodeId }) => (before.has(nodeId) ? [] : [nodeId]))
   const barred = newcomers.find((id) => access.banned.includes(id))
-  if (barred !== undefined) return flaw('Banned', `${barred} was banned and never comes in again`)
+  if (barred !== undefined) return violation('Banned', `${barred} was banned and never comes in again`)
   const former = new Map(parent?.body.retired.map((one) => [one.nodeId, one]))
   const early = retired.find(({ nodeId, after = -1 }) => !former.has(nodeId) && after < access.newestPass)
-  if (early !== undefined) return flaw('RetiredPass', `${early.name} could come in again with its old pass`)
+  if (early !== undefined)
+    return violation('RetiredPass', `${early.name} could come in again with its old pass`)
   const wanted = access.admission === 'open' ? [] : newcomers
   if (
     !sameData(
@@ -78,16 +79,18 @@ function judgeNewcomers(
       wanted,
     )
   )
-    return flaw('NoPass', 'a machine comes in without a pass, or there is a pass for nobody')
+    return violation('NoPass', 'a machine comes in without a pass, or there is a pass for nobody')
   const vouchers = new Map(access.vouchers.map(({ voucher }) => [voucher.key, voucher]))
   const rule = { ...access, networkId: header.networkId }
   for (const pass of passes) {
     const { nodeId, signer } = pass
-    if (!isGenuinePass({ pass, voucher: vouchers.get(signer) }, rule, crypto))
-      return flaw('PassForged', `no operator let ${nodeId} in`)
+    if (!isGenuineTicket({ pass, voucher: vouchers.get(signer) }, rule, crypto))
+      return violation('PassForged', `no operator let ${nodeId} in`)
     if (!isNewEnough(pass, former.get(nodeId)))
-      return flaw('PassUsed', `${nodeId} was retired: the pass that it had then lets nobody in again`)
+      return violation('PassUsed', `${nodeId} was retired: the pass that it had then lets nobody in again`)
   }
   const full = access.vouchers.find(({ voucher, used }) => used > voucher.machines)
-  return full && flaw('VoucherFull', `a voucher for ${full.voucher.machines} machines let in ${full.used}`)
+  return (
+    full && violation('VoucherFull', `a voucher for ${full.voucher.machines} machines let in ${full.used}`)
+  )
 }

@@ -15,8 +15,8 @@ import {
   voterOf,
 } from './evidence.ts'
 import { largestOdd } from './fitness.ts'
-import type { Flaw } from './judge-rule.ts'
-import { flaw } from './judge-rule.ts'
+import type { Violation } from './judge-rule.ts'
+import { violation } from './judge-rule.ts'
 
 type Removal = Extract<Change, { kind: 'remove' }>
 type Lists = readonly SignedOf<'members'>[]
@@ -25,7 +25,7 @@ type Lists = readonly SignedOf<'members'>[]
  * Judges changes of an active cluster's control plane. It changes by one node at a time. A change is opened and closed
  * by etcd's own member list, read under the parent plan (S6, S7).
  */
-export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Flaw | undefined {
+export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Violation | undefined {
   if (parent.header.phase !== 'active') return undefined
   const before = serversOf(parent.body.assignments)
   const after = serversOf(plan.body.assignments)
@@ -37,10 +37,10 @@ export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Flaw 
 
   if (sameData(was, is)) {
     if (promoted.length + demoted.length > 0)
-      return flaw('RoleWithoutChange', 'a role changed without a change being opened')
+      return violation('RoleWithoutChange', 'a role changed without a change being opened')
     return was !== null || after.length % 2 === 1 || before.length === after.length
       ? undefined
-      : flaw('EvenControlPlane', `${after.length} servers are an even number`)
+      : violation('EvenControlPlane', `${after.length} servers are an even number`)
   }
   const givenUp =
     was !== null &&
@@ -49,24 +49,27 @@ export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Flaw 
     demoted.length === 1 &&
     demoted[0]?.nodeId === was.node
   if (givenUp) {
-    if (promoted.length > 0) return flaw('OneChange', 'an addition is given up in a plan of its own')
+    if (promoted.length > 0) return violation('OneChange', 'an addition is given up in a plan of its own')
     return before.some(({ nodeId }) => isOver(parent, plan, nodeId))
       ? undefined
-      : flaw(
+      : violation(
           'GivenUpUnproven',
           'an addition is given up only when its node or another server is dead or lost its data',
         )
   }
   if (is?.kind === 'return') return judgeReturn(parent, plan, is, promoted, demoted)
   if (was !== null && !isDone(parent, was, is, lists) && !isOvertaken(parent, plan, was, is)) {
-    return flaw('ChangeNotDone', 'a change closes only on a member list that equals the control plane')
+    return violation('ChangeNotDone', 'a change closes only on a member list that equals the control plane')
   }
   if (is === null) {
     if (promoted.length + demoted.length > 0)
-      return flaw('RoleWithoutChange', 'a role changed without a change being opened')
+      return violation('RoleWithoutChange', 'a role changed without a change being opened')
     return after.length % 2 === 1
       ? undefined
-      : flaw('EvenControlPlane', `${after.length} servers: the change stays open until the next one opens`)
+      : violation(
+          'EvenControlPlane',
+          `${after.length} servers: the change stays open until the next one opens`,
+        )
   }
   return is.kind === 'add'
     ? judgeAddition(parent, plan, is, promoted, demoted, lists)
@@ -111,24 +114,24 @@ function judgeAddition(
   promoted: readonly NodeAssignment[],
   demoted: readonly NodeAssignment[],
   lists: Lists,
-): Flaw | undefined {
+): Violation | undefined {
   if (promoted.length !== 1 || promoted[0]?.nodeId !== change.node) {
-    return flaw('OneChange', 'an addition makes exactly its node a server')
+    return violation('OneChange', 'an addition makes exactly its node a server')
   }
   if (assignmentOf(parent.body, change.node)?.role !== 'worker')
-    return flaw('NotAWorker', 'only a worker of the parent plan is promoted')
+    return violation('NotAWorker', 'only a worker of the parent plan is promoted')
   const kept = serversOf(plan.body.assignments).filter((one) => one.nodeId !== change.node)
-  if (demoted.length > 1) return flaw('OneChange', 'more than one server is demoted')
+  if (demoted.length > 1) return violation('OneChange', 'more than one server is demoted')
   const [gone] = demoted
   if (gone !== undefined && !provenEnds(plan, parent.header).has(gone.nodeId)) {
-    return flaw('DemotedUnproven', `no majority of the voters attests that ${gone.name} is dead`)
+    return violation('DemotedUnproven', `no majority of the voters attests that ${gone.name} is dead`)
   }
   if (!lists.some(({ statement }) => isExactly(statement.members, kept))) {
-    return flaw('EtcdUnknown', 'an addition opens only on a member list that equals the control plane')
+    return violation('EtcdUnknown', 'an addition opens only on a member list that equals the control plane')
   }
   return kept.length + 1 <= largestOdd(plan.body.spec.controlPlane)
     ? undefined
-    : flaw('TooManyServers', `the spec wants ${plan.body.spec.controlPlane} servers`)
+    : violation('TooManyServers', `the spec wants ${plan.body.spec.controlPlane} servers`)
 }
 
 /** A former server gets its role back if all servers are over, and its own list shows that etcd still has it. */
@@ -138,17 +141,17 @@ function judgeReturn(
   { node, etcdMemberId }: Extract<Change, { kind: 'return' }>,
   promoted: readonly NodeAssignment[],
   demoted: readonly NodeAssignment[],
-): Flaw | undefined {
+): Violation | undefined {
   if (promoted.length !== 1 || promoted[0]?.nodeId !== node || demoted.length > 0)
-    return flaw('OneChange', 'a return makes exactly its node a server')
+    return violation('OneChange', 'a return makes exactly its node a server')
   const isListed = formerLists(plan.body.evidence, parent.header, parent.body).some(
     ({ signer, statement }) =>
       signer === node && voterOf(statement.members, promoted[0]!)?.id === etcdMemberId,
   )
-  if (!isListed) return flaw('ChangeMember', "a return names the node's member as its own list shows it")
+  if (!isListed) return violation('ChangeMember', "a return names the node's member as its own list shows it")
   return serversOf(parent.body.assignments).every(({ nodeId }) => isOver(parent, plan, nodeId))
     ? undefined
-    : flaw('ReturnUnproven', 'a former server returns only when all servers are dead or lost their data')
+    : violation('ReturnUnproven', 'a former server returns only when all servers are dead or lost their data')
 }
 
 function judgeRemoval(
@@ -158,7 +161,7 @@ function judgeRemoval(
   promoted: readonly NodeAssignment[],
   demoted: readonly NodeAssignment[],
   lists: Lists,
-): Flaw | undefined {
+): Violation | undefined {
   const target = assignmentOf(parent.body, change.node)
   const named = lists.some(({ statement }) =>
     statement.members.some(
@@ -166,15 +169,15 @@ function judgeRemoval(
     ),
   )
   if (change.etcdMemberId === '' || !named)
-    return flaw('ChangeMember', "a removal names the node's member as etcd lists it")
+    return violation('ChangeMember', "a removal names the node's member as etcd lists it")
   if (promoted.length > 0 || demoted.some((one) => one.nodeId !== change.node)) {
-    return flaw('OneChange', 'a removal demotes its node and nobody else')
+    return violation('OneChange', 'a removal demotes its node and nobody else')
   }
   if (assignmentOf(plan.body, change.node)?.role !== 'worker')
-    return flaw('OneChange', 'a removal makes its node a worker')
+    return violation('OneChange', 'a removal makes its node a worker')
   return mayRemove(parent, plan, change)
     ? undefined
-    : flaw(
+    : violation(
         'RemovedUnproven',
         'a server is removed when it is dead or lost its data, when the spec wants fewer, or when it is none',
       )

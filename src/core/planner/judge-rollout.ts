@@ -4,28 +4,29 @@ import { changeOf } from '../model/plan.ts'
 import { hasTarget, rolloutOf } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
 import { statementsOf } from './evidence.ts'
-import type { Flaw } from './judge-rule.ts'
-import { flaw } from './judge-rule.ts'
+import type { Violation } from './judge-rule.ts'
+import { violation } from './judge-rule.ts'
 import { changedRollout, serversWithTurn, votersAtOnce } from './rollout.ts'
 
 /**
  * Judges a roll-out: it changes only by order of the operator and by the word of machines whose turn is over, one server
  * has a turn at a time, and nobody gets one after a failure.
  */
-export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan): Flaw | undefined {
+export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   // `judgeShape` refuses these forms at level 1.
   if (levelOf(header) === 1) return undefined
-  if (body.rollout === undefined) return flaw('RolloutMissing', 'the plan does not say what is rolled out')
+  if (body.rollout === undefined)
+    return violation('RolloutMissing', 'the plan does not say what is rolled out')
   if (parent === undefined)
-    return body.rollout === null ? undefined : flaw('RolloutEarly', 'a charter rolls nothing out')
+    return body.rollout === null ? undefined : violation('RolloutEarly', 'a charter rolls nothing out')
   const before = rolloutOf(parent.body)
   const after = rolloutOf(body)
   const orders = statementsOf(body.evidence, 'rollout', header)
   const [order] = orders
-  if (orders.length > 1) return flaw('RolloutOrders', 'a plan carries out one order about a roll-out')
+  if (orders.length > 1) return violation('RolloutOrders', 'a plan carries out one order about a roll-out')
   if (order !== undefined && order.statement.serial <= before.serial)
-    return flaw('SerialUsed', 'the order about the roll-out is an old one')
+    return violation('SerialUsed', 'the order about the roll-out is an old one')
   const given = after.turns.filter(({ number }) => number === header.generation).map(({ nodeId }) => nodeId)
   const wanted = changedRollout(before, {
     order,
@@ -35,7 +36,7 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
     generation: header.generation,
   })
   if (!sameData(after, wanted))
-    return flaw(
+    return violation(
       'RolloutChanged',
       'the roll-out changes only by order, and turns end by the word of their machines',
     )
@@ -46,7 +47,7 @@ function judgeTurns(
   parent: ClusterPlan,
   { header, body }: ClusterPlan,
   given: readonly string[],
-): Flaw | undefined {
+): Violation | undefined {
   const { turns, isPaused, failures, without, ...settings } = rolloutOf(body)
   const added = changeOf(header)
   if (
@@ -54,18 +55,18 @@ function judgeTurns(
     !sameData(added, changeOf(parent.header)) &&
     turns.some(({ nodeId }) => nodeId === added.node)
   )
-    return flaw('TurnOfNewServer', 'a machine that may restart at any moment does not become a server')
+    return violation('TurnOfNewServer', 'a machine that may restart at any moment does not become a server')
   if (given.length === 0) return undefined
-  if (header.phase !== 'active') return flaw('TurnPhase', 'nobody restarts before the cluster is active')
+  if (header.phase !== 'active') return violation('TurnPhase', 'nobody restarts before the cluster is active')
   if (isPaused || failures.length > 0 || !hasTarget({ ...settings, isPaused, without }))
-    return flaw('TurnHalted', 'nobody gets a turn while the roll-out is halted')
+    return violation('TurnHalted', 'nobody gets a turn while the roll-out is halted')
   if (turns.length !== new Set(turns.map(({ nodeId }) => nodeId)).size)
-    return flaw('TurnTwice', 'a machine has two turns')
+    return violation('TurnTwice', 'a machine has two turns')
   const servers = serversWithTurn(turns, body.assignments)
   if (servers.length > 1 && servers.some((id) => given.includes(id)))
-    return flaw('TurnOfServers', 'one server restarts at a time')
+    return violation('TurnOfServers', 'one server restarts at a time')
   const voters = header.voters.filter((id) => turns.some(({ nodeId }) => nodeId === id))
   if (voters.length > votersAtOnce(header) && voters.some((id) => given.includes(id)))
-    return flaw('TurnOfVoters', 'a majority of the voters stays')
+    return violation('TurnOfVoters', 'a majority of the voters stays')
   return undefined
 }

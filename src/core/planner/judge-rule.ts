@@ -1,9 +1,9 @@
 /** A broken rule: a code for programs and an explanation for people. */
-export interface Flaw {
+export interface Violation {
   readonly reason: string
   readonly message: string
 }
 
-export function flaw(reason: string, message: string): Flaw {
+export function violation(reason: string, message: string): Violation {
   return { reason, message }
 }

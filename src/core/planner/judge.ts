@@ -14,8 +14,8 @@ import { judgeAccess } from './judge-access.ts'
 import { judgeControlPlane } from './judge-control-plane.ts'
 import { judgeRollout } from './judge-rollout.ts'
 import { judgeRoster } from './judge-roster.ts'
-import type { Flaw } from './judge-rule.ts'
-import { flaw } from './judge-rule.ts'
+import type { Violation } from './judge-rule.ts'
+import { violation } from './judge-rule.ts'
 import { baselineHash, judgeProvenance, judgeReplay } from './provenance.ts'
 import { checkSpecChange, specDigest } from './spec-change.ts'
 
@@ -54,7 +54,7 @@ export function judgeAlone(plan: ClusterPlan, crypto: Crypto): PlanVerdict {
   )
 }
 
-function verdictOf(found: Flaw | undefined): PlanVerdict {
+function verdictOf(found: Violation | undefined): PlanVerdict {
   return found === undefined ? { ok: true } : { ok: false, ...found }
 }
 
@@ -88,59 +88,64 @@ function judgeAnew(
 }
 
 /** Checks what does not depend on the parent. */
-function judgeShape(plan: ClusterPlan, crypto: Crypto): Flaw | undefined {
+function judgeShape(plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   const { header, body } = plan
   const { voters, grant, phase } = header
   if (header.bodyHash !== bodyHash(body, crypto))
-    return flaw('BodyHash', 'the body is not the one that the header names')
+    return violation('BodyHash', 'the body is not the one that the header names')
   if (levelOfForms(plan) > levelOf(header))
-    return flaw('FormTooNew', 'the plan is written in forms that its level does not know')
+    return violation('FormTooNew', 'the plan is written in forms that its level does not know')
   const baseline = body.provenance && baselineHash(body.provenance.baseline, crypto)
   if (levelOf(header) > 2 && (baseline === undefined || baseline !== header.baseline))
-    return flaw('ProvenanceMissing', 'the plan lacks the baseline that its header names')
+    return violation('ProvenanceMissing', 'the plan lacks the baseline that its header names')
   if (!sameData(voters, sortedIds(voters)))
-    return flaw('VotersNotSorted', 'voters are not sorted, or one is named twice')
+    return violation('VotersNotSorted', 'voters are not sorted, or one is named twice')
   const odd = voters.length % 2 === 1 && voters.length <= votersMax
   if (!odd && voters.length !== 2)
-    return flaw('VoterCount', `${voters.length} voters: an odd number up to ${votersMax}, or 2`)
+    return violation('VoterCount', `${voters.length} voters: an odd number up to ${votersMax}, or 2`)
   const assigned = new Set(body.assignments.map((one) => one.nodeId))
   const stranger = voters.find((id) => !assigned.has(id))
-  if (stranger !== undefined) return flaw('VoterNotAssigned', `voter ${stranger} has no assignment`)
+  if (stranger !== undefined) return violation('VoterNotAssigned', `voter ${stranger} has no assignment`)
   if ((grant === null) !== (phase === 'chartered'))
-    return flaw('GrantPhase', `phase ${phase} with the wrong grant`)
+    return violation('GrantPhase', `phase ${phase} with the wrong grant`)
   if ((body.caHash !== '') !== (phase === 'active'))
-    return flaw('CaHashPhase', 'the CA is pinned from `active` on, and not before')
+    return violation('CaHashPhase', 'the CA is pinned from `active` on, and not before')
   if (header.openChange !== null && phase !== 'active')
-    return flaw('ChangePhase', 'the control plane changes only once active')
+    return violation('ChangePhase', 'the control plane changes only once active')
   return undefined
 }
 
 /** Checks that every statement is genuine, about this chain, and contained once. */
-function judgeEvidence(parent: ClusterPlan | undefined, plan: ClusterPlan, crypto: Crypto): Flaw | undefined {
+function judgeEvidence(
+  parent: ClusterPlan | undefined,
+  plan: ClusterPlan,
+  crypto: Crypto,
+): Violation | undefined {
   const { evidence } = plan.body
   const { operators } = accessOf((parent ?? plan).body)
   const { networkId, epoch, clusterId } = plan.header
-  if (evidence.length > evidenceMax) return flaw('EvidenceCount', `more than ${evidenceMax} statements`)
+  if (evidence.length > evidenceMax) return violation('EvidenceCount', `more than ${evidenceMax} statements`)
   if (!sameData(evidence, sortedEvidence(evidence, crypto)))
-    return flaw('EvidenceOrder', 'evidence is not sorted, or repeated')
+    return violation('EvidenceOrder', 'evidence is not sorted, or repeated')
   for (const signed of evidence) {
     const { statement, signer, signature } = signed
     if (statement.kind === 'without' || statement.kind === 'admit')
-      return flaw('EvidenceKind', `an order of the kind ${statement.kind} is no evidence for a plan`)
+      return violation('EvidenceKind', `an order of the kind ${statement.kind} is no evidence for a plan`)
     if (statement.kind === 'moved' || statement.kind === 'silent' || statement.kind === 'keep')
-      return flaw(
+      return violation(
         'EvidenceKind',
         `a ${statement.kind} statement is about one machine, and no evidence for a plan`,
       )
     if (statement.networkId !== networkId || statement.epoch !== epoch || statement.clusterId !== clusterId) {
-      return flaw('EvidenceForeign', `a ${statement.kind} statement of another cluster or epoch`)
+      return violation('EvidenceForeign', `a ${statement.kind} statement of another cluster or epoch`)
     }
     const genuine = ['spec', 'remove', 'access', 'ban', 'rollout'].includes(statement.kind)
       ? operators.includes(signer) && crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
       : crypto.verify(signer, 'muster/statement/1', statement, signature)
-    if (!genuine) return flaw('EvidenceForged', `a ${statement.kind} statement that ${signer} did not sign`)
+    if (!genuine)
+      return violation('EvidenceForged', `a ${statement.kind} statement that ${signer} did not sign`)
     if (parent !== undefined && isStale(statement, parent.body, crypto))
-      return flaw('RequestStale', `a ${statement.kind} request that was signed for other settings`)
+      return violation('RequestStale', `a ${statement.kind} request that was signed for other settings`)
   }
   return undefined
 }
@@ -169,59 +174,65 @@ function hasLaterForms({ header, body }: ClusterPlan): boolean {
   )
 }
 
-function judgeCharter(plan: ClusterPlan): Flaw | undefined {
+function judgeCharter(plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   if (header.generation !== 0 || header.parentHash !== '' || header.epoch !== 0) {
-    return flaw('NotACharter', 'a charter is generation 0 of epoch 0 and has no parent')
+    return violation('NotACharter', 'a charter is generation 0 of epoch 0 and has no parent')
   }
-  if (header.phase !== 'chartered') return flaw('PhaseOrder', `a charter is chartered, not ${header.phase}`)
-  if (header.clusterId === '') return flaw('ClusterId', 'a charter names its cluster')
+  if (header.phase !== 'chartered')
+    return violation('PhaseOrder', `a charter is chartered, not ${header.phase}`)
+  if (header.clusterId === '') return violation('ClusterId', 'a charter names its cluster')
   if (body.retired.length > 0 || body.evidence.length > 0 || body.operatorSerial !== 0) {
-    return flaw('NotACharter', 'nothing has happened before a charter')
+    return violation('NotACharter', 'nothing has happened before a charter')
   }
   return judgeEarlyRoles(plan)
 }
 
-function judgeDescent(parent: ClusterPlan, parentHash: Hash | '', plan: ClusterPlan): Flaw | undefined {
+function judgeDescent(parent: ClusterPlan, parentHash: Hash | '', plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   const from = parent.header
   if (header.generation !== from.generation + 1) {
-    return flaw('Generation', `generation ${header.generation} cannot follow ${from.generation}`)
+    return violation('Generation', `generation ${header.generation} cannot follow ${from.generation}`)
   }
-  if (header.parentHash !== parentHash) return flaw('ParentHash', 'the plan names another parent')
+  if (header.parentHash !== parentHash) return violation('ParentHash', 'the plan names another parent')
   if (
     header.networkId !== from.networkId ||
     header.clusterId !== from.clusterId ||
     header.epoch !== from.epoch
   ) {
-    return flaw('Identity', 'network, cluster and epoch are carried unchanged')
+    return violation('Identity', 'network, cluster and epoch are carried unchanged')
   }
-  if (levelOf(header) < levelOf(from)) return flaw('LevelLowered', 'the level of a cluster never goes back')
+  if (levelOf(header) < levelOf(from))
+    return violation('LevelLowered', 'the level of a cluster never goes back')
   if (body.operatorKey !== parent.body.operatorKey || body.prefix6 !== parent.body.prefix6) {
-    return flaw('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
+    return violation('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
   }
   return undefined
 }
 
 /** A changed spec needs an order of the operator that is newer than all that were carried out. */
-function judgeSpec(parent: ClusterPlan, plan: ClusterPlan, crypto: Crypto): Flaw | undefined {
+function judgeSpec(parent: ClusterPlan, plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   const { spec, operatorSerial, evidence } = plan.body
   const changed = specDigest(spec, crypto) !== specDigest(parent.body.spec, crypto)
   if (operatorSerial === parent.body.operatorSerial) {
-    return changed ? flaw('SpecUnordered', 'the spec changed without an order of the operator') : undefined
+    return changed
+      ? violation('SpecUnordered', 'the spec changed without an order of the operator')
+      : undefined
   }
-  if (operatorSerial < parent.body.operatorSerial) return flaw('SerialUsed', 'the operator serial went back')
+  if (operatorSerial < parent.body.operatorSerial)
+    return violation('SerialUsed', 'the operator serial went back')
   const order = statementsOf(evidence, 'spec', plan.header).find(
     ({ statement }) =>
       statement.serial === operatorSerial && specDigest(statement.spec, crypto) === specDigest(spec, crypto),
   )
-  if (order === undefined) return flaw('SpecUnordered', 'no order of the operator with this serial and spec')
+  if (order === undefined)
+    return violation('SpecUnordered', 'no order of the operator with this serial and spec')
   const verdict = checkSpecChange(parent.body.spec, spec, levelOf(parent.header))
-  return verdict.allowed ? undefined : flaw('SpecFrozen', verdict.message)
+  return verdict.allowed ? undefined : violation('SpecFrozen', verdict.message)
 }
 
 /** chartered ─▶ granted ─▶ granted (other team) │ active ─▶ active */
-function judgePhase(parent: ClusterPlan, plan: ClusterPlan): Flaw | undefined {
+function judgePhase(parent: ClusterPlan, plan: ClusterPlan): Violation | undefined {
   const from = parent.header
   const to = plan.header
   const step = `${from.phase}>${to.phase}`
@@ -232,70 +243,70 @@ function judgePhase(parent: ClusterPlan, plan: ClusterPlan): Flaw | undefined {
     'granted>active',
     'active>active',
   ]
-  if (!steps.includes(step)) return flaw('PhaseOrder', `no plan goes from ${from.phase} to ${to.phase}`)
+  if (!steps.includes(step)) return violation('PhaseOrder', `no plan goes from ${from.phase} to ${to.phase}`)
   if (step === 'granted>active') return judgeActivation(parent, plan)
   if (step === 'active>active') {
     if (plan.body.caHash !== parent.body.caHash)
-      return flaw('CaHashChanged', 'the CA of an active cluster is fixed')
+      return violation('CaHashChanged', 'the CA of an active cluster is fixed')
     return sameData(to.grant, from.grant)
       ? undefined
-      : flaw('GrantChanged', 'the grant of an active cluster is fixed')
+      : violation('GrantChanged', 'the grant of an active cluster is fixed')
   }
   if (to.grant !== null && !sameData(to.grant, from.grant)) {
     if (to.grant.number !== to.generation)
-      return flaw('GrantNumber', 'a grant has the number of the generation that made it')
+      return violation('GrantNumber', 'a grant has the number of the generation that made it')
     const [initialiser] = to.grant.team
     if (initialiser === undefined || !to.voters.includes(initialiser)) {
-      return flaw('InitialiserNotVoter', 'the initialiser is a voter')
+      return violation('InitialiserNotVoter', 'the initialiser is a voter')
     }
     if (new Set(to.grant.team).size !== to.grant.team.length || ![1, 3].includes(to.grant.team.length)) {
-      return flaw('TeamSize', 'a team is the initialiser alone or three servers')
+      return violation('TeamSize', 'a team is the initialiser alone or three servers')
     }
     if (from.grant !== null && stalledProof(plan.body.evidence, from) === undefined) {
-      return flaw('GrantNotStalled', 'a grant is revoked only on the word of a majority of the voters')
+      return violation('GrantNotStalled', 'a grant is revoked only on the word of a majority of the voters')
     }
   }
   return judgeEarlyRoles(plan)
 }
 
 /** Before `active`, the control plane is the granted team. Before the grant, it is a forecast of the team. */
-function judgeEarlyRoles(plan: ClusterPlan): Flaw | undefined {
+function judgeEarlyRoles(plan: ClusterPlan): Violation | undefined {
   const servers = serversOf(plan.body.assignments).map((one) => one.nodeId)
   const { grant } = plan.header
   if (grant === null) {
     return servers.length === 0 || servers.length % 2 === 1
       ? undefined
-      : flaw('EvenControlPlane', `${servers.length} servers are an even number`)
+      : violation('EvenControlPlane', `${servers.length} servers are an even number`)
   }
   return sameData(sortedIds(servers), sortedIds(grant.team))
     ? undefined
-    : flaw('TeamRoles', 'before `active` the control plane is the team')
+    : violation('TeamRoles', 'before `active` the control plane is the team')
 }
 
-function judgeActivation(parent: ClusterPlan, plan: ClusterPlan): Flaw | undefined {
+function judgeActivation(parent: ClusterPlan, plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   if (!sameData(header.grant, parent.header.grant))
-    return flaw('GrantChanged', 'activation carries the grant unchanged')
+    return violation('GrantChanged', 'activation carries the grant unchanged')
   const unchanged =
     sameData(header.voters, parent.header.voters) &&
     sameData(body.assignments, parent.body.assignments) &&
     sameData(body.retired, parent.body.retired) &&
     body.operatorSerial === parent.body.operatorSerial &&
     header.openChange === null
-  if (!unchanged) return flaw('ActivationOnly', 'activation changes nothing but the phase and the CA')
+  if (!unchanged) return violation('ActivationOnly', 'activation changes nothing but the phase and the CA')
   const ready = readyProof(body.evidence, parent.header, body.assignments)
   if (ready === undefined)
-    return flaw('NotReady', 'the whole team has not signed that it is ready with one CA and one etcd')
+    return violation('NotReady', 'the whole team has not signed that it is ready with one CA and one etcd')
   return ready[0]?.statement.caHash === body.caHash
     ? undefined
-    : flaw('CaHash', 'the plan pins another CA than the team made')
+    : violation('CaHash', 'the plan pins another CA than the team made')
 }
 
 /** Voters are dropped only with proof that they are dead. One may go without it, so that the number stays odd. */
-function judgeVoters(parent: ClusterPlan, plan: ClusterPlan): Flaw | undefined {
+function judgeVoters(parent: ClusterPlan, plan: ClusterPlan): Violation | undefined {
   const proven = provenEnds(plan, parent.header)
   const unproven = parent.header.voters.filter((id) => !plan.header.voters.includes(id) && !proven.has(id))
   return unproven.length <= 1
     ? undefined
-    : flaw('VotersDropped', `${unproven.length} voters are dropped without proof that they are dead`)
+    : violation('VotersDropped', `${unproven.length} voters are dropped without proof that they are dead`)
 }

@@ -7,8 +7,8 @@ import { changeOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import { changedAccess, newestPassOf, pendingAccess } from './access.ts'
 import type { NextInput, Planned, PlannedMember } from './context.ts'
-import type { Desk } from './desk.ts'
-import { prepare } from './desk.ts'
+import type { PlanningContext } from './planning-context.ts'
+import { prepare } from './planning-context.ts'
 import type { Draft } from './draft.ts'
 import { childPlan, withTeam } from './draft.ts'
 import {
@@ -26,7 +26,7 @@ import { nextRoster } from './roster.ts'
 import { serversWithTurn } from './rollout.ts'
 import { pendingSpec } from './spec-change.ts'
 import { chooseOtherTeam, chooseTeam, teamMax } from './team.ts'
-import { nextTurns } from './turns.ts'
+import { nextLeases } from './reboot-leases.ts'
 
 /**
  * The plan that should follow the certified one, or nothing, with reasons. Equal input gives an equal plan, whatever
@@ -55,13 +55,13 @@ export function planNext(input: NextInput): Planned {
   }
   draft = takeAccess(desk, takeOrder(desk, draft))
   if (plan.header.phase === 'active') draft = controlPlane(desk, draft)
-  draft = nextTurns(desk, nextRoster(desk, draft))
+  draft = nextLeases(desk, nextRoster(desk, draft))
   if (plan.header.phase !== 'active') draft = grant(desk, draft)
   return finish(desk, raiseLevel(desk, draft))
 }
 
 /** Activation comes before everything else, and changes nothing else, so that nothing competes with it. */
-function activate(desk: Desk): Planned | undefined {
+function activate(desk: PlanningContext): Planned | undefined {
   const { plan, crypto } = desk
   if (plan.header.phase !== 'granted') return undefined
   const ready = readyProof(desk.statements, plan.header, plan.body.assignments)
@@ -75,7 +75,7 @@ function activate(desk: Desk): Planned | undefined {
   }
 }
 
-function takeOrder(desk: Desk, draft: Draft): Draft {
+function takeOrder(desk: PlanningContext, draft: Draft): Draft {
   const { order, waits } = pendingSpec(desk.plan, desk.statements)
   if (order === undefined) return { ...draft, waits: [...draft.waits, ...waits] }
   return {
@@ -89,7 +89,7 @@ function takeOrder(desk: Desk, draft: Draft): Draft {
 }
 
 /** Takes over who may come in, and whom the operator banned. */
-function takeAccess(desk: Desk, draft: Draft): Draft {
+function takeAccess(desk: PlanningContext, draft: Draft): Draft {
   const { order, bans } = pendingAccess(desk.plan, desk.statements, desk.secrets)
   if (order === undefined && bans.length === 0) return draft
   const access = changedAccess(draft.access, { order, bans })
@@ -107,7 +107,7 @@ function takeAccess(desk: Desk, draft: Draft): Draft {
 }
 
 /** The first grant, or another one when a majority of the voters sees the present one stalled. */
-function grant(desk: Desk, draft: Draft): Draft {
+function grant(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   const former = plan.header.grant
   const stalled = former === null ? [] : stalledProof(desk.statements, plan.header)
@@ -148,7 +148,7 @@ function grant(desk: Desk, draft: Draft): Draft {
   }
 }
 
-function controlPlane(desk: Desk, draft: Draft): Draft {
+function controlPlane(desk: PlanningContext, draft: Draft): Draft {
   const { plan, candidateOf } = desk
   // While one server restarts, etcd should not miss another one for anything that can wait.
   const isUrgent = desk.deaths.size + desk.losses.size > 0 || changeOf(plan.header) !== null
@@ -197,7 +197,7 @@ function controlPlane(desk: Desk, draft: Draft): Draft {
 }
 
 /** Workers that can become servers: those whose k3s is ready, or all of them if there are none. */
-function sparesOf(desk: Desk, assignments: readonly NodeAssignment[]): readonly NodeId[] {
+function sparesOf(desk: PlanningContext, assignments: readonly NodeAssignment[]): readonly NodeId[] {
   // A machine with a turn may restart at any moment.
   const { turns } = rolloutOf(desk.plan.body)
   const isBusy = (id: NodeId): boolean => turns.some(({ nodeId }) => nodeId === id)
@@ -209,13 +209,13 @@ function sparesOf(desk: Desk, assignments: readonly NodeAssignment[]): readonly 
 }
 
 /** Whether etcd should run on this node. One that has halted sees no members, but this says nothing about etcd. */
-function servesHere({ plan, self, halted }: Desk): boolean {
+function servesHere({ plan, self, halted }: PlanningContext): boolean {
   const own = plan.body.assignments.find((one) => one.nodeId === self)
   return own?.role === 'control-plane' && !halted(self)
 }
 
 /** Raises the level of the cluster to the highest one that each machine of the plan has announced. */
-function raiseLevel(desk: Desk, draft: Draft): Draft {
+function raiseLevel(desk: PlanningContext, draft: Draft): Draft {
   const level = levelOf(desk.plan.header)
   if (level === levelMax) return draft
   // A banned server may stay in the plan until it is replaced, and is never upgraded.
@@ -228,7 +228,7 @@ function raiseLevel(desk: Desk, draft: Draft): Draft {
   return { ...draft, header: { ...draft.header, level: common }, done }
 }
 
-function finish(desk: Desk, draft: Draft): Planned {
+function finish(desk: PlanningContext, draft: Draft): Planned {
   if (draft.done.length === 0) {
     return { kind: 'nothing', waits: draft.waits.length > 0 ? draft.waits : [{ code: 'all-is-well' }] }
   }

@@ -6,8 +6,8 @@ import type { Baseline, ClusterPlan, PlanBody, Provenance } from '../model/plan.
 import { sameData } from '../model/same-data.ts'
 import { isSettingsRequest, settingsDigest, settingsIn, settingsKinds } from '../model/settings.ts'
 import type { SignedStatement } from '../model/statement.ts'
-import type { Flaw } from './judge-rule.ts'
-import { flaw } from './judge-rule.ts'
+import type { Violation } from './judge-rule.ts'
+import { violation } from './judge-rule.ts'
 
 // Only the newest plan is kept whole, so a node that catches up cannot judge it by its parent. From level 3 on, a plan
 // carries the signed requests that lead from a fixed baseline to its settings, and any node can replay them.
@@ -83,19 +83,19 @@ export function judgeProvenance(
   parent: ClusterPlan | undefined,
   { body }: ClusterPlan,
   crypto: Crypto,
-): Flaw | undefined {
+): Violation | undefined {
   const { provenance, ...own } = body
   if (provenance === undefined) return undefined
   return sameData(provenance, provenanceAfter(parent?.body ?? own, body.evidence, crypto))
     ? undefined
-    : flaw('ProvenanceChanged', 'the plan does not keep the signed requests behind its settings')
+    : violation('ProvenanceChanged', 'the plan does not keep the signed requests behind its settings')
 }
 
 const unsigned = {
-  spec: flaw('SpecUnordered', 'no operator key signed its spec'),
-  access: flaw('AccessChanged', 'no operator key signed its admission, operator keys or secret'),
-  rollout: flaw('RolloutChanged', 'no operator key signed its rollout'),
-  banned: flaw('AccessChanged', 'its bans are not those that the operator signed'),
+  spec: violation('SpecUnordered', 'no operator key signed its spec'),
+  access: violation('AccessChanged', 'no operator key signed its admission, operator keys or secret'),
+  rollout: violation('RolloutChanged', 'no operator key signed its rollout'),
+  banned: violation('AccessChanged', 'its bans are not those that the operator signed'),
 }
 
 /** Replays requests from a baseline. Each needs a key that could sign at that point, and they must end at the plan's settings. */
@@ -103,25 +103,28 @@ export function judgeReplay(
   { baseline, requests }: Provenance,
   { header, body }: ClusterPlan,
   crypto: Crypto,
-): Flaw | undefined {
+): Violation | undefined {
   const reached = { ...baseline }
   const serials = { spec: -1, access: -1, rollout: -1 }
   for (const { statement, signer, signature } of requests) {
     if (statement.kind !== 'ban' && !isSettingsRequest(statement))
-      return flaw('ProvenanceKind', `a ${statement.kind} statement proves no setting`)
+      return violation('ProvenanceKind', `a ${statement.kind} statement proves no setting`)
     const isGenuine =
       statement.networkId === header.networkId &&
       statement.clusterId === header.clusterId &&
       reached.operators.includes(signer) &&
       crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
     if (!isGenuine)
-      return flaw('ProvenanceForged', `no operator key of this cluster signed its ${statement.kind} request`)
+      return violation(
+        'ProvenanceForged',
+        `no operator key of this cluster signed its ${statement.kind} request`,
+      )
     if (statement.kind === 'ban') {
       reached.banned = sortedIds([...reached.banned, ...statement.subjects])
       continue
     }
     if (statement.serial <= serials[statement.kind])
-      return flaw('SerialUsed', 'its requests are out of sequence')
+      return violation('SerialUsed', 'its requests are out of sequence')
     serials[statement.kind] = statement.serial
     reached[statement.kind] = settingsDigest(statement, crypto)
     if (statement.kind === 'access') reached.operators = statement.operators
@@ -135,10 +138,11 @@ export function judgeReplay(
  * Checks what needs no signature to be seen: a serial never goes back, the settings of one serial never change, and a ban is
  * permanent. Below level 3 this is all that a node can check across plans that it has missed.
  */
-export function judgeSerials(held: PlanBody, offered: PlanBody, crypto: Crypto): Flaw | undefined {
+export function judgeSerials(held: PlanBody, offered: PlanBody, crypto: Crypto): Violation | undefined {
   for (const kind of settingsKinds) {
     const [before, after] = [settingsIn(held, kind), settingsIn(offered, kind)]
-    if (after.serial < before.serial) return flaw('SerialUsed', `it goes back to earlier ${kind} settings`)
+    if (after.serial < before.serial)
+      return violation('SerialUsed', `it goes back to earlier ${kind} settings`)
     if (after.serial === before.serial && settingsDigest(after, crypto) !== settingsDigest(before, crypto))
       return unsigned[kind]
   }

@@ -3,7 +3,7 @@ import type { NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan, NodeAssignment, PlanHeader } from '../model/plan.ts'
-import type { Rollout, Turn, TurnFailure } from '../model/rollout.ts'
+import type { Rollout, RebootLease, TurnFailure } from '../model/rollout.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { SignedOf } from './evidence.ts'
@@ -37,7 +37,7 @@ export function changedRollout(before: Rollout, change: RolloutChange): Rollout 
   const words = over.filter(({ signer, statement }) =>
     before.turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
   )
-  const isOver = ({ nodeId }: Turn): boolean =>
+  const isOver = ({ nodeId }: RebootLease): boolean =>
     words.some(({ signer }) => signer === nodeId) ||
     !roles.has(nodeId) ||
     (without.includes(nodeId) && roles.get(nodeId) === 'worker')
@@ -93,7 +93,7 @@ export function pendingRollout(
 
 /** Servers that have a turn, by the roles of these assignments. */
 export function serversWithTurn(
-  turns: readonly Turn[],
+  turns: readonly RebootLease[],
   assignments: readonly NodeAssignment[],
 ): readonly NodeId[] {
   return assignments

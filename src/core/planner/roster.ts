@@ -6,16 +6,16 @@ import type { Change } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
 import { admitNewcomers, changedAccess } from './access.ts'
 import { isPresent } from './context.ts'
-import type { Desk } from './desk.ts'
+import type { PlanningContext } from './planning-context.ts'
 import type { Draft } from './draft.ts'
-import { evidenceFits, isMemberOf, memberLists, removalOrder, serversOf, stalledProof } from './evidence.ts'
+import { evidenceFits, isMemberOf, memberLists, removalRequest, serversOf, stalledProof } from './evidence.ts'
 import { enrol } from './newcomers.ts'
 import { membersById } from '../model/member.ts'
 import type { Deed, PassFault, Wait } from './notes.ts'
 import { nextVoters, voterForInitialiser } from './voters.ts'
 
 /** Retires nodes, takes in newcomers and replaces voters. Voters retire only if the others can go on without them. */
-export function nextRoster(desk: Desk, draft: Draft): Draft {
+export function nextRoster(desk: PlanningContext, draft: Draft): Draft {
   const retired = replaceVoters(desk, welcome(desk, retire(desk, draft)))
   const assigned = new Set(retired.assignments.map((one) => one.nodeId))
   const stuck = retired.voters.filter((id) => !assigned.has(id))
@@ -28,7 +28,7 @@ export function nextRoster(desk: Desk, draft: Draft): Draft {
  * Retires workers that the operator banned, and those that left or that he removed, once a majority of the voters attests their end. Any other
  * machine that is off keeps its place.
  */
-function retire(desk: Desk, draft: Draft): Draft {
+function retire(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   if (desk.deaths.size === 0) return draft
   const openChange = openChangeOf(desk, draft)
@@ -40,7 +40,8 @@ function retire(desk: Desk, draft: Draft): Draft {
     if (proof === undefined) continue
     const isBanned = desk.banned.has(leaver.nodeId)
     const isLeaver = desk.left(leaver.nodeId)
-    const order = isLeaver || isBanned ? undefined : removalOrder(desk.statements, plan, leaver.nodeId, proof)
+    const order =
+      isLeaver || isBanned ? undefined : removalRequest(desk.statements, plan, leaver.nodeId, proof)
     if (!isLeaver && !isBanned && order === undefined) continue
     const now = draft.assignments.find((one) => one.nodeId === leaver.nodeId)
     // A former server stays until etcd no longer lists it: an address in use is not free.
@@ -71,12 +72,12 @@ function retire(desk: Desk, draft: Draft): Draft {
   return result
 }
 
-function openChangeOf(desk: Desk, draft: Draft): Change | null {
+function openChangeOf(desk: PlanningContext, draft: Draft): Change | null {
   return draft.header.openChange === undefined ? changeOf(desk.plan.header) : draft.header.openChange
 }
 
 /** Takes in all machines that wait, in one plan. */
-function welcome(desk: Desk, draft: Draft): Draft {
+function welcome(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   const assigned = new Set(draft.assignments.map((one) => one.nodeId))
   const waiting = desk.view.members
@@ -145,7 +146,7 @@ function notLetIn(refused: readonly { readonly node: NodeId; readonly fault: Pas
 }
 
 /** Whether a machine is creating or has created the k3s cluster, and which ones could do so instead. */
-function makersOf({ plan, statements, present, canServe }: Desk): {
+function makersOf({ plan, statements, present, canServe }: PlanningContext): {
   readonly isMaking: boolean
   readonly canMake: (id: NodeId) => boolean
 } {
@@ -158,7 +159,7 @@ function makersOf({ plan, statements, present, canServe }: Desk): {
   }
 }
 
-function replaceVoters(desk: Desk, draft: Draft): Draft {
+function replaceVoters(desk: PlanningContext, draft: Draft): Draft {
   const { plan, candidateOf } = desk
   const { voters: current, clusterId, generation } = plan.header
   const banned = new Set(current.filter((id) => desk.banned.has(id)))

@@ -3,7 +3,7 @@ import type { MemberView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { hasHalted, isPresent, isReady } from './context.ts'
-import { serverObstacle } from './fitness.ts'
+import { serverBlocker } from './fitness.ts'
 
 /** Whether a machine is a worker of this plan that could take the place of a server. */
 export function isSpare(member: MemberView, { header, body }: ClusterPlan): boolean {
@@ -12,7 +12,7 @@ export function isSpare(member: MemberView, { header, body }: ClusterPlan): bool
     isPresent(member) &&
     !hasHalted(member) &&
     ['', header.clusterId].includes(plan.clusterId) &&
-    serverObstacle(facts) === undefined &&
+    serverBlocker(facts) === undefined &&
     assignmentOf(body, nodeId)?.role === 'worker'
   )
 }

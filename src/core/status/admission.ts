@@ -1,4 +1,4 @@
-import { shownPass } from '../model/access.ts'
+import { presentedTicket } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
@@ -33,7 +33,7 @@ function admit(fingerprint: string): string {
 /** Both dates of a node's expired voucher, and what to do about a wrong clock. */
 function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): string {
   const record = membersById(view).get(nodeId)?.record
-  const until = shown ?? (record && shownPass(record)?.voucher?.until)
+  const until = shown ?? (record && presentedTicket(record)?.voucher?.until)
   const hint =
     until !== undefined && clock <= until
       ? "A member's clock is past that date: `muster why` on the members shows their clocks."

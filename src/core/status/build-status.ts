@@ -1,5 +1,5 @@
 import { assignmentOf } from '../model/plan.ts'
-import { machinesNeeded, machinesPresent } from './founding-waits.ts'
+import { machinesNeeded, machinesPresent } from './bootstrap-waits.ts'
 import type { ConditionLog } from './condition-log.ts'
 import { conditionsOf } from './conditions.ts'
 import type { NodeStatus, StatusInput, StatusPhase } from './types.ts'

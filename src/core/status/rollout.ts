@@ -3,8 +3,8 @@ import type { NodeId } from '../model/ids.ts'
 import { changeOf } from '../model/plan.ts'
 import type { Rollout } from '../model/rollout.ts'
 import { hasTarget, rolloutOf } from '../model/rollout.ts'
-import type { RolloutWait } from '../planner/outlook.ts'
-import { outlookOf } from '../planner/outlook.ts'
+import type { RolloutWait } from '../planner/schedule.ts'
+import { scheduleOf } from '../planner/schedule.ts'
 import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
 import { isChangeMade } from './etcd.ts'
 import { are, listed, namesOf } from './phrases.ts'
@@ -43,7 +43,7 @@ export function rolloutNews(input: RolloutInput): RolloutNews {
   const isChanging = changeOf(header) !== null && !isMade
   const { deadAfterMs } = body.spec.timers
   const situation = { header, assignments, rollout, view, now, deadAfterMs, clock, isChanging }
-  const { next, wait, lacking } = outlookOf(situation)
+  const { next, wait, lacking } = scheduleOf(situation)
   const others = assignments.map(({ nodeId }) => nodeId).filter((id) => !lacking.includes(id))
   const { banned } = accessOf(body)
   const machines = [...lacking, ...others]

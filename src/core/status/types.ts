@@ -46,7 +46,7 @@ export interface OtherCluster {
 }
 
 /** What the founding of the cluster waits for on this node, by the rules of generation 0. */
-export type FoundingWait = Omit<Waiting, 'since' | 'retryAt'>
+export type BootstrapWait = Omit<Waiting, 'since' | 'retryAt'>
 
 /** A cluster that this node has heard of, but follows only after its voters have confirmed it. */
 export interface HeardCluster {
@@ -88,7 +88,7 @@ export interface StatusInput {
     | undefined
   readonly consensus: ConsensusSummary
   /** Undefined: the founding does not wait, is refused (`clusterObstacle`), or is over. */
-  readonly founding: FoundingWait | undefined
+  readonly founding: BootstrapWait | undefined
   readonly following: readonly HeardCluster[]
   /** A restarted voter: how many of the others said that its disk is not an old copy. */
   readonly voteCheck: { readonly have: number; readonly need: number } | undefined
@@ -96,7 +96,7 @@ export interface StatusInput {
   readonly discoveryAt: Instant | undefined
   readonly fork: OtherCluster | undefined
   /** Who may come in. */
-  readonly door: DoorView
+  readonly door: AdmissionView
   readonly refusedPlan: RefusedPlan | undefined
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sObservation | undefined
@@ -121,7 +121,7 @@ export interface RefusedPlan {
 }
 
 /** A machine that has the token and no place in the cluster. */
-export interface Guest {
+export interface PendingNode {
   readonly nodeId: NodeId
   /** What its own console shows as well. */
   readonly fingerprint: string
@@ -135,12 +135,12 @@ export interface Guest {
 }
 
 /** Who may come in, as this node sees it. */
-export interface DoorView {
+export interface AdmissionView {
   readonly admission: Admission
   /** Of this machine. */
   readonly fingerprint: string
   /** Machines that wait outside. */
-  readonly guests: readonly Guest[]
+  readonly guests: readonly PendingNode[]
   /** Whether this node itself has a pass, or needs none. */
   readonly isLetIn: boolean
   /** Why this machine gets no place in the cluster that it knows; undefined: it has one, or nothing is in the way. */

@@ -6,7 +6,7 @@ import type { Wait } from '../planner/notes.ts'
 import { waitSentence } from '../planner/sentences.ts'
 import { admissionWait } from './admission.ts'
 import { departed } from './agreement.ts'
-import { foundingWaits, proposalWait } from './founding-waits.ts'
+import { bootstrapWaits, proposalWait } from './bootstrap-waits.ts'
 import { waitFor, type WaitingDraft } from './condition-log.ts'
 import { k3sHalt } from './conditions.ts'
 import { isChangeMade, votingServers } from './etcd.ts'
@@ -46,7 +46,7 @@ export function waitsOf(input: StatusInput): readonly WaitingDraft[] {
 function beforeCharter(input: StatusInput): readonly WaitingDraft[] {
   const outside = admissionWait(input)
   if (outside.length > 0) return outside
-  const waits = [...foundingWaits(input), ...oldDisk(input), ...votes(input, 'the charter')]
+  const waits = [...bootstrapWaits(input), ...oldDisk(input), ...votes(input, 'the charter')]
   return waits.length === 0 ? [proposalWait(input)] : waits
 }
 

@@ -3,7 +3,7 @@ import { defaultSpec } from '../model/spec.ts'
 import { documentCodec } from './document.ts'
 import { formatPrefix6, prefix6Bytes } from './key-schedule.ts'
 import { concat, equal, fromHex, hex } from './primitives.ts'
-import type { Founding, NetworkToken } from './token.ts'
+import type { NetworkOrigin, NetworkToken } from './token.ts'
 
 // The document of a `muster2-` token: a map with one letter for each field, without those that have their usual value.
 //
@@ -56,7 +56,7 @@ export function decodeCompact(encoded: Uint8Array): NetworkToken {
   return token
 }
 
-function packFounding({ id, prefix6, overlayKey }: Founding): Uint8Array {
+function packFounding({ id, prefix6, overlayKey }: NetworkOrigin): Uint8Array {
   const packed = concat(fromHex(id), prefix6Bytes(prefix6), overlayKey)
   const again = packed.length === foundingBytes ? unpackFounding(packed) : undefined
   if (again?.id !== id || again.prefix6 !== prefix6)
@@ -64,7 +64,7 @@ function packFounding({ id, prefix6, overlayKey }: Founding): Uint8Array {
   return packed
 }
 
-function unpackFounding(packed: Uint8Array): Founding {
+function unpackFounding(packed: Uint8Array): NetworkOrigin {
   const prefixEnd = idBytes + prefixBytes
   return {
     id: hex(packed.subarray(0, idBytes)),

@@ -4,7 +4,7 @@ import type { TokenPrimitives } from './primitives.ts'
 import { hex, utf8 } from './primitives.ts'
 
 /** What a network keeps from the secret that founded it, however often it gets a new one. */
-export interface Founding {
+export interface NetworkOrigin {
   readonly id: Hash
   /** Overlay IPv6 prefix. */
   readonly prefix6: string
@@ -31,7 +31,7 @@ export interface NetworkToken {
   /** Wanted number of control-plane nodes. */
   readonly controlPlane?: number
   /** Only if the secret is not the one that founded the network. */
-  readonly network?: Founding
+  readonly network?: NetworkOrigin
 }
 
 /** Bytes of a token's secret. */
@@ -42,7 +42,7 @@ export const tokenPeersMax = 16
 
 /** What may be shown of a token: everything but its keys. */
 export interface TokenSummary extends Omit<NetworkToken, 'secret' | 'network'> {
-  readonly network?: Omit<Founding, 'overlayKey'>
+  readonly network?: Omit<NetworkOrigin, 'overlayKey'>
   readonly fingerprint: string
 }
 

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isCode } from '../../files.ts'
+import { isCode } from '../../system/files.ts'
 import { countedDown } from '../../os/model/entry-name.ts'
 import { espPaths, systemPaths } from '../../os/model/layout.ts'
 import type { EntryFacts } from '../../os/model/slots.ts'

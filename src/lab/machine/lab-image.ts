@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { imageFiles } from '../../os/model/layout.ts'
 import type { ImageManifest } from '../../os/model/manifest.ts'
 import { encodeManifest, parseManifest } from '../../os/model/manifest.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { smallImage } from './small-image.ts'
 
 // Images for the hosts of a lab. To every command they are real ones. What starts on a host is the program of the lab, so

@@ -1,4 +1,4 @@
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 // Format of QEMU's `-netdev stream`: each Ethernet frame follows its length (4 bytes, big-endian).
 

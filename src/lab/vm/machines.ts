@@ -12,15 +12,15 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { endProcess, isAlive, referenceTo } from '../processes.ts'
 import { machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
-import { hasPower, type Machine, type MachineSettings } from './state.ts'
+import { hasPower, type VirtualMachine, type MachineSettings } from './state.ts'
 
 /** Creates a machine that has never been on: an empty disk, fresh firmware variables, its own UUID and disk serial. */
-export function makeMachine(directory: string, index: number, settings: MachineSettings): Machine {
+export function makeMachine(directory: string, index: number, settings: MachineSettings): VirtualMachine {
   const name = `m${index}`
-  const machine: Machine = {
+  const machine: VirtualMachine = {
     name,
     index,
     uuid: randomUUID(),
@@ -34,7 +34,7 @@ export function makeMachine(directory: string, index: number, settings: MachineS
 }
 
 /** Gives a machine an empty disk and the initial firmware variables. It must be switched off. */
-export function emptyMachine(machine: Machine, settings: MachineSettings): void {
+export function emptyMachine(machine: VirtualMachine, settings: MachineSettings): void {
   const paths = machinePaths(machine.directory)
   rmSync(paths.disk, { force: true })
   writeFileSync(paths.disk, '', { mode: 0o600 })
@@ -44,10 +44,10 @@ export function emptyMachine(machine: Machine, settings: MachineSettings): void 
 
 /** Switches a machine on, as a process that outlives this one. Its switch port must be open. Throws ERR_VM_START. */
 export async function switchOn(
-  machine: Machine,
+  machine: VirtualMachine,
   settings: MachineSettings,
   options: StartOptions = {},
-): Promise<Machine> {
+): Promise<VirtualMachine> {
   if (hasPower(machine)) return machine
   const paths = machinePaths(machine.directory)
   for (const socket of [paths.consoleSocket, paths.monitor, paths.guestAgent]) rmSync(socket, { force: true })
@@ -69,7 +69,7 @@ export async function switchOn(
 }
 
 /** Cuts the power: data that the machine's disk has not confirmed as written is lost. */
-export async function cutPower(machine: Machine): Promise<void> {
+export async function cutPower(machine: VirtualMachine): Promise<void> {
   if (machine.process !== undefined) await endProcess(machine.process)
 }
 

@@ -1,4 +1,4 @@
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { JsonSocket } from './json-socket.ts'
 
 interface Answer {

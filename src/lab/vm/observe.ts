@@ -1,20 +1,20 @@
-import type { StatusResource } from '../../agent/api/resources.ts'
-import type { Column } from '../../table.ts'
+import type { StatusResource } from '../../api/resources.ts'
+import type { Column } from '../../terminal/table.ts'
 import { judgeStatuses, type GoalReport, type LabGoal, situationOfStatus } from '../observe.ts'
 import { planText } from '../progress.ts'
 import { guestExec } from './guest-agent.ts'
 import { isPortOpen, monitor } from './monitor.ts'
 import { guestAgentPort, machinePaths } from './qemu.ts'
-import { type ConsoleView, readConsole, viewConsole } from './stage.ts'
+import { type BootProgress, readConsole, viewConsole } from './stage.ts'
 import type { StatusMemory } from './status-memory.ts'
-import { hasPower, type Machine, type VmState } from './state.ts'
+import { hasPower, type VirtualMachine, type VmState } from './state.ts'
 
 /** What is known of one machine from outside, and what its agent reports. */
 export interface MachineObservation {
   readonly name: string
   /** `stopped`: there is no room for what it writes to its disk. */
   readonly power: 'on' | 'off' | 'paused' | 'stopped'
-  readonly console: ConsoleView
+  readonly console: BootProgress
   /** Undefined while the agent does not answer. */
   readonly status: StatusResource | undefined
 }
@@ -31,7 +31,7 @@ export function observeMachines(state: VmState, memory?: StatusMemory): Promise<
 }
 
 async function observeMachine(
-  machine: Machine,
+  machine: VirtualMachine,
   memory: StatusMemory | undefined,
 ): Promise<MachineObservation> {
   const paths = machinePaths(machine.directory)
@@ -56,7 +56,7 @@ async function observeMachine(
 }
 
 /** Status that the agent in a machine reports; undefined if it does not answer. */
-async function agentStatus(machine: Machine): Promise<StatusResource | undefined> {
+async function agentStatus(machine: VirtualMachine): Promise<StatusResource | undefined> {
   const command = ['curl', '-sf', '--max-time', '30', '--unix-socket', agentSocket, 'http://agent/v1/status']
   // An emulated machine that is starting k3s may need this long just to start a program.
   const options = { timeoutMs: 60_000, silenceMs: 30_000 }

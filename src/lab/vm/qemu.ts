@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { machineMac } from './addresses.ts'
-import type { Machine, MachineSettings } from './state.ts'
+import type { VirtualMachine, MachineSettings } from './state.ts'
 
 /** Paths of one machine's files and sockets. */
 export interface MachinePaths {
@@ -61,7 +61,7 @@ export function insertOrders(name: string, iso: string): { execute: string; argu
  * installs once and then boots from its disk with the same command line.
  */
 export function qemuArguments(
-  machine: Pick<Machine, 'name' | 'index' | 'uuid' | 'diskSerial' | 'directory'>,
+  machine: Pick<VirtualMachine, 'name' | 'index' | 'uuid' | 'diskSerial' | 'directory'>,
   settings: MachineSettings,
   special: StartOptions = {},
 ): string[] {

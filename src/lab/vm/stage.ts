@@ -6,7 +6,7 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 export type MachineStage = 'firmware' | 'live' | 'installing' | 'installed' | 'recovery'
 
 /** What a console log shows of the newest boot. */
-export interface ConsoleView {
+export interface BootProgress {
   readonly stage: MachineStage
   /** Newest step of the installer, or the reason why a boot failed; empty if there is neither. */
   readonly note: string
@@ -34,7 +34,7 @@ const agentMark = /muster: (?:phase|role|plan|waits for|ready): [^\r\n]*/g
 const tailBytes = 512 * 1_024
 
 /** Interprets a console log. Pure. */
-export function viewConsole(text: string): ConsoleView {
+export function viewConsole(text: string): BootProgress {
   const starts = [...text.matchAll(firmwareMark)]
   const newest = text.slice(starts.at(-1)?.index ?? 0)
   const mode = [...newest.matchAll(modeMark)].at(-1)?.[1] as 'live' | 'installed' | 'recovery' | undefined

@@ -1,4 +1,4 @@
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { isAlive, type ProcessReference } from '../processes.ts'
 import { StateHome } from '../state-home.ts'
 import type { Accelerator } from './accelerator.ts'
@@ -6,7 +6,7 @@ import type { VmNetworkMode } from './addresses.ts'
 import type { LinkFault } from './switch.ts'
 
 /** One emulated machine: its identity, and the process that emulates it now. */
-export interface Machine {
+export interface VirtualMachine {
   readonly name: string
   /** Starts at 1 and is never reused within a lab. The address and the MAC follow from it. */
   readonly index: number
@@ -39,7 +39,7 @@ export interface VmState {
   readonly network: VmNetworkMode
   readonly settings: MachineSettings
   readonly switch: ProcessReference
-  readonly machines: readonly Machine[]
+  readonly machines: readonly VirtualMachine[]
   readonly faults: readonly LinkFault[]
   /** Wall-clock time, for display. */
   readonly startedAt: string
@@ -68,7 +68,7 @@ export function updateVmState(name: string, change: (state: VmState) => VmState)
 }
 
 /** Replaces one machine's entry. */
-export function updateMachine(name: string, machine: Machine): VmState {
+export function updateMachine(name: string, machine: VirtualMachine): VmState {
   return updateVmState(name, (state) => ({
     ...state,
     machines: state.machines.map((each) => (each.name === machine.name ? machine : each)),
@@ -76,7 +76,7 @@ export function updateMachine(name: string, machine: Machine): VmState {
 }
 
 /** A machine by name. Throws ERR_VM_UNKNOWN with the names that exist. */
-export function machineOf(state: VmState, name: string): Machine {
+export function machineOf(state: VmState, name: string): VirtualMachine {
   const machine = state.machines.find((candidate) => candidate.name === name)
   if (machine === undefined) {
     throw new MusterError('ERR_VM_UNKNOWN', {
@@ -88,6 +88,6 @@ export function machineOf(state: VmState, name: string): Machine {
 }
 
 /** Whether a machine has power. */
-export function hasPower(machine: Machine): boolean {
+export function hasPower(machine: VirtualMachine): boolean {
   return machine.process !== undefined && isAlive(machine.process)
 }

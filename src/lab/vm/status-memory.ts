@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../agent/api/resources.ts'
+import type { StatusResource } from '../../api/resources.ts'
 
 /** After this time, an agent is asked again even if its machine's console shows nothing new, in milliseconds. */
 const silenceMaxMs = 60_000

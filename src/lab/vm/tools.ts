@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { installDebianPackages } from '../../debian-packages.ts'
-import { MusterError } from '../../errors.ts'
+import { installDebianPackages } from '../../system/debian-packages.ts'
+import { MusterError } from '../../errors/index.ts'
 import { missingTools, packageOf } from '../tools.ts'
 import type { MachineSettings } from './state.ts'
 

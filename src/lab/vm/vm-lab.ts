@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { faultsBetween, mergeFaults, type Partition } from '../network-faults.ts'
 import type { GoalReport } from '../observe.ts'
 import type { Finished } from '../run.ts'
@@ -13,7 +13,7 @@ import { guestAgentPort, insertOrders, type MachinePaths, machinePaths, type Sta
 import { readConsole } from './stage.ts'
 import {
   hasPower,
-  type Machine,
+  type VirtualMachine,
   machineOf,
   runningVmState,
   updateMachine,
@@ -65,7 +65,7 @@ export class VmLab {
     return runningVmState(this.name)
   }
 
-  get machines(): readonly Machine[] {
+  get machines(): readonly VirtualMachine[] {
     return this.state.machines
   }
 

@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../agent/api/resources.ts'
+import type { StatusResource } from '../../api/resources.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
 import type { MachineFacts } from './machine.ts'
 

@@ -1,7 +1,7 @@
 import { rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { callAgent } from '../../agent/api/client.ts'
-import type { MemberList, PeerItem, PeerList, StatusResource } from '../../agent/api/resources.ts'
+import { callAgent } from '../../api/call.ts'
+import type { MemberList, PeerItem, PeerList, StatusResource } from '../../api/resources.ts'
 import { tokenPrimitives } from '../../components/keys.ts'
 import { readConfig } from '../../config/index.ts'
 import type { AgentHealth, HealthObservation, MountHealth } from '../model/health.ts'
@@ -11,7 +11,7 @@ import { multiaddrHost } from '../../core/overlay/path.ts'
 import { parseToken } from '../../core/token/text.ts'
 import { readMount } from '../install/mounted.ts'
 import { placedSources } from './gather-config.ts'
-import { lookAtNetwork } from './network-look.ts'
+import { observeNetwork } from './network-look.ts'
 import { exists, readIfThere, under } from './rooted-files.ts'
 
 /** Partitions that must be mounted and writable when installed. The boot partition is checked without writing. */
@@ -28,7 +28,7 @@ const probedPeersMax = 96
 const probeTimeoutMs = 1_000
 
 /** Observes the machine once. What is not healthy is part of the result, and nothing throws for it. */
-export async function lookAtHealth(root: string, socketPath: string): Promise<HealthObservation> {
+export async function observeHealth(root: string, socketPath: string): Promise<HealthObservation> {
   return {
     configured: isConfigured(root),
     mounts: [
@@ -43,7 +43,7 @@ export async function lookAtHealth(root: string, socketPath: string): Promise<He
     ],
     sshd: isSshdUp(root),
     wallClock: Date.now(),
-    ...lookAtNetwork(root),
+    ...observeNetwork(root),
     agent: await askAgent(socketPath),
   }
 }

@@ -4,7 +4,7 @@ import type { HealthVerdict } from '../model/health.ts'
 import { baselineOf, bestOf, forConfig, judgeHealth } from '../model/health.ts'
 import type { HealthBaseline } from '../model/records.ts'
 import { blessRunning, recordUnhealthy, recordUnjudged, runningRecords } from '../install/running.ts'
-import { lookAtHealth } from './health-look.ts'
+import { observeHealth } from './health-look.ts'
 import type { HealthOutcome } from './health-wait.ts'
 import { waitForHealth } from './health-wait.ts'
 
@@ -32,7 +32,7 @@ async function trialsOf(root: string): Promise<{
 /** Checks the health once, and compares it with that before the upgrade. */
 export async function checkHealth({ root, socketPath }: HealthRequest): Promise<HealthVerdict> {
   const { baseline } = await trialsOf(root)
-  return judgeHealth(await lookAtHealth(root, socketPath), baseline)
+  return judgeHealth(await observeHealth(root, socketPath), baseline)
 }
 
 /** Waits for a good boot (see `waitForHealth`). With `onlyOnTrial`: undefined if nothing is on trial. */
@@ -49,7 +49,7 @@ export async function awaitHealth(
   if (config) await siteConfigOfMachine(root).cameUp()
   return waitForHealth({
     baseline,
-    look: () => lookAtHealth(root, socketPath),
+    look: () => observeHealth(root, socketPath),
     now: () => performance.now(),
     sleep: (milliseconds) => sleep(milliseconds, undefined, { signal }).catch(() => undefined),
     say,
@@ -73,5 +73,5 @@ export async function concludeTrial(root: string, outcome: HealthOutcome): Promi
 
 /** What the machine can do now, to be recorded before an upgrade. */
 export async function healthBaseline(root: string, socketPath: string): Promise<HealthBaseline> {
-  return baselineOf(await lookAtHealth(root, socketPath))
+  return baselineOf(await observeHealth(root, socketPath))
 }

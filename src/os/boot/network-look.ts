@@ -5,7 +5,7 @@ import { exists, namesIn, readIfThere } from './rooted-files.ts'
 export const ownLink = /^(?!lo$|muster|cni|flannel|veth|kube-|docker)/
 
 /** What the kernel says of this machine's links, addresses and routes. */
-export function lookAtNetwork(root: string): NetworkHealth {
+export function observeNetwork(root: string): NetworkHealth {
   const links = namesIn(root, '/sys/class/net').filter((link) =>
     exists(root, `/sys/class/net/${link}/device`),
   )

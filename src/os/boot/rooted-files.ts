@@ -16,9 +16,9 @@ import {
 } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { posix } from 'node:path'
-import { isCode, isMissing } from '../../files.ts'
-import { savedText } from '../../saved-text.ts'
-import type { SavedText } from '../../saved-text.ts'
+import { isCode, isMissing } from '../../system/files.ts'
+import { savedText } from '../../system/saved-text.ts'
+import type { SavedText } from '../../system/saved-text.ts'
 
 // Files of a machine below a root. All calls are synchronous: at boot, the program has nothing else to do meanwhile,
 // and the boot waits for it.

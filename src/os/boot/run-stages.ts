@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { MachineConfig, StageStep, User } from '../../config/index.ts'
-import { errorText } from '../../errors.ts'
+import { errorText } from '../../errors/index.ts'
 import { parse } from './accounts.ts'
 import type { Action } from './actions.ts'
 import { problem } from './actions.ts'

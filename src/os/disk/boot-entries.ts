@@ -2,8 +2,8 @@ import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises
 import { join } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
 import type { BootEntries } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
-import { exists, syncPath } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { exists, syncPath } from '../../system/files.ts'
 
 /** After so many bytes, what was written goes to the disk. Collected for longer, it would keep others from it for seconds. */
 const unsyncedBytesMax = 8 * 1_024 * 1_024

@@ -4,7 +4,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import type { DiskFacts } from '../model/disk-choice.ts'
 import { systemPaths } from '../model/layout.ts'
 import type { RunProgram } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** The fields of a device that are used here, as `lsblk --json` prints them. */
 interface LsblkDevice {

@@ -4,7 +4,7 @@ import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
 import type { DiskMode, DiskRegion, DiskTarget } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
 
 /** Enough to make a file system on a slow disk. Its inode tables take most of the time. */

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import { tmpdir } from 'node:os'
 import type { RunProgram } from '../../core/ports.ts'
 import type { FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
 
 const pieceBytes = 1_024 * 1_024

@@ -3,7 +3,7 @@ import type { KeyObject } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { VerifySignature } from '../model/manifest.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /**
  * Returns a check of signatures with the public keys (`*.pem`, Ed25519) in these files and directories. Throws

@@ -3,7 +3,7 @@ import { open, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { imageFiles } from '../model/layout.ts'
 import type { DiskRegion, ImageSource } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 const readBytes = 1_024 * 1_024
 const recordBytes = 512

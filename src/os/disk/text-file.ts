@@ -1,6 +1,6 @@
 import type { TextFile } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
-import { readIfThere, writeDurably } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { readIfThere, writeDurably } from '../../system/files.ts'
 
 /**
  * Port `TextFile` on a journalled file system: writes and syncs a new file, then renames it. Throws ERR_DISK.

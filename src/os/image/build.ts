@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { basename, join } from 'node:path'
 import { spawnSync } from 'node:child_process'
-import { imageFiles, mediumConfigBytes } from '../model/layout.ts'
+import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import {
   encodeManifest,
   type FileDigest,
@@ -18,12 +18,12 @@ import {
   type ManifestFile,
   manifestFiles,
 } from '../model/manifest.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { agentFiles, repository } from './agent-files.ts'
 import { lateUnits, readUnits, unitsAmong } from './late-units.ts'
 import { handOut } from './hand-out.ts'
-import { paddedConfig } from './medium-config.ts'
+import { paddedConfig } from './media-config.ts'
 import { openSecrets } from './open-secrets.ts'
 import type { KernelFlavour } from './packages.ts'
 import { withBeat } from './progress.ts'
@@ -102,7 +102,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const image = join(options.output, 'image')
   refuseForeign(image)
   // What is wrong with the options is said before the long work.
-  paddedConfig(options.config ?? '', mediumConfigBytes)
+  paddedConfig(options.config ?? '', mediaConfigBytes)
   checkCommandLine(options.kernelArguments)
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
   for (const warning of openSecrets(options.kernelArguments, trees)) options.say(`warning: ${warning}`)

@@ -1,8 +1,8 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { imageFiles, mediumConfigBytes } from '../model/layout.ts'
+import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { injectConfig } from './inject.ts'
-import { paddedConfig } from './medium-config.ts'
+import { paddedConfig } from './media-config.ts'
 import { emptyDirectory, makeEsp, makeIso } from './stages/iso.ts'
 
 /** What a build made, in its own directory. */
@@ -33,7 +33,7 @@ export async function handOut(
 ): Promise<void> {
   const at = (name: string): string => join(parts.directory, name)
   writeFileSync(at(imageFiles.id), `${parts.imageId}\n`)
-  writeFileSync(at(imageFiles.config), paddedConfig('', mediumConfigBytes))
+  writeFileSync(at(imageFiles.config), paddedConfig('', mediaConfigBytes))
   const volumeId = parts.imageId.slice(0, 8)
   await makeEsp({ loader: parts.loader, live: parts.live }, at('esp.img'), { epochSeconds, volumeId })
   const unfinished = `${to.iso}.part`

@@ -9,10 +9,10 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs'
-import { imageFiles, mediumConfigBytes } from '../model/layout.ts'
-import { MusterError } from '../../errors.ts'
-import { fileOf, openMedium } from './medium.ts'
-import { paddedConfig } from './medium-config.ts'
+import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
+import { MusterError } from '../../errors/index.ts'
+import { fileOf, openMedia } from './media.ts'
+import { paddedConfig } from './media-config.ts'
 
 /**
  * Puts a cloud-config into a finished ISO by overwriting the file of fixed size that holds it. The caller has checked
@@ -20,15 +20,15 @@ import { paddedConfig } from './medium-config.ts'
  * Throws ERR_IMAGE_UNKNOWN, ERR_IMAGE_CONFIG_SIZE.
  */
 export function injectConfig(iso: string, config: string, output: string = iso): void {
-  const medium = openMedium(iso)
+  const medium = openMedia(iso)
   if (medium.form !== 'iso')
     throw new MusterError('ERR_IMAGE_UNKNOWN', { path: iso, detail: 'it is a directory' })
   const place = fileOf(medium, imageFiles.config)
-  if (place.bytes !== mediumConfigBytes) {
-    const detail = `${imageFiles.config} has ${place.bytes} bytes instead of ${mediumConfigBytes}`
+  if (place.bytes !== mediaConfigBytes) {
+    const detail = `${imageFiles.config} has ${place.bytes} bytes instead of ${mediaConfigBytes}`
     throw new MusterError('ERR_IMAGE_UNKNOWN', { path: iso, detail })
   }
-  const bytes = paddedConfig(config, mediumConfigBytes)
+  const bytes = paddedConfig(config, mediaConfigBytes)
   if (output === iso) {
     writeAt(iso, bytes, place.offset)
     return

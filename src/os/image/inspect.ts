@@ -1,13 +1,13 @@
 import { imageFiles } from '../model/layout.ts'
 import { type ImageManifest, manifestFiles, parseManifest } from '../model/manifest.ts'
 import { readUki } from '../model/uki.ts'
-import { MusterError } from '../../errors.ts'
-import { type Medium, openMedium } from './medium.ts'
+import { MusterError } from '../../errors/index.ts'
+import { type InstallMedia, openMedia } from './media.ts'
 
 /** What can be read from an image. */
 export interface ImageFacts {
   readonly path: string
-  readonly form: Medium['form']
+  readonly form: InstallMedia['form']
   readonly manifest: ImageManifest
   /** Differences between the manifest and the medium; empty where there are none. */
   readonly faults: readonly string[]
@@ -20,7 +20,7 @@ const ukiHeadBytes = 1_024 * 1_024
 
 /** Reads an ISO or a directory with an image's files, and checks it against its manifest. Throws ERR_IMAGE_UNKNOWN. */
 export function inspectImage(path: string): ImageFacts {
-  const medium = openMedium(path)
+  const medium = openMedia(path)
   const parsed = parseManifest(medium.read(imageFiles.manifest))
   if (!parsed.ok)
     throw new MusterError('ERR_IMAGE_UNKNOWN', { path, detail: `its manifest: ${parsed.detail}` })
@@ -35,7 +35,7 @@ export function inspectImage(path: string): ImageFacts {
   }
 }
 
-function findFaults(medium: Medium, manifest: ImageManifest): readonly string[] {
+function findFaults(medium: InstallMedia, manifest: ImageManifest): readonly string[] {
   const sizes = manifestFiles.flatMap((name) => {
     const found = medium.files.get(name)?.bytes
     const { bytes } = manifest.files[name]

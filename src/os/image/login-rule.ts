@@ -1,4 +1,4 @@
-import type { Fault, Rule } from '../../config/index.ts'
+import type { RuleViolation, Rule } from '../../config/index.ts'
 import { keyListsOf, usersWithPassword } from '../../config/index.ts'
 import { remoteKeys } from '../boot/plan-keys.ts'
 import { faultOfKeys } from '../boot/public-key.ts'
@@ -7,7 +7,7 @@ import { faultOfKeys } from '../boot/public-key.ts'
 export const loginRule: Rule = ({ machine }) => {
   const lists = keyListsOf(machine)
   const wrong = lists.flatMap(({ path, keys }) =>
-    keys.flatMap((key, index): Fault[] => {
+    keys.flatMap((key, index): RuleViolation[] => {
       const isRemote = remoteKeys([{ user: '', keys: [key] }]).length > 0
       const fault = isRemote ? undefined : faultOfKeys(key)
       return fault === undefined ? [] : [{ path: [...path, String(index)], ...fault }]

@@ -1,4 +1,4 @@
-import type { AgentConfig, Fault, MachineConfig, Rule, StageStep, User } from '../../config/index.ts'
+import type { AgentConfig, RuleViolation, MachineConfig, Rule, StageStep, User } from '../../config/index.ts'
 import type { AccountFiles } from '../boot/accounts.ts'
 import { parse, planAccounts } from '../boot/accounts.ts'
 import type { Action } from '../boot/actions.ts'
@@ -60,7 +60,7 @@ const facts = {
 } as const
 
 class Rehearsal {
-  readonly faults: Fault[] = []
+  readonly faults: RuleViolation[] = []
   readonly #written: ReadonlySet<string>
   #accounts: AccountFiles = imageAccounts
 

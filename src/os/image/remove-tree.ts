@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /**
  * Removes a directory in which a Debian root was built. If a build is still running there or was killed, the machine's

@@ -2,10 +2,10 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** How a program of the build is run. */
-export interface ProgramOptions {
+export interface BuildStepOptions {
   readonly environment?: Readonly<Record<string, string>>
   /** Called for each line of its error output that tells of its progress: `I: …`. */
   readonly onProgress?: (line: string) => void
@@ -17,7 +17,10 @@ export interface ProgramOptions {
  * Runs a program of the build and returns its standard output. Throws ERR_IMAGE_COMMAND with its last lines of output
  * if it fails, and the error of `input` if that cannot be read.
  */
-export async function runProgram(command: readonly string[], options: ProgramOptions = {}): Promise<string> {
+export async function runProgram(
+  command: readonly string[],
+  options: BuildStepOptions = {},
+): Promise<string> {
   const [program = '', ...args] = command
   const child = spawn(program, args, {
     stdio: ['pipe', 'pipe', 'pipe'],

@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { MusterError, unreadable } from '../../errors.ts'
+import { MusterError, unreadable } from '../../errors/index.ts'
 
 /** The private key that signs images, and the public key that is put into them. */
 export interface SigningKey {

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { installDebianPackages } from '../../debian-packages.ts'
-import { MusterError } from '../../errors.ts'
+import { installDebianPackages } from '../../system/debian-packages.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** Programs that a build needs, each with its Debian package. */
 const packageOf = {

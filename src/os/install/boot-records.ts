@@ -5,7 +5,7 @@ import { encodeRecords, withBlessing, withFailure, withRejection } from '../mode
 import type { BootFacts } from '../model/slots.ts'
 import { isGood, isInstalledEntry, nextEntry } from '../model/slots.ts'
 import type { BootEntries } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { KeptRecords } from './inspect.ts'
 import { entriesOf, readEntries, readRecords } from './inspect.ts'
 

@@ -13,9 +13,9 @@ import type { InstallReceipt } from '../model/receipt.ts'
 import type { HealthBaseline } from '../model/records.ts'
 import type { BootFacts, SlotStatus } from '../model/slots.ts'
 import { slotStatuses } from '../model/slots.ts'
-import { MusterError } from '../../errors.ts'
-import { exists } from '../../files.ts'
-import { readSavedText } from '../../saved-text.ts'
+import { MusterError } from '../../errors/index.ts'
+import { exists } from '../../system/files.ts'
+import { readSavedText } from '../../system/saved-text.ts'
 import { rollback } from './boot-records.ts'
 import type { RollbackResult } from './boot-records.ts'
 import { inspectMachine } from './inspect.ts'
@@ -29,7 +29,7 @@ import { architectureOfMachine, openInstalled, readRelease, readRunningSystem } 
 import { systemctlOf } from './machine-restart.ts'
 import { openImage } from './open-image.ts'
 import { renewRecovery } from './renew-recovery.ts'
-import { requireMedium } from './require-medium.ts'
+import { requireMedia } from './require-media.ts'
 import type { ResetLevel } from './reset.ts'
 import { hasEtcdData, orderReset } from './reset.ts'
 import type { OnProgress } from './steps.ts'
@@ -340,7 +340,7 @@ export async function checkReset(
   if (running?.boot.mode !== 'installed') {
     throw new MusterError('ERR_NOT_INSTALLED', { detail: 'a reset is asked for on the running system' })
   }
-  if (level === 'reinstall' && !force) await requireMedium(installer)
+  if (level === 'reinstall' && !force) await requireMedia(installer)
 }
 
 /**

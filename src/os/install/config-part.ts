@@ -1,10 +1,10 @@
-import { readConfigPiece, receiveConfig } from '../../components/config-release.ts'
+import { readConfigChunk, receiveConfig } from '../../components/config-release.ts'
 import { createInstaller } from '../../components/installer.ts'
 import type { InstallerComponents } from '../../components/installer.ts'
 import type { SiteConfig } from '../../components/site-config.ts'
 import { siteConfigOfMachine } from '../../components/site-config.ts'
 import type { Hash } from '../../core/model/ids.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { HealthBaseline } from '../model/records.ts'
 import { nextEntry } from '../model/slots.ts'
 import { readEntries } from './inspect.ts'
@@ -48,7 +48,7 @@ export class ConfigPart implements ReleasePart {
   }
 
   /** A piece of the configuration that runs, or of the one that lies ready. */
-  readPiece = (piece: Hash): Promise<Uint8Array | undefined> => readConfigPiece(this.#init.site, piece)
+  readPiece = (piece: Hash): Promise<Uint8Array | undefined> => readConfigChunk(this.#init.site, piece)
 }
 
 /** That of a machine that runs from an image of muster. */

@@ -13,7 +13,7 @@ import { findTable } from '../model/table-state.ts'
 import type { UkiFacts } from '../model/uki.ts'
 import { readUki, ukiHeadBytes } from '../model/uki.ts'
 import type { BootEntries, DiskRegion, DiskTarget, TextFile } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 /** The records of a machine's images, and what replaces them if they are lost. */
 export interface KeptRecords {

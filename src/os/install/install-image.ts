@@ -12,7 +12,7 @@ import type { InstallReceipt } from '../model/receipt.ts'
 import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { eraseEdges, eraseSignatures, eraseTables } from './erase-disk.ts'
 import type { OpenImage } from './open-image.ts'
 import {

@@ -1,5 +1,5 @@
 import type { ExtraPartition, PartitionWishes } from '../model/partitions.ts'
-import type { Fault, Rule } from '../../config/index.ts'
+import type { RuleViolation, Rule } from '../../config/index.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import type { ReinstallPolicy, WipePolicy } from '../model/disk-choice.ts'
 
@@ -56,10 +56,10 @@ const sizes: readonly (readonly [name: string, wish: keyof Omit<PartitionWishes,
 /** Reads the block. `faults` names every key that cannot be carried out, with the reason. */
 export function readInstallOptions(block: Readonly<Record<string, unknown>> | undefined): {
   readonly options: InstallOptions
-  readonly faults: readonly Fault[]
+  readonly faults: readonly RuleViolation[]
 } {
   const install = block ?? {}
-  const faults: Fault[] = []
+  const faults: RuleViolation[] = []
   const no: Refuse = (key, why) => void faults.push({ path: `install.${key}`, message: why })
   for (const [key, value] of Object.entries(install)) {
     if (!known.has(key) && !elsewhere.has(key) && !isEmpty(value))
@@ -102,7 +102,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
 export const installRule: Rule = ({ machine: { install } }) => [
   ...readInstallOptions(install).faults,
   ...withoutFileSystem(install?.['extra-partitions']),
-  ...planMounts(install).problems.map(({ key, index, message, severity }): Fault => ({
+  ...planMounts(install).problems.map(({ key, index, message, severity }): RuleViolation => ({
     path: `install.${key}.${index}`,
     message,
     ...(severity === 'warning' ? { severity } : {}),
@@ -110,19 +110,22 @@ export const installRule: Rule = ({ machine: { install } }) => [
 ]
 
 /** Partitions that Kairos would give a file system. Here they stay empty, for programs that take a whole one. */
-function withoutFileSystem(partitions: unknown): readonly Fault[] {
-  return (Array.isArray(partitions) ? partitions : []).flatMap((partition: unknown, index): Fault[] => {
-    if (!isObject(partition) || textOf(partition['fs']) !== undefined) return []
-    if (textOf(partition['label']) !== undefined) return []
-    return [
-      {
-        path: `install.extra-partitions.${index}`,
-        message: 'gets no file system, since it has neither `fs` nor `label`',
-        suggestion: 'Write `fs: ext4`; or `fs: none`, if a program takes the whole partition, as Rook does.',
-        severity: 'warning',
-      },
-    ]
-  })
+function withoutFileSystem(partitions: unknown): readonly RuleViolation[] {
+  return (Array.isArray(partitions) ? partitions : []).flatMap(
+    (partition: unknown, index): RuleViolation[] => {
+      if (!isObject(partition) || textOf(partition['fs']) !== undefined) return []
+      if (textOf(partition['label']) !== undefined) return []
+      return [
+        {
+          path: `install.extra-partitions.${index}`,
+          message: 'gets no file system, since it has neither `fs` nor `label`',
+          suggestion:
+            'Write `fs: ext4`; or `fs: none`, if a program takes the whole partition, as Rook does.',
+          severity: 'warning',
+        },
+      ]
+    },
+  )
 }
 
 function afterwardsOf(install: Readonly<Record<string, unknown>>): InstallOptions['afterwards'] {

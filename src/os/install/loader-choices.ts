@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { InstallerComponents } from '../../components/installer.ts'
-import { errorText } from '../../errors.ts'
+import { errorText } from '../../errors/index.ts'
 import { espPaths, systemPaths } from '../model/layout.ts'
 import { loaderChoices, menuSeconds } from '../model/loader-settings.ts'
 import type { LoaderMemory } from '../ports.ts'

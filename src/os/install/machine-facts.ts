@@ -6,7 +6,7 @@ import type { Architecture } from '../model/manifest.ts'
 import { parseRelease } from '../model/os-release.ts'
 import { parseRunningSystem, type RunningSystem } from '../model/running-system.ts'
 import type { InstallerComponents } from '../../components/installer.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { requireMounted, requireWritable } from './mounted.ts'
 

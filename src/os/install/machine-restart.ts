@@ -2,7 +2,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { RunProgram } from '../../core/ports.ts'
-import { exists } from '../../files.ts'
+import { exists } from '../../system/files.ts'
 import { systemPaths } from '../model/layout.ts'
 
 /** Services have ended by then, or never will. */

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { systemPaths } from '../model/layout.ts'
 import type { MountPoint, MountState } from '../model/mount-points.ts'
 import { mountPoints, mountState } from '../model/mount-points.ts'
-import { MusterError } from '../../errors.ts'
-import { exists } from '../../files.ts'
+import { MusterError } from '../../errors/index.ts'
+import { exists } from '../../system/files.ts'
 
 /**
  * What is mounted at a path of the machine below `root`. A directory that stands for a machine has no mounts: if it has

@@ -5,7 +5,7 @@ import { k3sVersionOf, ukiHeadBytes } from '../model/uki.ts'
 import type { ImageSource } from '../ports.ts'
 import type { OfferedFile } from '../releases/offer.ts'
 import { collect, offerFiles } from '../releases/offer.ts'
-import type { Offer } from '../releases/piece-store.ts'
+import type { OfferedImage } from '../releases/chunk-store.ts'
 import { openImage } from './open-image.ts'
 import { only } from './stages.ts'
 
@@ -13,7 +13,7 @@ import { only } from './stages.ts'
  * Offers an image as a release that machines upgrade to: the files that they need for it, in the order in which they do.
  * Reads them all, and throws what `openImage` throws for a damaged image. The source must stay open.
  */
-export async function offerImage(source: ImageSource, verify: VerifySignature): Promise<Offer> {
+export async function offerImage(source: ImageSource, verify: VerifySignature): Promise<OfferedImage> {
   const { manifest, open } = await openImage(source, verify)
   const small = async (name: string, bytesMax: number): Promise<OfferedFile> => {
     const content = (await source.read(name, bytesMax))!

@@ -3,7 +3,7 @@ import { imageFiles } from '../model/layout.ts'
 import type { ImageManifest, ManifestFile, VerifySignature } from '../model/manifest.ts'
 import { manifestBytesMax, openManifest, signatureBytes } from '../model/manifest.ts'
 import type { ImageSource } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { checkDigest } from './stages.ts'
 
 /** An image whose manifest is signed with a trusted key. Its files are checked while they are read. */

@@ -1,6 +1,6 @@
 import type { Release, ReleaseState } from '../../core/model/rollout.ts'
 import type { Installations, Installed, PrepareWork, Releases } from '../../core/ports.ts'
-import { errorText, MusterError } from '../../errors.ts'
+import { errorText, MusterError } from '../../errors/index.ts'
 import type { MachineRestart } from './machine-restart.ts'
 
 /** One kind of release on this machine. What it knows, it reads from the disk, so that every step can be repeated. */

@@ -6,8 +6,8 @@ import type { InstallerComponents } from '../../components/installer.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
-import { createPieceStore } from '../releases/machine-pieces.ts'
-import type { PieceStore } from '../releases/piece-store.ts'
+import { createChunkStore } from '../releases/machine-chunks.ts'
+import type { ChunkStore } from '../releases/chunk-store.ts'
 import { gentleDisk } from './gentle.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenedMachine } from './machine-facts.ts'
@@ -33,7 +33,7 @@ async function writeOnMachine(
   const opened = await openInstalled(installer, root, 'write')
   const machine = { ...opened, disk: gentleDisk(opened.disk) }
   try {
-    const pieces = await piecesOf(machine, root)
+    const pieces = await chunksOf(machine, root)
     await pieces.keepOnly([release.pieces])
     await writeRelease(machine, release, work, {
       pieces,
@@ -48,9 +48,9 @@ async function writeOnMachine(
 }
 
 /** The pieces on a machine, as long as its disk is open. */
-export async function piecesOf(machine: OpenedMachine, root: string): Promise<PieceStore> {
+export async function chunksOf(machine: OpenedMachine, root: string): Promise<ChunkStore> {
   const { disk, entries, running } = machine
   const { places, state } = await inspectMachine(machine, running.boot)
   const directory = join(root, systemPaths.config, configPaths.releases)
-  return createPieceStore({ disk, entries, places, state, directory })
+  return createChunkStore({ disk, entries, places, state, directory })
 }

@@ -1,16 +1,16 @@
 import { createInstaller } from '../../components/installer.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { Architecture } from '../model/manifest.ts'
 import type { ImageSource } from '../ports.ts'
-import type { Offer } from '../releases/piece-store.ts'
+import type { OfferedImage } from '../releases/chunk-store.ts'
 import { offerImage } from './offer-image.ts'
 import { openImage } from './open-image.ts'
 
 /** An image on this computer that a site can get. */
 export interface SiteImage {
   readonly source: ImageSource
-  readonly offer: Offer
+  readonly offer: OfferedImage
   readonly architecture: Architecture
   /** Bytes of its largest file. */
   readonly rootBytes: number

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { FileDigest } from '../model/manifest.ts'
 import type { BootEntries, DiskTarget } from '../ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 
 // Stages that bytes pass through on their way from a source to a disk, for it-pipe.
 

@@ -4,7 +4,7 @@ import type { HealthBaseline, ImageRecords, PreparedImage } from '../model/recor
 import { encodeRecords, withTrial } from '../model/records.ts'
 import type { BootFacts } from '../model/slots.ts'
 import { chooseSlot, preparedImage, startsNext } from '../model/slots.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine, readRecords } from './inspect.ts'
 import { isWhole } from './prepare-image.ts'

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import type { Hash } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
-import type { ErrorCode } from '../../errors.ts'
-import { MusterError } from '../../errors.ts'
+import type { ErrorCode } from '../../errors/index.ts'
+import { MusterError } from '../../errors/index.ts'
 
 // An image is hashed and written by a process of its own: the agent has to answer others all the time. The process has no
 // network. It asks the agent for the pieces that this machine lacks.

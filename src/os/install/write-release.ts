@@ -1,10 +1,10 @@
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { startsNext } from '../model/slots.ts'
-import type { PieceStore } from '../releases/piece-store.ts'
+import type { ChunkStore } from '../releases/chunk-store.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine } from './inspect.ts'
 import { openImage } from './open-image.ts'
@@ -13,7 +13,7 @@ import { stepsToPrepare } from './prepare-image.ts'
 
 /** What `writeRelease` needs to know. */
 export interface WriteReleaseInit extends Omit<PrepareInit, 'force'> {
-  readonly pieces: Pick<PieceStore, 'open'>
+  readonly pieces: Pick<ChunkStore, 'open'>
   readonly verify: VerifySignature
 }
 

@@ -4,7 +4,7 @@
 const sectorBytes = 2_048
 
 /** Reads exactly this many bytes of a medium, or undefined if it is shorter. */
-export type ReadMedium = (offset: number, bytes: number) => Uint8Array | undefined
+export type ReadMedia = (offset: number, bytes: number) => Uint8Array | undefined
 
 /** Where a file lies on a medium. */
 export interface IsoFile {
@@ -19,7 +19,7 @@ const depthMax = 8
 const directoryBytesMax = 1_024 * 1_024
 
 /** All files of an ISO 9660 file system, or undefined if the medium holds none. */
-export function readIsoFiles(read: ReadMedium): readonly IsoFile[] | undefined {
+export function readIsoFiles(read: ReadMedia): readonly IsoFile[] | undefined {
   // Descriptors begin at sector 16; the first is the primary one on every medium that we know.
   const volume = read(16 * sectorBytes, sectorBytes)
   if (volume === undefined || volume[0] !== 1 || plainText(volume.subarray(1, 6)) !== 'CD001')
@@ -39,7 +39,7 @@ interface DirectoryRecord {
 }
 
 function filesBelow(
-  read: ReadMedium,
+  read: ReadMedia,
   directory: DirectoryRecord,
   prefix: string,
   depth: number,

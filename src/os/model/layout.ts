@@ -1,4 +1,4 @@
-import { joinsAgainMark, machineMarks } from '../../machine-marks.ts'
+import { joinsAgainMark, machineMarks } from '../../system/machine-marks.ts'
 
 // Names that the image builder, the initrd, the installer and the running system share. docs/image.md explains them.
 
@@ -58,7 +58,7 @@ export const imageFiles = {
 } as const
 
 /** Size of `config.yaml` on a medium, in bytes. */
-export const mediumConfigBytes: number = 256 * 1_024
+export const mediaConfigBytes: number = 256 * 1_024
 
 /** Paths on the EFI system partition. */
 export const espPaths = {

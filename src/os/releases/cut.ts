@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 // have the same pieces, even if something was inserted, and a machine fetches only what is new.
 
 /** Sizes of pieces: powers of two. Each image of a site should be cut in the same way. */
-export interface PieceSizes {
+export interface ChunkSizes {
   /** There is no cut within so many bytes after another one. */
   readonly min: number
   readonly average: number
@@ -19,7 +19,7 @@ const gear: Int32Array = new Int32Array(
 )
 
 /** Cuts a stream of bytes into pieces. */
-export function cut(sizes: PieceSizes): (source: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array> {
+export function cut(sizes: ChunkSizes): (source: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array> {
   return async function* (source) {
     let rest: Uint8Array = new Uint8Array(0)
     for await (const chunk of source) {
@@ -45,7 +45,7 @@ export function cut(sizes: PieceSizes): (source: AsyncIterable<Uint8Array>) => A
  * Length of the first piece. The hash must begin with some zeroes: with more of them before the average size, and with
  * fewer behind it, so that most pieces are about as long.
  */
-function nextCut(bytes: Uint8Array, { min, average }: PieceSizes): number {
+function nextCut(bytes: Uint8Array, { min, average }: ChunkSizes): number {
   const zeroes = 31 - Math.clz32(average)
   const middle = Math.min(average, bytes.byteLength)
   return (

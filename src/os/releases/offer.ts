@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import type { Hash } from '../../core/model/ids.ts'
-import { pieceBytesMax } from '../../core/model/limits.ts'
+import { chunkBytesMax } from '../../core/model/limits.ts'
 import type { Release } from '../../core/model/rollout.ts'
-import { MusterError } from '../../errors.ts'
+import { MusterError } from '../../errors/index.ts'
 import type { DiskRegion } from '../ports.ts'
-import type { PieceSizes } from './cut.ts'
+import type { ChunkSizes } from './cut.ts'
 import { cut } from './cut.ts'
-import type { Piece, PieceFile } from './piece-list.ts'
-import { encodePieceList } from './piece-list.ts'
-import type { Offer } from './piece-store.ts'
+import type { Chunk, ChunkFile } from './chunk-list.ts'
+import { encodeChunkList } from './chunk-list.ts'
+import type { OfferedImage } from './chunk-store.ts'
 
 /** A file to offer. It must stay as it is. */
 export interface OfferedFile {
@@ -26,9 +26,9 @@ const averageBytesMin = 64 * 1_024
 const listBytesPerPiece = 48
 
 /** How files of so many bytes together are cut: in small pieces, as long as their list is not too long. */
-export function sizesFor(totalBytes: number): PieceSizes {
+export function sizesFor(totalBytes: number): ChunkSizes {
   let average = averageBytesMin
-  while ((totalBytes / average) * listBytesPerPiece > pieceBytesMax) average *= 2
+  while ((totalBytes / average) * listBytesPerPiece > chunkBytesMax) average *= 2
   return { min: average / 4, average, max: average * 4 }
 }
 
@@ -36,12 +36,12 @@ export function sizesFor(totalBytes: number): PieceSizes {
 export async function offerFiles(
   about: Pick<Release, 'id' | 'version' | 'k3sVersion'>,
   offered: readonly OfferedFile[],
-): Promise<Offer> {
+): Promise<OfferedImage> {
   const bytes = offered.reduce((sum, file) => sum + file.bytes, 0)
-  const files: PieceFile[] = []
+  const files: ChunkFile[] = []
   const places = new Map<Hash, { readonly file: OfferedFile; readonly part: DiskRegion }>()
   for (const file of offered) {
-    const pieces: Piece[] = []
+    const pieces: Chunk[] = []
     let offset = 0
     for await (const piece of pipe(file.open(), cut(sizesFor(bytes)))) {
       const id = idOf(piece)
@@ -52,7 +52,7 @@ export async function offerFiles(
     }
     files.push({ name: file.name, pieces })
   }
-  const list = encodePieceList({ files })
+  const list = encodeChunkList({ files })
   const release = { ...about, pieces: idOf(list), bytes }
   return {
     release,

@@ -13,7 +13,7 @@ import {
   operatorKeyFromSeed,
   parseOperatorKey,
   readOperatorKey,
-  signOrder,
+  signRequest,
   writeOperatorKey,
 } from '../../../src/adapters/crypto/operator-key.ts'
 import { publicKeyOf } from '../../../src/core/identity/peer-id.ts'
@@ -148,7 +148,7 @@ describe('the operator key', () => {
   afterEach(() => rm(root, { recursive: true, force: true }))
 
   it('signs orders that its public half verifies, and no others', () => {
-    const { signer, signature } = signOrder(key.privateKeyText, order)
+    const { signer, signature } = signRequest(key.privateKeyText, order)
     expect(signer).toBe(key.publicKey)
     expect(crypto.verifyOperator(signer, 'muster/order/1', order, signature)).toBe(true)
     expect(crypto.verifyOperator(signer, 'muster/order/1', { ...order, serial: 2 }, signature)).toBe(false)

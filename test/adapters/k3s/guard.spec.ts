@@ -7,7 +7,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { FirewallWatch } from '../../../src/adapters/k3s/firewall-watch.ts'
-import { ApiDoor, readAccess, removeAccess, rulesFor, setAccess } from '../../../src/adapters/k3s/guard.ts'
+import {
+  ApiFirewall,
+  readAccess,
+  removeAccess,
+  rulesFor,
+  setAccess,
+} from '../../../src/adapters/k3s/guard.ts'
 import { accessKeyOf } from '../../../src/core/k3s/files.ts'
 import type { AccessRule, ApiAccess } from '../../../src/core/k3s/types.ts'
 import type { RunProgram, ServiceManager } from '../../../src/core/ports.ts'
@@ -180,7 +186,7 @@ describe.skipIf(!mayRun)(`the guard${mayRun ? '' : ' (NOT RUN: needs root, nft a
         }
       },
     }
-    const door = new ApiDoor({ exec, from: [], watch: new FirewallWatch(services, directory) })
+    const door = new ApiFirewall({ exec, from: [], watch: new FirewallWatch(services, directory) })
     try {
       await door.set(ruleOf('all'))
       run('ip', 'netns', 'exec', inside, 'nft', 'flush', 'ruleset')

@@ -1,6 +1,6 @@
 // Proves when a machine counts as registered, with Node objects as a real API server returns them.
 import { expect, it } from 'vitest'
-import type { NodeView } from '../../../src/adapters/k3s/node-judgement.ts'
+import type { KubeNodeView } from '../../../src/adapters/k3s/node-judgement.ts'
 import { judgeNode } from '../../../src/adapters/k3s/node-judgement.ts'
 
 const now = new Date('2026-08-03T10:00:00Z')
@@ -40,13 +40,18 @@ function leaseOf(renewTime: string): object {
 }
 
 const ready = nodeOf('True', 'KubeletReady', 'kubelet is posting ready status')
-const view: NodeView = { node: ready, lease: leaseOf('2026-08-03T09:59:52.104371Z'), now, hasFlannel: true }
+const view: KubeNodeView = {
+  node: ready,
+  lease: leaseOf('2026-08-03T09:59:52.104371Z'),
+  now,
+  hasFlannel: true,
+}
 
 it('is ready with a Node that is, and a kubelet that reports, though its state is minutes old', () => {
   expect(judgeNode(view)).toEqual({ isHeard: true, isReady: true, obstacle: '' })
 })
 
-it.each<readonly [string, Partial<NodeView>, string]>([
+it.each<readonly [string, Partial<KubeNodeView>, string]>([
   ['without a Node', { node: undefined }, 'its Node is not registered'],
   ['before the first report', { lease: undefined }, 'its kubelet has not reported yet'],
   ['before it has a state', { node: { metadata: { name: 'h4' } } }, 'its kubelet has not reported yet'],

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { BinaryVersion } from '../../../src/adapters/k3s/version.ts'
 import type { ProgramResult } from '../../../src/core/ports.ts'
-import { MusterError } from '../../../src/errors.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

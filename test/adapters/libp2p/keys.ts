@@ -1,9 +1,9 @@
 // Readable keys for the hosts of these tests.
-import type { NetworkKeys } from '../../../src/adapters/libp2p/index.ts'
+import type { HandshakeKeys } from '../../../src/adapters/libp2p/index.ts'
 import { plainNoise } from '../../../src/adapters/libp2p/index.ts'
 
 /** Keys of a secret that has a name (`secretNamed`). `admission` replaces the name in the admission key alone. */
-export function keysOf(secret: Uint8Array, admission?: string): NetworkKeys {
+export function keysOf(secret: Uint8Array, admission?: string): HandshakeKeys {
   const name = Buffer.from(secret).toString().replaceAll('\0', '')
   return {
     discoveryTag: `muster-${name}`,

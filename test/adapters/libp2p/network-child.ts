@@ -4,7 +4,7 @@ import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
 import { isStreamFault } from '../../../src/adapters/libp2p/index.ts'
 import type { NetworkInit } from '../../../src/adapters/libp2p/index.ts'
 import type { Message } from '../../../src/core/model/message.ts'
-import type { Door, PeerAddress, RefusalCode } from '../../../src/core/ports.ts'
+import type { AccessList, PeerAddress, RefusalCode } from '../../../src/core/ports.ts'
 import { secretNamed } from '../../../src/testing/network-suite.ts'
 import { keysOf } from './keys.ts'
 
@@ -14,7 +14,7 @@ export type Command =
   | { readonly do: 'send-bulk'; readonly to: string; readonly messages: number; readonly idCount: number }
   | { readonly do: 'keep'; readonly peers: readonly PeerAddress[] }
   | { readonly do: 'cut-off'; readonly peer: string; readonly code: RefusalCode }
-  | { readonly do: 'door'; readonly door: Door }
+  | { readonly do: 'door'; readonly door: AccessList }
   | { readonly do: 'secrets'; readonly secrets: readonly string[] }
   | { readonly do: 'pace'; readonly pace: 'forming' | 'settled' }
   | { readonly do: 'peers' }

@@ -1,7 +1,7 @@
 // Proves the promises of port Network on the fake in one process and on real hosts in a network namespace.
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { MemoryMedium } from '../../../src/testing/memory-network.ts'
+import { MemoryMedia } from '../../../src/testing/memory-network.ts'
 import { networkSuite, secretNamed } from '../../../src/testing/network-suite.ts'
 import type { NetworkHarness } from '../../../src/testing/network-suite.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
@@ -10,13 +10,13 @@ const runner = fileURLToPath(new URL('suite-runner.ts', import.meta.url))
 
 describe('the network in memory', () => {
   it.each(networkSuite)('$name', async ({ run }) => {
-    const medium = new MemoryMedium()
+    const medium = new MemoryMedia()
     const make: NetworkHarness['make'] = async (node, secrets) => medium.join({ id: `node-${node}`, secrets })
     await expect(run({ make })).resolves.toBeUndefined()
   })
 
   it('cuts a pair apart and joins it again', async () => {
-    const medium = new MemoryMedium()
+    const medium = new MemoryMedia()
     const told: string[] = []
     const secrets = [secretNamed('one')]
     const [a, b] = [medium.join({ id: 'a', secrets }), medium.join({ id: 'b', secrets })]

@@ -12,7 +12,7 @@ import { KeyAgreement } from '../../../src/adapters/tun/key-agreement.ts'
 import { SessionTable } from '../../../src/adapters/tun/session-table.ts'
 import { TunFile } from '../../../src/adapters/tun/tun-file.ts'
 import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
-import { MusterError } from '../../../src/errors.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 import { seal } from './frames.ts'
 
 /** What the test may ask for. */

@@ -1,7 +1,7 @@
 // Proves that the servers keep the Node objects like the plan: those of machines that are gone are deleted, never one of a
 // machine that is or may be in the newest plan; and that a server is drained before it loses its etcd member.
 import { beforeEach, describe, expect, it } from 'vitest'
-import { faultsOf, isUpToDate, NodeCare } from '../../../src/agent/nodes/care.ts'
+import { faultsOf, isUpToDate, NodeReconciler } from '../../../src/agent/nodes/reconciler.ts'
 import { Demotions } from '../../../src/agent/nodes/demotion.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
 import type { NodeAssignment } from '../../../src/core/model/plan.ts'
@@ -45,8 +45,13 @@ function indexOf({ nodeId }: NodeAssignment): number {
 describe('the Node of a machine that left', () => {
   it('is deleted by a server once its kubelet is silent, and not by a worker', async () => {
     const [server, worker] = [assignments('control-plane')[0]!, assignments('worker')[0]!]
-    const careOf = (one: NodeAssignment): NodeCare =>
-      new NodeCare({ nodes: kube, view: () => cluster.view(indexOf(one)), logger, now: () => cluster.now })
+    const careOf = (one: NodeAssignment): NodeReconciler =>
+      new NodeReconciler({
+        nodes: kube,
+        view: () => cluster.view(indexOf(one)),
+        logger,
+        now: () => cluster.now,
+      })
     const [care, idle] = [careOf(server), careOf(assignments('worker')[1]!)]
     await care.tick()
     expect(kube.log).toEqual([])

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { newNetwork } from '../../../src/agent/api/operator.ts'
 import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
-import type { AgentHealth } from '../../../src/agent/releases/config-alone.ts'
+import type { ConfigHealth } from '../../../src/agent/releases/config-alone.ts'
 import { configAlone, judgeConfig } from '../../../src/agent/releases/config-alone.ts'
 import { configRelease } from '../../../src/components/config-release.ts'
 import type { TrialEnd } from '../../../src/components/site-config.ts'
@@ -22,7 +22,7 @@ const work: PrepareWork = {
   onProgress: () => undefined,
   signal: new AbortController().signal,
 }
-const well: AgentHealth = { peers: ['a', 'b'], k3sReady: true }
+const well: ConfigHealth = { peers: ['a', 'b'], k3sReady: true }
 
 let root = ''
 let file = ''
@@ -51,7 +51,7 @@ async function order({ site }: OwnConfig): Promise<number> {
 }
 
 /** Judges in a time that passes as fast as the disk is. */
-function judge({ site }: OwnConfig, look: () => AgentHealth): Promise<TrialEnd | undefined> {
+function judge({ site }: OwnConfig, look: () => ConfigHealth): Promise<TrialEnd | undefined> {
   let now = 0
   const time = { now: () => now, sleep: async (ms: number) => void (now += ms) }
   return judgeConfig({ site, look, time }, new AbortController().signal)
@@ -67,7 +67,7 @@ it('starts again with it, and keeps it when the machine is as well as before', a
   expect(await judge(await start(), () => well)).toBeUndefined()
 })
 
-it.each<readonly [string, AgentHealth, string]>([
+it.each<readonly [string, ConfigHealth, string]>([
   ['nobody of before is connected', { peers: ['c'], k3sReady: true }, 'none of 2 machines'],
   ['k3s does not work', { peers: ['a'], k3sReady: false }, 'k3s was ready before'],
 ])('goes back if %s', async (_, look, reason) => {

@@ -1,10 +1,10 @@
 import type { DrainProgress } from '../../../src/agent/nodes/own-node.ts'
-import { ReleaseKeeper } from '../../../src/agent/releases/release-keeper.ts'
+import { ReleaseController } from '../../../src/agent/releases/release-controller.ts'
 import type { Release, SystemIntent, SystemReport } from '../../../src/core/model/rollout.ts'
 import type {
   Installations,
   Installed,
-  PieceExchange,
+  ChunkExchange,
   PrepareWork,
   ProgramResult,
   Releases,
@@ -49,10 +49,10 @@ export const newDisk = (): Disk => ({
 })
 
 /** A keeper in virtual time, with a machine and a site in memory. */
-export class Rig implements Installations, PieceExchange {
+export class Rig implements Installations, ChunkExchange {
   readonly time = new VirtualTime()
   readonly disk: Disk
-  readonly keeper: ReleaseKeeper
+  readonly keeper: ReleaseController
   readonly reports: SystemReport[] = []
   readonly fetched: string[] = []
   readonly commands: string[] = []
@@ -79,7 +79,7 @@ export class Rig implements Installations, PieceExchange {
       return this.result()
     }
     const quiet = (): undefined => undefined
-    this.keeper = new ReleaseKeeper({
+    this.keeper = new ReleaseController({
       installations: this,
       pieces: this,
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },

@@ -3,10 +3,10 @@
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { describe, expect, it } from 'vitest'
-import { PieceFetcher } from '../../../src/agent/releases/piece-fetcher.ts'
-import { inRow } from '../../../src/core/node/releases.ts'
+import { ChunkFetcher } from '../../../src/agent/releases/chunk-fetcher.ts'
+import { inRow } from '../../../src/core/node/rollout-member.ts'
 import { ahead } from '../../../src/os/releases/ahead.ts'
-import { MemoryPieces } from '../../../src/testing/memory-pieces.ts'
+import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 const pieceCount = 200
@@ -27,7 +27,7 @@ class Site {
   readonly time = new VirtualTime()
   /** Machines that need twenty times as long. */
   readonly slow = new Set<string>()
-  readonly medium = new MemoryPieces({
+  readonly medium = new MemoryChunks({
     time: this.time,
     pieceMs: (id) => (this.slow.has(id) ? 20 * pieceMs : pieceMs),
   })
@@ -50,7 +50,7 @@ class Site {
         this.ids.filter((each) => this.medium.find(each) !== undefined),
         id,
       )
-    const fetcher = new PieceFetcher({ pieces: exchange, sources, time: this.time })
+    const fetcher = new ChunkFetcher({ pieces: exchange, sources, time: this.time })
     exchange.serve(async (piece) => written.get(piece) ?? fetcher.find(piece))
     await this.time.sleep(startMs)
     const get = async (piece: string): Promise<readonly [string, Uint8Array]> => {

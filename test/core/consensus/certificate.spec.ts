@@ -3,7 +3,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { certificateFlaw, certify } from '../../../src/core/consensus/certificate.ts'
+import { certificateViolation, certify } from '../../../src/core/consensus/certificate.ts'
 import type { Electorate } from '../../../src/core/consensus/electorate.ts'
 import { charterTerms } from '../../../src/core/consensus/terms.ts'
 import type { Ballot, Certificate, CertifiedPlan, PlanHeader, Vote } from '../../../src/core/model/plan.ts'
@@ -28,7 +28,7 @@ const ballot = next.certificate.ballot
 const other: Ballot = { number: 1, proposer: id(1) }
 
 function flaw(of: CertifiedPlan, by: Electorate, header = of.plan.header): string | undefined {
-  return certificateFlaw(by, header, of.certificate, digests)
+  return certificateViolation(by, header, of.certificate, digests)
 }
 
 function withVotes(votes: readonly Vote[]): Certificate {
@@ -66,7 +66,7 @@ describe('a certificate', () => {
       { ...next.certificate, terms: expectThree },
     ],
   ])('is refused for %s', (_, expected, certificate) => {
-    expect(certificateFlaw(electorate, next.plan.header, certificate, digests)).toBe(expected)
+    expect(certificateViolation(electorate, next.plan.header, certificate, digests)).toBe(expected)
   })
 
   it.each<[string, Partial<PlanHeader>, string]>([
@@ -93,7 +93,9 @@ describe('a certificate', () => {
           signature[byte] = signature[byte]! ^ (1 << bit)
           return { ...held, signature }
         })
-        expect(certificateFlaw(electorate, next.plan.header, withVotes(votes), digests)).toBe('a forged vote')
+        expect(certificateViolation(electorate, next.plan.header, withVotes(votes), digests)).toBe(
+          'a forged vote',
+        )
       }),
     )
   })
@@ -101,7 +103,12 @@ describe('a certificate', () => {
 
 describe('a certificate of the charter', () => {
   const bent = (change: Partial<Certificate>): string | undefined =>
-    certificateFlaw(charterElectorate, charter.plan.header, { ...charter.certificate, ...change }, digests)
+    certificateViolation(
+      charterElectorate,
+      charter.plan.header,
+      { ...charter.certificate, ...change },
+      digests,
+    )
 
   it('needs the terms that its voters signed', () => {
     expect(bent({ terms: null })).toBe('terms belong to the charter alone')
@@ -113,7 +120,7 @@ describe('a certificate of the charter', () => {
     const terms = charterTerms({ mode: 'auto' }, ids.slice(0, 4), [])
     const plan = planFor(charterElectorate)
     const of = (voters: readonly string[]): string | undefined =>
-      certificateFlaw(
+      certificateViolation(
         charterElectorate,
         plan.header,
         certificateOf(voters, charterElectorate, plan, ballot, terms),
@@ -135,7 +142,7 @@ describe('certify', () => {
         const voters = ranks.filter((rank) => rank < 3).toSorted((a, b) => a - b)
         expect(made?.votes.map((one) => one.voter)).toEqual(voters.length < 2 ? undefined : voters.map(id))
         if (made !== undefined) {
-          expect(certificateFlaw(electorate, next.plan.header, made, digests)).toBeUndefined()
+          expect(certificateViolation(electorate, next.plan.header, made, digests)).toBeUndefined()
         }
       }),
     )

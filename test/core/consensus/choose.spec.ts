@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { compareBallots } from '../../../src/core/consensus/ballot.ts'
-import { certificateFlaw } from '../../../src/core/consensus/certificate.ts'
+import { certificateViolation } from '../../../src/core/consensus/certificate.ts'
 import type { Choice } from '../../../src/core/consensus/choose.ts'
 import { chooseValue } from '../../../src/core/consensus/choose.ts'
 import { charterTerms } from '../../../src/core/consensus/terms.ts'
@@ -115,7 +115,7 @@ describe('under `auto`', () => {
     if (choice.kind !== 'chosen') throw new Error(choice.kind)
     expect(choice.plan).toEqual(plan)
     expect(choice.certificate).toMatchObject({ ballot: first, terms: small })
-    expect(certificateFlaw(charterElectorate, plan.header, choice.certificate, digests)).toBeUndefined()
+    expect(certificateViolation(charterElectorate, plan.header, choice.certificate, digests)).toBeUndefined()
   })
 
   it.each<[string, Promised]>([

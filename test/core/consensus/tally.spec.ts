@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { certificateFlaw } from '../../../src/core/consensus/certificate.ts'
+import { certificateViolation } from '../../../src/core/consensus/certificate.ts'
 import type { TallyResult } from '../../../src/core/consensus/tally.ts'
 import { Tally } from '../../../src/core/consensus/tally.ts'
 import type { AcceptMessage } from '../../../src/core/model/message.ts'
@@ -43,7 +43,7 @@ describe('a tally', () => {
         for (const result of results) {
           if (result.kind !== 'certified') continue
           const { certificate } = result.certified
-          expect(certificateFlaw(electorate, plan.header, certificate, digests)).toBeUndefined()
+          expect(certificateViolation(electorate, plan.header, certificate, digests)).toBeUndefined()
         }
       }),
     )

@@ -9,7 +9,7 @@ import {
   charterTerms,
   mayVoteUnder,
   sameSetting,
-  termsFlaw,
+  termsViolation,
 } from '../../../src/core/consensus/terms.ts'
 import { majorityOf } from '../../../src/core/model/majority.ts'
 import type { CharterTerms } from '../../../src/core/model/plan.ts'
@@ -68,7 +68,7 @@ describe('the terms that a proposer makes', () => {
       fc.property(anySetting, anyIds, fc.subarray([...ids]), (setting, view, without) => {
         const terms = charterTerms(setting, view, without)
         const nobody = terms.list.length > 0 && terms.list.length === terms.without.length
-        expect(termsFlaw(terms)).toBe(nobody ? 'wrong quorum' : undefined)
+        expect(termsViolation(terms)).toBe(nobody ? 'wrong quorum' : undefined)
       }),
     )
   })
@@ -119,7 +119,7 @@ describe('terms are refused', () => {
     ['wrong quorum', { ...sound, quorum: 3, without: [id(0)] }],
     ['wrong quorum', { setting: auto, quorum: 0, list: [], without: [] }],
   ])('%s (case %#)', (flaw, terms) => {
-    expect(termsFlaw(terms)).toBe(flaw)
+    expect(termsViolation(terms)).toBe(flaw)
   })
 })
 

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 
 import { BroadcastQueue } from '../../../src/core/membership/dissemination.ts'
-import { PacedNews, PacedView, paceMs } from '../../../src/core/membership/pace.ts'
+import { RecordThrottle, ViewThrottle, paceMs } from '../../../src/core/membership/throttle.ts'
 import { RecordTable } from '../../../src/core/membership/record-table.ts'
 import { FakeCrypto, nodeName, recordOf, seeded, signed } from './virtual-network.ts'
 
@@ -26,7 +26,7 @@ describe('the pace', () => {
 describe('a paced view', () => {
   it('of a small network shows a change at once', () => {
     const table = tableOf(24)
-    const view = new PacedView(table)
+    const view = new ViewThrottle(table)
     const before = view.of(0)
     table.offer(progress(1, 1), 0)
     expect(view.of(0)).not.toBe(before)
@@ -35,7 +35,7 @@ describe('a paced view', () => {
 
   it('of a large one keeps still until its time, and then shows what is known', () => {
     const table = tableOf(124)
-    const view = new PacedView(table)
+    const view = new ViewThrottle(table)
     const before = view.of(10)
     expect(view.nextDeadline()).toBe(Infinity)
     table.offer(progress(1, 1), 20)
@@ -48,7 +48,7 @@ describe('a paced view', () => {
 
   it('names other ways only when somebody came, went or moved', () => {
     const table = tableOf(3)
-    const view = new PacedView(table)
+    const view = new ViewThrottle(table)
     const before = view.ways(0)
     table.offer(progress(1, 1), 0)
     expect(view.ways(0)).toBe(before)
@@ -67,7 +67,7 @@ describe('a paced view', () => {
 
 describe('own news of a large network', () => {
   it('leave at once, and what follows leaves as one when it is time', () => {
-    const news = new PacedNews()
+    const news = new RecordThrottle()
     news.put(progress(0, 1))
     expect(news.take(0, 124)?.record.sequence).toBe(1)
     for (const sequence of [2, 3]) news.put(progress(0, sequence))

@@ -2,11 +2,11 @@
 // of whole sites, compared effect by effect.
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { Memo } from '../../../src/core/model/memo.ts'
-import { Facet } from '../../../src/core/model/facet.ts'
+import { Selector } from '../../../src/core/model/selector.ts'
 import { Random } from '../../../src/core/model/random.ts'
 import type { BootstrapSetting } from '../../../src/core/model/spec.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
-import { Rest } from '../../../src/core/node/rest.ts'
+import { IdleTracker } from '../../../src/core/node/idle-tracker.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 
 /** Short waits, so that deaths, promotions and revocations happen within a virtual minute. */
@@ -57,8 +57,8 @@ describe('a site', () => {
       computed += 1
       return compute()
     })
-    vi.spyOn(Facet.prototype, 'of').mockImplementation((view) => view)
-    vi.spyOn(Rest.prototype, 'holds').mockReturnValue(false)
+    vi.spyOn(Selector.prototype, 'of').mockImplementation((view) => view)
+    vi.spyOn(IdleTracker.prototype, 'holds').mockReturnValue(false)
     const thorough = play(seed)
     expect(computed).toBeGreaterThan(1_000)
     expect(thorough.length).toBeGreaterThan(200)

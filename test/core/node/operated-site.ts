@@ -1,7 +1,7 @@
 import type { Effect } from '../../../src/core/effect.ts'
 import type { Voucher } from '../../../src/core/model/access.ts'
 import type { Crypto } from '../../../src/core/model/crypto.ts'
-import { admitClaim, voucherClaim, writePass } from '../../../src/core/model/access.ts'
+import { admitClaim, voucherClaim, writeTicket } from '../../../src/core/model/access.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import { defaultTimers } from '../../../src/core/model/spec.ts'
 import type { Statement } from '../../../src/core/model/statement.ts'
@@ -27,7 +27,7 @@ export function voucherFor(
   return (index: number): Readonly<Record<string, string>> => {
     const nodeId = virtualId(index)
     const own = virtualCrypto(key).sign('muster/order/1', admitClaim(networkId, { nodeId, serial }))
-    return writePass({ pass: { nodeId, serial, signer: key, signature: own }, voucher })
+    return writeTicket({ pass: { nodeId, serial, signer: key, signature: own }, voucher })
   }
 }
 

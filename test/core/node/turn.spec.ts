@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import type { ReleaseState, Rollout, SystemReport } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
-import type { TurnSituation, TurnStep } from '../../../src/core/node/turn.ts'
-import { stepWith } from '../../../src/core/node/turn.ts'
+import type { TurnSituation, TurnStep } from '../../../src/core/node/reboot-step.ts'
+import { stepWith } from '../../../src/core/node/reboot-step.ts'
 
 const hash = 'b1'.repeat(32)
 const image = { id: hash, version: '0.3.0', pieces: hash, bytes: 1, k3sVersion: '' }

@@ -10,7 +10,7 @@ import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollo
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
 import { judge } from '../../../src/core/planner/judge.ts'
-import { outlookOf } from '../../../src/core/planner/outlook.ts'
+import { scheduleOf } from '../../../src/core/planner/schedule.ts'
 import { Site, crypto, node, nodes, operatorKey } from './site.ts'
 
 const image = {
@@ -72,7 +72,7 @@ class UpgradedSite extends Site {
   get wait(): unknown {
     const { header, body } = this.certified().plan
     const { assignments } = body
-    return outlookOf({
+    return scheduleOf({
       header,
       assignments,
       rollout: this.rollout,

@@ -1,13 +1,13 @@
 // Proves that a machine outside says how it comes in, and a member who waits: in words for somebody who sees them for the
 // first time, and only once.
 import { expect, it } from 'vitest'
-import type { DoorView, Guest } from '../../../src/core/status/types.ts'
+import type { AdmissionView, PendingNode } from '../../../src/core/status/types.ts'
 import { node } from '../planner/site.ts'
 import { condition, edited, inputOf, running, statusOf } from './support.ts'
 import { why } from '../../../src/core/status/why.ts'
 
 const fingerprint = '0123-4567-89ab-cdef'
-const closed: DoorView = {
+const closed: AdmissionView = {
   admission: 'approve',
   fingerprint,
   guests: [],
@@ -16,7 +16,7 @@ const closed: DoorView = {
   isTurnedAway: false,
   banned: [],
 }
-const guest = (hostname: string, print: string, fault: Guest['fault'] = 'no-pass'): Guest => ({
+const guest = (hostname: string, print: string, fault: PendingNode['fault'] = 'no-pass'): PendingNode => ({
   nodeId: node(7),
   hostname,
   fingerprint: print,

@@ -11,7 +11,7 @@ import { hex } from '../../../src/core/token/primitives.ts'
 import { formatToken, parseToken } from '../../../src/core/token/text.ts'
 import type { NetworkToken } from '../../../src/core/token/token.ts'
 import { fingerprint, redact, summarize } from '../../../src/core/token/token.ts'
-import { errorCatalogue } from '../../../src/errors.ts'
+import { errorCatalogue } from '../../../src/errors/index.ts'
 
 const plain: NetworkToken = {
   version: 1,

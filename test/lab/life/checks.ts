@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { callAgent } from '../../../src/agent/api/client.ts'
+import { callAgent } from '../../../src/api/call.ts'
 import type {
   PeerList,
   PlanResource,
@@ -9,7 +9,7 @@ import type {
   StatusResource,
   TokenResource,
   WhyResource,
-} from '../../../src/agent/api/resources.ts'
+} from '../../../src/api/resources.ts'
 import { address4Of, address6Of } from '../../../src/lab/addresses.ts'
 import { installedConfigOf } from '../../../src/lab/machine/disk.ts'
 import { type Said, statuses, timeFactor } from '../../support/site.ts'

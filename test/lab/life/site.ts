@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../../src/api/resources.ts'
 import type { Random } from '../../../src/core/model/random.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LifeScript } from './script.ts'

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import type { StatusResource } from '../../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../../src/api/resources.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { type Said, statuses, timeFactor } from '../../support/site.ts'
 

@@ -1,8 +1,8 @@
 import { accessSync, constants } from 'node:fs'
-import { namespaceObstacle } from '../../../src/lab/namespaces.ts'
+import { namespaceBlocker } from '../../../src/lab/namespaces.ts'
 
 const isRoot = process.getuid?.() === 0
-const obstacle = (await namespaceObstacle(!isRoot)) ?? (isRoot ? undefined : tunObstacle())
+const obstacle = (await namespaceBlocker(!isRoot)) ?? (isRoot ? undefined : tunObstacle())
 
 /** Whether labs cannot be made here. */
 export const isSkipped: boolean = obstacle !== undefined

@@ -1,7 +1,7 @@
 // Proves that waiting for emulated machines does not keep them from their work: an agent is asked when its console
 // shows something new, but not too often, and otherwise once a minute.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import type { StatusResource } from '../../../src/agent/api/resources.ts'
+import type { StatusResource } from '../../../src/api/resources.ts'
 import { StatusMemory } from '../../../src/lab/vm/status-memory.ts'
 
 let asked = 0

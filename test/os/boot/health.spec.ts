@@ -10,8 +10,8 @@ import { newNetwork } from '../../../src/agent/api/operator.ts'
 import type { HealthObservation } from '../../../src/os/model/health.ts'
 import { baselineOf } from '../../../src/os/model/health.ts'
 import { blessRunning } from '../../../src/os/install/running.ts'
-import { lookAtHealth } from '../../../src/os/boot/health-look.ts'
-import { lookAtNetwork } from '../../../src/os/boot/network-look.ts'
+import { observeHealth } from '../../../src/os/boot/health-look.ts'
+import { observeNetwork } from '../../../src/os/boot/network-look.ts'
 import type { HealthOutcome } from '../../../src/os/boot/health-wait.ts'
 import { waitForHealth } from '../../../src/os/boot/health-wait.ts'
 import { FakeAgent } from '../../cli/fake-agent.ts'
@@ -144,7 +144,7 @@ describe('a look at a machine', () => {
         ],
       },
     })
-    const look = await lookAtHealth(machine.root, fake.socket)
+    const look = await observeHealth(machine.root, fake.socket)
     expect(look).toMatchObject({
       configured: true,
       links: 2,
@@ -182,9 +182,9 @@ describe('a look at a machine', () => {
       })
     try {
       peers()
-      expect((await lookAtHealth(machine.root, fake.socket)).agent?.answering).toEqual(['b'])
+      expect((await observeHealth(machine.root, fake.socket)).agent?.answering).toEqual(['b'])
       peers({ nodeId: 'e', connected: true, endpoint: '' })
-      expect((await lookAtHealth(machine.root, fake.socket)).agent).toMatchObject({
+      expect((await observeHealth(machine.root, fake.socket)).agent).toMatchObject({
         connected: ['e'],
         answering: [],
       })
@@ -207,7 +207,7 @@ describe('a look at a machine', () => {
     const route6 = (...rows: readonly string[]): void =>
       machine!.file('/proc/net/ipv6_route', rows.join('\n'))
     const seen = (): readonly [addressed: boolean, routed: boolean] => {
-      const { addressed, routed } = lookAtNetwork(machine!.root)
+      const { addressed, routed } = observeNetwork(machine!.root)
       return [addressed, routed]
     }
     const none = '0'.repeat(32)
@@ -241,7 +241,7 @@ describe('a look at a machine', () => {
       mounts: Parameters<typeof mountinfo>[0],
     ): Promise<Readonly<Record<string, readonly [fault: string, writable: boolean]>>> => {
       machine!.file('/proc/self/mountinfo', mountinfo(mounts))
-      const look = await lookAtHealth(machine!.root, join(machine!.root, 'no.sock'))
+      const look = await observeHealth(machine!.root, join(machine!.root, 'no.sock'))
       return Object.fromEntries(look.mounts.map(({ path, fault, writable }) => [path, [fault, writable]]))
     }
     expect(await looked({ '/config': 'ext4', '/persist': 'ext4', '/efi': 'vfat' })).toMatchObject({
@@ -266,7 +266,7 @@ describe('a look at a machine', () => {
 
   it('sees what is not there', async () => {
     machine = new DirectoryMachine('live')
-    const look = await lookAtHealth(machine.root, join(machine.root, 'no.sock'))
+    const look = await observeHealth(machine.root, join(machine.root, 'no.sock'))
     expect(look).toMatchObject({ configured: false, links: 0, agent: undefined })
     expect(look.mounts.every(({ writable }) => !writable)).toBe(true)
   })

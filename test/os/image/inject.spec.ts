@@ -7,10 +7,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { skipNote } from '../../support/skip-note.ts'
 import { createInstaller } from '../../../src/components/installer.ts'
 import { readIsoFiles } from '../../../src/os/model/iso9660.ts'
-import { imageFiles, mediumConfigBytes } from '../../../src/os/model/layout.ts'
+import { imageFiles, mediaConfigBytes } from '../../../src/os/model/layout.ts'
 import { injectConfig } from '../../../src/os/image/inject.ts'
 import { inspectImage } from '../../../src/os/image/inspect.ts'
-import { paddedConfig } from '../../../src/os/image/medium-config.ts'
+import { paddedConfig } from '../../../src/os/image/media-config.ts'
 import { runProgram } from '../../../src/os/image/run.ts'
 import { makeIso } from '../../../src/os/image/stages/iso.ts'
 import { imageToolsLacking } from '../../support/image-tools.ts'
@@ -30,7 +30,7 @@ describe.skipIf(imageToolsLacking !== '')(`a small ISO${skipNote(imageToolsLacki
     const files = [
       [imageFiles.manifest, '{}'],
       [imageFiles.root, 'x'.repeat(100_000)],
-      [imageFiles.config, paddedConfig('', mediumConfigBytes)],
+      [imageFiles.config, paddedConfig('', mediaConfigBytes)],
       // Enough names for a directory of several sectors.
       ...Array.from(
         { length: 60 },
@@ -72,7 +72,7 @@ describe.skipIf(imageToolsLacking !== '')(`a small ISO${skipNote(imageToolsLacki
     }
     expect(text(imageFiles.manifest, 2)).toBe('{}')
     expect(text(imageFiles.manifest, 1)).toBeUndefined()
-    expect(text(imageFiles.config, mediumConfigBytes)?.trimEnd()).toBe('')
+    expect(text(imageFiles.config, mediaConfigBytes)?.trimEnd()).toBe('')
     expect(text(imageFiles.signature, 64)).toBeUndefined()
     for (const path of [at('esp.img'), at('nowhere.iso'), directory])
       expect(readMedium(path, imageFiles.manifest, 2)).toBeUndefined()
@@ -86,13 +86,13 @@ describe.skipIf(imageToolsLacking !== '')(`a small ISO${skipNote(imageToolsLacki
     const begin = after.indexOf(config)
     expect(
       after
-        .subarray(begin, begin + mediumConfigBytes)
+        .subarray(begin, begin + mediaConfigBytes)
         .toString('utf8')
         .trimEnd(),
     ).toBe(config.trimEnd())
     expect(after.length).toBe(before.length)
     const outside = (bytes: Buffer): Buffer =>
-      Buffer.concat([bytes.subarray(0, begin), bytes.subarray(begin + mediumConfigBytes)])
+      Buffer.concat([bytes.subarray(0, begin), bytes.subarray(begin + mediaConfigBytes)])
     expect(outside(after).equals(outside(before))).toBe(true)
   })
 
@@ -117,7 +117,7 @@ describe.skipIf(imageToolsLacking !== '')(`a small ISO${skipNote(imageToolsLacki
 
   it('refuses a configuration that has no room, and what is no ISO of muster, without a change', () => {
     const before = pristine()
-    expect(() => injectConfig(at('small.iso'), 'x'.repeat(mediumConfigBytes))).toThrowError(
+    expect(() => injectConfig(at('small.iso'), 'x'.repeat(mediaConfigBytes))).toThrowError(
       expect.objectContaining({ code: 'ERR_IMAGE_CONFIG_SIZE' }),
     )
     expect(pristine().equals(before)).toBe(true)

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { bootUntilSettled } from '../../../src/testing/boot-model.ts'
 import { partitionNames } from '../../../src/os/model/layout.ts'
 import { encodeRecords, parseRecords } from '../../../src/os/model/records.ts'
-import { MusterError } from '../../../src/errors.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 import { bless, recordBoot, rollback } from '../../../src/os/install/boot-records.ts'
 import { readTable, regionOf } from '../../../src/os/install/inspect.ts'
 import type { Step } from '../../../src/os/install/steps.ts'
@@ -12,7 +12,7 @@ import type { UpgradeInit } from '../../../src/os/install/upgrade-image.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage } from './support/fake-image.ts'
-import { insertMedium } from './support/medium.ts'
+import { insertMedia } from './support/media.ts'
 import type { MachineContent } from './support/world.ts'
 import {
   blankMachine,
@@ -285,7 +285,7 @@ describe('a rollback', () => {
 
 describe('a disk', () => {
   it('is written between the stages of the configuration that surround an installation', async () => {
-    const { done } = await insertMedium([new MemoryMachine(blankMachine)], { image: one })
+    const { done } = await insertMedia([new MemoryMachine(blankMachine)], { image: one })
     expect([done[0], done.at(-1)]).toEqual(['before-install', 'after-install'])
     expect(new Set(done).size).toBeGreaterThan(9)
   })
@@ -307,7 +307,7 @@ describe('a disk', () => {
     expect(await bootsOneOf([], { orNotInstalled: true })(machine.content)).toBeUndefined()
     // It is back: the medium begins anew.
     const again = new MemoryMachine(machine.content)
-    expect((await insertMedium([again], { image: one })).outcome.kind).toBe('installed')
+    expect((await insertMedia([again], { image: one })).outcome.kind).toBe('installed')
     expect(await bootsOneOf([one])(again.content)).toBeUndefined()
   })
 

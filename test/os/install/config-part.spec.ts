@@ -7,7 +7,7 @@ import { SiteConfig } from '../../../src/components/site-config.ts'
 import type { Hash } from '../../../src/core/model/ids.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
 import { ConfigPart } from '../../../src/os/install/config-part.ts'
-import { encodePieceList } from '../../../src/os/releases/piece-list.ts'
+import { encodeChunkList } from '../../../src/os/releases/chunk-list.ts'
 import { MemoryTextFile } from '../../../src/testing/memory-boot-entries.ts'
 
 const path = '/config/cloud-config/20_medium.yaml'
@@ -70,10 +70,10 @@ const other = configRelease(textOf('other'), '')
 it.each<readonly [string, Uint8Array]>([
   ['another one', other.pieces.get(other.release.pieces)!],
   ['no list', Buffer.from('muster')],
-  ['no file', encodePieceList({ files: [] })],
+  ['no file', encodeChunkList({ files: [] })],
   [
     'two files',
-    encodePieceList({
+    encodeChunkList({
       files: ['a', 'b'].map((name) => ({ name, pieces: [{ id: release.id, bytes: 1 }] })),
     }),
   ],

@@ -19,7 +19,7 @@ import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import { losses } from '../../../src/testing/power.ts'
 import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage } from './support/fake-image.ts'
-import { insertMedium, writeMagic } from './support/medium.ts'
+import { insertMedia, writeMagic } from './support/media.ts'
 import type { CutReport, MachineContent } from './support/world.ts'
 import {
   MemoryMachine,
@@ -145,7 +145,7 @@ describe('a power cut', () => {
       content: blankMachine,
       run: (machine) => install(machine, one),
       judge: bootsOneOf(all, { orNotInstalled: true }),
-      resume: (machine) => insertMedium([machine], { image: one }),
+      resume: (machine) => insertMedia([machine], { image: one }),
       judgeEnd: bootsOneOf([one]),
     })
     expectNoFailure(report, 30)
@@ -161,7 +161,7 @@ describe('a power cut', () => {
         content: { ...(await installed(one)), entries: undefined },
         run: (machine) => install(machine, two),
         judge: bootsOneOf(all, { orNotInstalled: true }),
-        resume: (machine) => insertMedium([machine], { image: two, block }),
+        resume: (machine) => insertMedia([machine], { image: two, block }),
         judgeEnd: bootsOneOf(ends, { former }),
       })
       expectNoFailure(report, 30)
@@ -173,7 +173,7 @@ describe('a power cut', () => {
       content: await takenByOthers(),
       run: (machine) => install(machine, two),
       judge: bootsOneOf([two], { former: [one], orNotInstalled: true }),
-      resume: (machine) => insertMedium([machine], { image: two, block: { wipe: 'foreign' } }),
+      resume: (machine) => insertMedia([machine], { image: two, block: { wipe: 'foreign' } }),
       judgeEnd: bootsOneOf([two], { former: [one] }),
     })
     expectNoFailure(report, 30)
@@ -188,8 +188,8 @@ describe('a power cut', () => {
       run: (over) => install(over, two),
       judge: bootsOneOf([two], { orNotInstalled: true }),
       resume: async (over) => {
-        await insertMedium([over], { image: two, block: { wipe: 'foreign' } })
-        const { outcome } = await insertMedium([over], { image: two, block: { wipe: 'foreign' } })
+        await insertMedia([over], { image: two, block: { wipe: 'foreign' } })
+        const { outcome } = await insertMedia([over], { image: two, block: { wipe: 'foreign' } })
         expect(outcome.kind).toBe('boot-installed')
       },
     })
@@ -201,7 +201,7 @@ describe('a power cut', () => {
       content: { ...(await installed(one)), entries: undefined },
       run: eraseByReset,
       judge: bootsOneOf([one], { orNotInstalled: true }),
-      resume: (machine) => insertMedium([machine], { image: two }),
+      resume: (machine) => insertMedia([machine], { image: two }),
       judgeEnd: bootsOneOf([one, two], { orNotInstalled: true }),
     })
     expectNoFailure(report, 4)

@@ -13,7 +13,7 @@ import { writeRelease } from '../../../src/os/install/write-release.ts'
 import type { BootFacts } from '../../../src/os/model/slots.ts'
 import { slotStatuses } from '../../../src/os/model/slots.ts'
 import { powerOn } from '../../../src/testing/boot-model.ts'
-import type { Loss } from '../../../src/testing/power.ts'
+import type { WriteLoss } from '../../../src/testing/power.ts'
 import { losses, PowerCut } from '../../../src/testing/power.ts'
 import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage, verifySignature } from './support/fake-image.ts'
@@ -126,7 +126,7 @@ async function settled(
 }
 
 /** Cuts the power at every operation of every start; returns all ends. */
-async function cutEverywhere(isHealthy: boolean, lossesOf: (operation: number) => readonly Loss[]) {
+async function cutEverywhere(isHealthy: boolean, lossesOf: (operation: number) => readonly WriteLoss[]) {
   const { end, starts } = await settled(await goodOne(), isHealthy)
   const ends = new Set([end])
   let cuts = 0
@@ -149,7 +149,7 @@ async function cutEverywhere(isHealthy: boolean, lossesOf: (operation: number) =
 }
 
 describe('a power cut between an order and its end', () => {
-  const rotating = (operation: number): readonly Loss[] =>
+  const rotating = (operation: number): readonly WriteLoss[] =>
     losses.filter((_, index) => index % 3 === operation % 3)
 
   it('delays a good image', async () => {

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest'
 import type { Release, ReleaseState } from '../../../src/core/model/rollout.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
-import { MusterError } from '../../../src/errors.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 import type { ReleasePart } from '../../../src/os/install/release-parts.ts'
 import { releasesOfMachine } from '../../../src/os/install/release-parts.ts'
 

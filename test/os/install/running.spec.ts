@@ -27,7 +27,7 @@ import {
   withRejection,
   withTrial,
 } from '../../../src/os/model/records.ts'
-import { MusterError } from '../../../src/errors.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 import { checkReset, isMember, runReset } from '../../../src/os/install/commands.ts'
 import { architectureOfMachine, openInstalled } from '../../../src/os/install/machine-facts.ts'
 import { cancelReset, carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
@@ -41,7 +41,7 @@ import {
 import { MemoryDiskTarget } from '../../../src/testing/memory-disk.ts'
 import { mountinfo } from '../../support/mountinfo.ts'
 import { fakeImage } from './support/fake-image.ts'
-import { probedFacts } from './support/medium.ts'
+import { probedFacts } from './support/media.ts'
 import { diskBytes } from './support/world.ts'
 
 const one = fakeImage({ version: '1' })

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { expect, it } from 'vitest'
-import { pieceBytesMax } from '../../../src/core/model/limits.ts'
+import { chunkBytesMax } from '../../../src/core/model/limits.ts'
 import { cut } from '../../../src/os/releases/cut.ts'
 import { idOf, offerFiles, sizesFor } from '../../../src/os/releases/offer.ts'
 
@@ -49,8 +49,8 @@ it('takes larger pieces for an image whose list would be too long', async () => 
   expect(sizesFor(600e6)).toEqual(sizesFor(0))
   for (const bytes of [1e9, 5e9, 50e9, 500e9]) {
     const { average, max } = sizesFor(bytes)
-    expect((bytes / average) * 36).toBeLessThan(pieceBytesMax)
-    if (bytes < 20e9) expect(max).toBeLessThanOrEqual(pieceBytesMax)
+    expect((bytes / average) * 36).toBeLessThan(chunkBytesMax)
+    if (bytes < 20e9) expect(max).toBeLessThanOrEqual(chunkBytesMax)
   }
 })
 

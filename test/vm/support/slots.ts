@@ -53,7 +53,7 @@ export async function restart(lab: VmLab, machine: string): Promise<void> {
 
 /** Inserts the ISO of another image and upgrades from it, without a restart. Returns what was printed. */
 export function upgrade(lab: VmLab, machine: string, name: VariantName): Promise<Upgraded> {
-  return withMedium(lab, machine, name, 'muster upgrade --source dir:/run/upgrade/muster')
+  return withMedia(lab, machine, name, 'muster upgrade --source dir:/run/upgrade/muster')
 }
 
 /** What a command about an image printed. */
@@ -63,7 +63,7 @@ interface Upgraded {
 }
 
 /** Inserts the ISO of an image, and runs a command while that is mounted at `/run/upgrade`. */
-export async function withMedium(
+export async function withMedia(
   lab: VmLab,
   machine: string,
   name: VariantName,

@@ -1,4 +1,4 @@
-import type { Fault, WrittenFlag } from '../../../config/index.ts'
+import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { k3sEnvironmentFiles, parseEnvironment } from '../../../config/index.ts'
 import { warningIn } from './site.ts'
 import type { Site } from './site.ts'
@@ -23,7 +23,7 @@ const nodeFlags: readonly string[] = [
 const proxy = /\b(CONTAINERD_)?HTTPS?_PROXY\b/i
 
 /** Warns of proxies and node settings that reach only servers, only workers, or neither. */
-export function checkBothRoles(site: Site, flags: readonly WrittenFlag[]): readonly Fault[] {
+export function checkBothRoles(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const proxies = { server: proxySettings(site, 'server'), agent: proxySettings(site, 'agent') }
   if (proxies.server.length + proxies.agent.length === 0)
     return [...shellProxies(site), ...oneRoleFlags(site, flags)]
@@ -65,7 +65,7 @@ function proxySettings({ config, files, steps }: Site, role: Role): readonly (re
   ]
 }
 
-function shellProxies({ files, steps }: Site): readonly Fault[] {
+function shellProxies({ files, steps }: Site): readonly RuleViolation[] {
   const message = 'only login sessions get this proxy, k3s does not'
   const suggestion = 'Set it in `k3s.env` and `k3s-agent.env` too.'
   const inSteps = steps.some(
@@ -81,7 +81,7 @@ function shellProxies({ files, steps }: Site): readonly Fault[] {
     })
 }
 
-function oneRoleFlags({ config }: Site, flags: readonly WrittenFlag[]): readonly Fault[] {
+function oneRoleFlags({ config }: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   if (config.roles.length < 2) return []
   return flags.flatMap(({ path, name, role }) => {
     if (

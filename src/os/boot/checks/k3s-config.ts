@@ -1,4 +1,4 @@
-import type { Fault, WrittenFlag } from '../../../config/index.ts'
+import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { isK3sFile, isKnownFlag, meantFlag } from '../../../config/index.ts'
 import { configPath } from '../../../core/k3s/files.ts'
 import { errorIn, warningIn } from './site.ts'
@@ -28,10 +28,10 @@ const managedKeys: ReadonlyMap<string, string> = new Map([
 /** The flags that the site's files give k3s, and what is wrong with those files. */
 export function readK3sConfig(site: Site): {
   readonly flags: readonly WrittenFlag[]
-  readonly faults: readonly Fault[]
+  readonly faults: readonly RuleViolation[]
 } {
   const flags: WrittenFlag[] = []
-  const faults: Fault[] = []
+  const faults: RuleViolation[] = []
   for (const file of site.files.filter(({ path }) => isK3sFile(path))) {
     const { documents, faults: syntax } = readYaml(file, 'k3s would not start')
     faults.push(...syntax)
@@ -78,7 +78,7 @@ export function readK3sConfig(site: Site): {
   return { flags, faults }
 }
 
-function keyFault({ config }: Site, file: SiteFile, key: string, line: number): Fault | undefined {
+function keyFault({ config }: Site, file: SiteFile, key: string, line: number): RuleViolation | undefined {
   const name = key.replace(/\+$/, '')
   if (!isKnownFlag(name) && name.length > 1) {
     const meant = isKnownFlag(name.replace(/^-+/, '')) ? name.replace(/^-+/, '') : meantFlag(name)

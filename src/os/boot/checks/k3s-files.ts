@@ -1,4 +1,4 @@
-import type { Fault, WrittenFlag } from '../../../config/index.ts'
+import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { isK3sFile, k3sEnvironmentFiles, parseEnvironment } from '../../../config/index.ts'
 import { ownedPaths } from '../../../core/k3s/files.ts'
 import { checkRegistries, isNeverWritten } from './registries.ts'
@@ -18,7 +18,7 @@ export function isManifest(path: string): boolean {
 }
 
 /** Checks the files for k3s, and that those which its flags name are written. */
-export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readonly Fault[] {
+export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const named = flags.flatMap((flag) => {
     const file = fileNamedBy(flag)
     return file === undefined ? [] : [{ ...flag, file }]
@@ -29,7 +29,7 @@ export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readon
   const kubelet = named
     .filter(({ name, value }) => name === 'kubelet-arg' && /^-*config=/.test(value))
     .map(({ file }) => file)
-  const faults = site.files.flatMap((file): readonly Fault[] => {
+  const faults = site.files.flatMap((file): readonly RuleViolation[] => {
     const { path } = file
     const replaced = overwrittenFault(file)
     if (replaced !== undefined) return [replaced]
@@ -50,7 +50,7 @@ export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readon
     site.config.machine.install === undefined ? [] : named.filter(({ file }) => isNeverWritten(site, file))
   return [
     ...faults,
-    ...missing.map(({ path, line, file }): Fault => ({
+    ...missing.map(({ path, line, file }): RuleViolation => ({
       path,
       line,
       severity: 'warning',
@@ -68,15 +68,15 @@ function fileNamedBy({ name, value }: WrittenFlag): string | undefined {
     : undefined
 }
 
-function tooLate(file: SiteFile): readonly Fault[] {
+function tooLate(file: SiteFile): readonly RuleViolation[] {
   if (file.phase < phases.indexOf('network')) return []
   const message = `k3s reads this file when it starts, and does not wait for the stage \`${phases[file.phase]}\``
   return [warningIn(file, undefined, message, 'Write it in `write_files` or in the stage `boot`.')]
 }
 
-function overwrittenFault(file: SiteFile): Fault | undefined {
+function overwrittenFault(file: SiteFile): RuleViolation | undefined {
   const { path } = file
-  const overwritten = (by: string, suggestion: string): Fault =>
+  const overwritten = (by: string, suggestion: string): RuleViolation =>
     warningIn(file, undefined, `${by} overwrites this file at each start`, suggestion)
   if (/^\/etc\/systemd\/system\/k3s(-agent)?\.service$/.test(path))
     return errorIn(
@@ -101,7 +101,7 @@ function overwrittenFault(file: SiteFile): Fault | undefined {
   return warningIn(file, undefined, message, 'Use another file name.')
 }
 
-function checkManifest(file: SiteFile): readonly Fault[] {
+function checkManifest(file: SiteFile): readonly RuleViolation[] {
   const consequence = 'k3s would apply nothing of this file'
   const { documents, faults } = readYaml(file, consequence)
   return [
@@ -115,7 +115,7 @@ function checkManifest(file: SiteFile): readonly Fault[] {
   ]
 }
 
-function checkKubeletConfig(file: SiteFile): readonly Fault[] {
+function checkKubeletConfig(file: SiteFile): readonly RuleViolation[] {
   if (file.text === undefined || file.appends) return []
   const {
     documents: [document],
@@ -134,7 +134,7 @@ function checkKubeletConfig(file: SiteFile): readonly Fault[] {
 }
 
 /** A template of Go, which k3s renders to containerd's TOML. */
-function checkTemplate(file: SiteFile): readonly Fault[] {
+function checkTemplate(file: SiteFile): readonly RuleViolation[] {
   const { text = '' } = file
   const lineAt = (offset: number): number => text.slice(0, offset).split('\n').length
   const open: number[] = []
@@ -152,7 +152,7 @@ function checkTemplate(file: SiteFile): readonly Fault[] {
   return [warningIn(file, 1, message, 'To extend it, begin with `{{ template "base" . }}`.')]
 }
 
-function checkEnvironment(file: SiteFile): readonly Fault[] {
+function checkEnvironment(file: SiteFile): readonly RuleViolation[] {
   return parseEnvironment(file.text ?? '')
     .filter(({ name }) => name.startsWith('K3S_'))
     .map(({ name, line }) =>

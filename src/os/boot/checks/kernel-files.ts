@@ -1,4 +1,4 @@
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { linesOf, warningIn } from './site.ts'
 import type { SiteFile } from './site.ts'
 
@@ -10,7 +10,7 @@ const lateModules = /^(nf_|nft_|ip_vs|xt_|br_netfilter|dm[_-]|iscsi|nbd|rbd|bond
 const udevRule = /^([\s,]*[A-Z_]+(\{[^}]*\})?\s*(==|!=|[-+:]?=)\s*e?"([^"\\]|\\.)*")+[\s,]*$/
 
 /** Checks a file for sysctl, modules-load, modprobe or udev. */
-export function checkKernelFile(file: SiteFile): readonly Fault[] {
+export function checkKernelFile(file: SiteFile): readonly RuleViolation[] {
   const check = lineChecks.find(([paths]) => paths.test(file.path))?.[1]
   if (check === undefined) return []
   return linesOf(file).flatMap(({ line, text }) => {

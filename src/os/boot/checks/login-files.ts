@@ -1,4 +1,4 @@
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
 import { keysDirectory } from '../plan-keys.ts'
 import { errorIn, linesOf, mentions, warningIn } from './site.ts'
@@ -35,7 +35,7 @@ const keywords: readonly string[] =
     .concat(switches)
 
 /** Checks a file of sshd or sudo, or one in a home directory. */
-export function checkLoginFile(file: SiteFile, site: Site): readonly Fault[] {
+export function checkLoginFile(file: SiteFile, site: Site): readonly RuleViolation[] {
   const { path, mode, owner } = file
   if (/^\/etc\/ssh\/sshd_config(\.d\/[^/]+\.conf)?$/.test(path)) return checkSshd(file)
   const isRoots = ['root', '0'].includes(String(owner.user ?? 0))
@@ -67,7 +67,7 @@ export function checkLoginFile(file: SiteFile, site: Site): readonly Fault[] {
   ]
 }
 
-function checkSshd(file: SiteFile): readonly Fault[] {
+function checkSshd(file: SiteFile): readonly RuleViolation[] {
   const settings = linesOf(file).map(({ line, text }) => {
     const [, written = '', value = ''] = /^([^\s=]*)[\s=]*(.*?)(?:\s+#.*)?$/.exec(text) ?? []
     return {

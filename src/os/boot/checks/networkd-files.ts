@@ -1,4 +1,4 @@
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
 import { parseAddress } from '../../../core/addresses/ip.ts'
 import { errorIn, warningIn } from './site.ts'
@@ -35,7 +35,7 @@ const keys: ReadonlyMap<string, readonly string[]> = new Map([
 ])
 
 /** Checks a file of networkd. */
-export function checkNetworkdFile(file: SiteFile): readonly Fault[] {
+export function checkNetworkdFile(file: SiteFile): readonly RuleViolation[] {
   const [, kind, dropIn] =
     /^\/(?:etc|run)\/systemd\/network\/[^/]+\.(network|netdev|link)(\.d\/.*\.conf)?$/.exec(file.path) ?? []
   if (kind === undefined) return []
@@ -73,7 +73,7 @@ export function checkNetworkdFile(file: SiteFile): readonly Fault[] {
       ]
 }
 
-function lineFault(file: SiteFile, { line, section, key, value }: Assignment): Fault | undefined {
+function lineFault(file: SiteFile, { line, section, key, value }: Assignment): RuleViolation | undefined {
   const known = keys.get(section)
   if (known?.includes(key) === false) {
     const meant = closest(key, known)
@@ -85,7 +85,7 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): F
     )
   }
   if (value === '') return undefined
-  const invalid = (expected: string): Fault =>
+  const invalid = (expected: string): RuleViolation =>
     errorIn(
       file,
       line,

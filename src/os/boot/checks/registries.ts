@@ -1,4 +1,4 @@
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
 import { errorIn, mentions, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
@@ -23,13 +23,13 @@ const registries: Shape = {
 }
 
 /** Checks a registries.yaml. */
-export function checkRegistries(file: SiteFile, site: Site): readonly Fault[] {
+export function checkRegistries(file: SiteFile, site: Site): readonly RuleViolation[] {
   const {
     documents: [document],
     faults,
   } = readYaml(file, 'k3s would not start')
   if (document === undefined) return faults
-  const check = (value: unknown, shape: Shape, path: readonly string[]): readonly Fault[] => {
+  const check = (value: unknown, shape: Shape, path: readonly string[]): readonly RuleViolation[] => {
     if (value === null) return []
     const line = document.lineOf(...path)
     if (!fits(value, shape)) {

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import type { AgentConfig, Fault, StageStep, StepFile, WriteFile } from '../../../config/index.ts'
+import type { AgentConfig, RuleViolation, StageStep, StepFile, WriteFile } from '../../../config/index.ts'
 import type { Owner } from '../actions.ts'
 import { decodeContent, modeOf, ownerIn } from '../plan-files.ts'
 
@@ -122,7 +122,7 @@ export function errorIn(
   line: number | undefined,
   message: string,
   suggestion?: string,
-): Fault {
+): RuleViolation {
   return { path: [...file.key, line === undefined ? 'path' : 'content'], line, message, suggestion }
 }
 
@@ -132,7 +132,7 @@ export function warningIn(
   line: number | undefined,
   message: string,
   suggestion?: string,
-): Fault {
+): RuleViolation {
   return { ...errorIn(file, line, message, suggestion), severity: 'warning' }
 }
 

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import type { Fault, WrittenFlag } from '../../../config/index.ts'
+import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { dataPathOf } from '../../../config/index.ts'
 import { persistentPaths, systemPaths } from '../../model/layout.ts'
 import { planMounts } from '../../model/wanted-mounts.ts'
@@ -18,15 +18,15 @@ interface Mount {
 }
 
 /** Checks where data is stored, and /etc/fstab. */
-export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonly Fault[] {
+export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const mounts = mountsOf(site)
   const persists = (path: string): boolean =>
     mounts.findLast(({ target }) => isWithin(posix.normalize(path), target))?.persists === true
-  const loss = (path: string, holds: string): Pick<Fault, 'message' | 'suggestion'> => ({
+  const loss = (path: string, holds: string): Pick<RuleViolation, 'message' | 'suggestion'> => ({
     message: `${path} is in memory on a machine that runs muster's image: ${holds} would be lost at each reboot`,
     suggestion: 'Add its directory to `install.bind_mounts`, or mount a disk there with /etc/fstab.',
   })
-  const ofFlags = flags.flatMap(({ path, line, name, value }): readonly Fault[] => {
+  const ofFlags = flags.flatMap(({ path, line, name, value }): readonly RuleViolation[] => {
     const data = dataPathOf(name, value)
     if (data === undefined || persists(data.path) || data.path.startsWith('/dev/')) return []
     // Without an installation, the file may be for a system with an ordinary disk.
@@ -106,7 +106,7 @@ function dataPathsIn({
 }
 
 /** A file below a mount point that is mounted after the file was written. */
-function hiddenFaults(file: SiteFile, { files }: Site): readonly Fault[] {
+function hiddenFaults(file: SiteFile, { files }: Site): readonly RuleViolation[] {
   for (const fstab of files.filter(({ path }) => path === '/etc/fstab')) {
     // In `write_files`, the boot itself writes such files after the mount. In a stage, each step mounts at its end.
     const isSameStep = fstab.key.slice(0, -1).join() === file.key.slice(0, -1).join()
@@ -138,7 +138,7 @@ function hiddenFaults(file: SiteFile, { files }: Site): readonly Fault[] {
   return []
 }
 
-function checkFstab(file: SiteFile): readonly Fault[] {
+function checkFstab(file: SiteFile): readonly RuleViolation[] {
   const own = [
     systemPaths.config,
     systemPaths.persistent,

@@ -1,4 +1,4 @@
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
 import { errorIn, linesOf, mentions, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
@@ -20,9 +20,9 @@ export interface Assignment {
 export function readIni(
   file: SiteFile,
   sections: readonly string[],
-): { readonly assignments: readonly Assignment[]; readonly faults: readonly Fault[] } {
+): { readonly assignments: readonly Assignment[]; readonly faults: readonly RuleViolation[] } {
   const assignments: Assignment[] = []
-  const faults: Fault[] = []
+  const faults: RuleViolation[] = []
   let section = file.appends ? '' : undefined
   for (const { line, text } of linesOf(file)) {
     if (text.startsWith('[')) {
@@ -88,7 +88,7 @@ const daemonSections: Readonly<Record<string, string>> = {
 }
 
 /** Checks units, their drop-ins, and the settings of systemd's daemons. */
-export function checkSystemdFiles(site: Site): readonly Fault[] {
+export function checkSystemdFiles(site: Site): readonly RuleViolation[] {
   const faults = site.files.flatMap((file) => {
     const daemon = /^\/etc\/systemd\/(journald|logind|resolved|system|timesyncd)\.conf(\.d\/.*\.conf)?$/.exec(
       file.path,
@@ -122,7 +122,7 @@ function checkUnit(
   file: SiteFile,
   unit: string,
   assignments: readonly Assignment[],
-): readonly Fault[] {
+): readonly RuleViolation[] {
   const valueOf = (name: string): Assignment | undefined => assignments.findLast(({ key }) => key === name)
   // An empty file masks the unit.
   if (assignments.length === 0 || file.appends) return []
@@ -183,7 +183,11 @@ function mayBeStarted({ steps, commands, files }: Site, file: SiteFile, unit: st
   )
 }
 
-function checkDropIn(file: SiteFile, unit: string, assignments: readonly Assignment[]): readonly Fault[] {
+function checkDropIn(
+  file: SiteFile,
+  unit: string,
+  assignments: readonly Assignment[],
+): readonly RuleViolation[] {
   const start = assignments.find(({ key }) => key === 'ExecStart')
   if (start === undefined || !/^k3s(-agent)?\.service$/.test(unit)) return []
   const suggestion = 'Use `muster.k3s.server_args` or `agent_args`.'
@@ -209,14 +213,14 @@ function notExecutable(site: Site, command: string): string | undefined {
     : `${program} is not executable`
 }
 
-function checkCommands(site: Site): readonly Fault[] {
+function checkCommands(site: Site): readonly RuleViolation[] {
   const starts = [
     ...site.commands.flatMap(
       ({ text }) => text.match(/\bsystemctl\b[^\n;&|]*(\b(re)?start\b|--now)[^\n;&|]*/g) ?? [],
     ),
     ...site.steps.flatMap(({ systemctl }) => [...(systemctl?.enable ?? []), ...(systemctl?.start ?? [])]),
   ].join(' ')
-  return site.commands.flatMap(({ key: path, text }): readonly Fault[] => {
+  return site.commands.flatMap(({ key: path, text }): readonly RuleViolation[] => {
     const message = notExecutable(site, text)
     if (message !== undefined) return [{ path, message, suggestion: executableMode, severity: 'warning' }]
     const unit = /\bsystemctl +enable +([\w@.-]+)/.exec(text)?.[1]

@@ -1,5 +1,5 @@
 import { LineCounter, isMap, isNode, parseAllDocuments } from 'yaml'
-import type { Fault } from '../../../config/index.ts'
+import type { RuleViolation } from '../../../config/index.ts'
 import { errorIn, warningIn } from './site.ts'
 import type { SiteFile } from './site.ts'
 
@@ -13,7 +13,7 @@ export interface YamlDocument {
 /** The documents of a file that are not empty; none if there is a fault. */
 export interface YamlFile {
   readonly documents: readonly YamlDocument[]
-  readonly faults: readonly Fault[]
+  readonly faults: readonly RuleViolation[]
 }
 
 /**

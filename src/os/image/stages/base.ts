@@ -18,7 +18,7 @@ import { dirname, join } from 'node:path'
 import { spawn } from 'node:child_process'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { MusterError } from '../../../errors.ts'
+import { MusterError } from '../../../errors/index.ts'
 import { removeTree } from '../remove-tree.ts'
 import { debianSources } from '../apt-sources.ts'
 import {

@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { MusterError } from '../../../errors.ts'
+import { MusterError } from '../../../errors/index.ts'
 import { runProgram } from '../run.ts'
 
 /** Where Debian keeps libraries, below a root. */

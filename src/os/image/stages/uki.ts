@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { k3sMark, k3sVersionName, kernelParameters } from '../../model/layout.ts'
-import { MusterError } from '../../../errors.ts'
+import { MusterError } from '../../../errors/index.ts'
 import { readPe, withoutPeTime } from '../pe.ts'
 import { runProgram } from '../run.ts'
 import type { Verity } from './verity.ts'

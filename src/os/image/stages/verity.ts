@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createReadStream, statSync } from 'node:fs'
 import { pipeline } from 'node:stream/promises'
-import { MusterError } from '../../../errors.ts'
+import { MusterError } from '../../../errors/index.ts'
 import { runProgram } from '../run.ts'
 
 /** What a boot entry must say about its image. */

@@ -19,7 +19,7 @@ import { MemoryBootEntries, MemoryTextFile } from '../../../../src/testing/memor
 import { fileSystemMark, MemoryDiskTarget } from '../../../../src/testing/memory-disk.ts'
 import { createMemoryFileSystems, readMemoryFileSystem } from '../../../../src/testing/memory-file-systems.ts'
 import { losses, Power, PowerCut } from '../../../../src/testing/power.ts'
-import type { Loss } from '../../../../src/testing/power.ts'
+import type { WriteLoss } from '../../../../src/testing/power.ts'
 import type { FakeImage } from './fake-image.ts'
 import { verifiesFully, verifySignature } from './fake-image.ts'
 
@@ -247,7 +247,7 @@ export function bootsOneOf(
 /** One power cut that a judge did not accept. */
 export interface Failure {
   readonly operation: number
-  readonly loss: Loss
+  readonly loss: WriteLoss
   readonly detail: string
 }
 

@@ -1,0 +1,61 @@
+import { once } from 'node:events'
+import type { Stream } from '@libp2p/interface'
+import { byteStream } from '@libp2p/utils'
+import { CodecError } from '../../core/model/codec.ts'
+import type { Hash } from '../../core/model/ids.ts'
+import { chunkBytesMax } from '../../core/model/limits.ts'
+
+// What two machines say on a stream of pieces. A question is the digest of a piece. Each has one answer, in order: its kind,
+// its length, and the piece. (Frames of `peer-link.ts` read their length byte by byte. That takes longer than to hash a piece.)
+
+export const chunksProtocol = '/muster/pieces/1'
+
+const answerKinds = ['piece', 'absent', 'busy'] as const
+
+const digestBytes = 32
+const headBytes = 5
+
+export type Answer = Uint8Array | 'absent' | 'busy'
+
+/** One end of a stream of pieces. */
+export class ChunkFrames {
+  readonly #stream: Stream
+  readonly #bytes: ReturnType<typeof byteStream<Stream>>
+
+  constructor(stream: Stream) {
+    this.#stream = stream
+    this.#bytes = byteStream(stream, { maxBufferSize: 2 * chunkBytesMax })
+  }
+
+  async ask(piece: Hash): Promise<void> {
+    await this.#bytes.write(Buffer.from(piece, 'hex'))
+  }
+
+  async readQuestion(): Promise<Hash> {
+    return Buffer.from(await this.#read(digestBytes)).toString('hex')
+  }
+
+  /** Resolves when the other machine has taken the answer, or the stream has ended. */
+  async answer(answer: Answer): Promise<void> {
+    const piece = typeof answer === 'string' ? new Uint8Array(0) : answer
+    const head = Buffer.alloc(headBytes)
+    head.writeUInt8(answerKinds.indexOf(typeof answer === 'string' ? answer : 'piece'))
+    head.writeUInt32BE(piece.byteLength, 1)
+    await this.#bytes.write(Buffer.concat([head, piece]))
+    if (this.#stream.writeBufferLength > 0) await once(this.#stream, 'idle')
+  }
+
+  /** Throws a `CodecError` for anything else. */
+  async readAnswer(): Promise<Answer> {
+    const head = Buffer.from(await this.#read(headBytes))
+    const kind = answerKinds[head.readUInt8()]
+    const length = head.readUInt32BE(1)
+    if (kind === undefined || length > (kind === 'piece' ? chunkBytesMax : 0))
+      throw new CodecError('', 'a known kind of answer')
+    return kind === 'piece' ? this.#read(length) : kind
+  }
+
+  async #read(bytes: number): Promise<Uint8Array> {
+    return (await this.#bytes.read({ bytes })).subarray()
+  }
+}

@@ -1,0 +1,62 @@
+import type { NodeId } from '../../core/model/ids.ts'
+import { membersMax } from '../../core/model/limits.ts'
+import type { RefusalCode } from '../../core/ports.ts'
+
+interface Bar {
+  readonly code: RefusalCode
+  readonly detail: string
+  readonly untilMs: number
+  readonly lastsMs: number
+}
+
+/** Who is refused for a while, and which refusals were already reported. The caller passes the time. */
+export class DenyList {
+  readonly #bars = new Map<NodeId, Bar>()
+  readonly #told = new Map<string, number>()
+  readonly #minMs: number
+  readonly #maxMs: number
+  readonly #reportMs: number
+
+  constructor(minMs: number, maxMs: number, reportMs: number) {
+    this.#minMs = minMs
+    this.#maxMs = maxMs
+    this.#reportMs = reportMs
+  }
+
+  /** Bars a peer, for twice as long as the last time if that was recently. Returns how long, in ms. */
+  bar(peer: NodeId, code: RefusalCode, detail: string, nowMs: number): number {
+    const last = this.#bars.get(peer)
+    const again = last !== undefined && nowMs < last.untilMs + 4 * last.lastsMs
+    const lastsMs = again ? Math.min(this.#maxMs, last.lastsMs * 2) : this.#minMs
+    this.#forget(this.#bars)
+    this.#bars.set(peer, { code, detail, untilMs: nowMs + lastsMs, lastsMs })
+    return lastsMs
+  }
+
+  /** Why and for how long a peer is barred, or undefined. */
+  barred(peer: NodeId, nowMs: number): { code: RefusalCode; detail: string; leftMs: number } | undefined {
+    const bar = this.#bars.get(peer)
+    if (bar === undefined || bar.untilMs <= nowMs) return undefined
+    const { code, detail } = bar
+    return { code, detail, leftMs: bar.untilMs - nowMs }
+  }
+
+  /**
+   * True if this refusal should be reported. The same one is reported again only after a while, and that of a banned
+   * machine never: it may knock for years.
+   */
+  worthTelling(who: string, code: RefusalCode | 'BannedPeer', nowMs: number): boolean {
+    const key = `${code} ${who}`
+    const last = this.#told.get(key)
+    if (last !== undefined && (code === 'BannedPeer' || nowMs - last < this.#reportMs)) return false
+    this.#forget(this.#told)
+    this.#told.set(key, nowMs)
+    return true
+  }
+
+  /** Drops the oldest entry of a full map: strangers choose its keys. */
+  #forget(map: Map<string, unknown>): void {
+    const oldest = map.keys().next()
+    if (map.size >= membersMax && oldest.done !== true) map.delete(oldest.value)
+  }
+}

@@ -1,0 +1,222 @@
+import { overlayDeviceName } from '../../core/k3s/files.ts'
+import type { Instant } from '../../core/model/ids.ts'
+import type { OverlayIntent } from '../../core/overlay/intent.ts'
+import type { LinkIntent, Links, NetworkBehind } from '../../core/overlay/links.ts'
+import { MusterError } from '../../errors/index.ts'
+
+/** Time between two quick checks that the link still has its addresses. Each is one system call. */
+export const watchIntervalMs = 2_000
+/** Time between two full checks (routes, MTU), which run `ip` up to four times. */
+const fullCheckIntervalMs = 30_000
+
+/** Something that an operator may want to know. */
+export interface OverlayEvent {
+  readonly level: 'info' | 'warn' | 'error'
+  /** CamelCase, for example `OverlayRepaired`. */
+  readonly reason: string
+  readonly message: string
+}
+
+/** What the keeper holds of the device: it stays while this is open. */
+export interface HeldDevice {
+  readonly device: string
+  /** The device was missing. */
+  readonly isNew: boolean
+  close(): void
+}
+
+export interface LinkControllerComponents {
+  readonly links: Links
+  readonly clock: { now(): Instant }
+  /** Attaches to the device and makes it if it is missing. Throws ERR_OVERLAY_DEVICE. */
+  attach(device: string, onLost: (detail: string) => void): HeldDevice
+  /** Called after each full check. */
+  onNetworks(networks: readonly NetworkBehind[]): void
+}
+
+export interface LinkControllerInit {
+  /**
+   * The MTU that the device should have now, with peers at these hosts: the intent may be older than DHCP's answer.
+   * Undefined: the intent's.
+   */
+  readonly mtu?: ((hosts: readonly string[]) => Promise<number | undefined>) | undefined
+  /** Called for repairs and failures, never synchronously within `apply`. */
+  readonly onEvent?: ((event: OverlayEvent) => void) | undefined
+  /** Called when the device was missing and had to be made: whatever was built on the former one is gone. */
+  readonly onDeviceMade?: (() => void) | undefined
+}
+
+/** What the link should be. */
+export type KeptLink = LinkIntent & Pick<OverlayIntent, 'mtuMin' | 'peers'>
+
+/**
+ * Keeps the overlay's device as it should be: its addresses, its routes, its MTU.
+ *
+ * ```
+ *  idle ──apply──▶ up ──device lost, addresses lost──▶ broken
+ *   ▲               ▲                                     │
+ *   └─────stop──────┴─────────── repaired by `look` ──────┘
+ * ```
+ * The device outlives all of these: addresses that k3s has bound to must stay while the agent restarts.
+ */
+export class LinkController {
+  readonly #links: Links
+  readonly #clock: { now(): Instant }
+  readonly #attach: LinkControllerComponents['attach']
+  readonly #onNetworks: LinkControllerComponents['onNetworks']
+  readonly #init: LinkControllerInit
+  #held: HeldDevice | undefined
+  #intent: KeptLink | undefined
+  #up = false
+  #detail = 'not started'
+  /** What the device was given last. */
+  #mtu = 0
+  #problems: readonly string[] = []
+  #fullCheckAt: Instant = 0
+  /** Resolves after the last change of the link: changes are carried out in the order of their requests. */
+  #work: Promise<void> = Promise.resolve()
+  /** Number of changes that are running or waiting. */
+  #changes = 0
+  /** The intent that the link was last configured for, as `linkText`; empty while that changes. */
+  #made = ''
+
+  constructor({ links, clock, attach, onNetworks }: LinkControllerComponents, init: LinkControllerInit) {
+    this.#links = links
+    this.#clock = clock
+    this.#attach = attach
+    this.#onNetworks = onNetworks
+    this.#init = init
+  }
+
+  /** Whether the link matches the present intent. */
+  get isMade(): boolean {
+    return this.#up && this.#intent !== undefined && this.#made === linkText(this.#intent)
+  }
+
+  /** Why it is not up, or what it lacks. */
+  get detail(): string {
+    return this.#detail
+  }
+
+  get mtu(): number {
+    return this.#mtu
+  }
+
+  /** Waits for an intent. */
+  start(): void {
+    this.#detail = 'waiting for an address'
+  }
+
+  /** Makes the link match the intent. Throws ERR_OVERLAY_DEVICE. */
+  async apply(intent: KeptLink): Promise<void> {
+    this.#intent = intent
+    if (this.isMade) return
+    await this.#inOrder(async () => {
+      if (!this.isMade) await this.#reconcile()
+    })
+  }
+
+  /** The machine's links or routes may have changed: the next look is a full one. */
+  linksChanged(): void {
+    this.#fullCheckAt = 0
+  }
+
+  async stop(): Promise<void> {
+    await this.#inOrder(async () => {
+      this.#held?.close()
+      this.#held = undefined
+      this.#intent = undefined
+      this.#up = false
+      this.#detail = 'stopped'
+    })
+  }
+
+  async #inOrder(change: () => Promise<void>): Promise<void> {
+    this.#changes++
+    const turn = this.#work.then(change).finally(() => this.#changes--)
+    // The caller handles a failed change. Those that wait behind it still run.
+    this.#work = turn.catch(() => undefined)
+    await turn
+  }
+
+  /** Makes device, addresses, MTU and routes match the intent. Throws ERR_OVERLAY_DEVICE. */
+  async #reconcile(): Promise<void> {
+    const intent = this.#intent
+    if (intent === undefined) return
+    const wanted = linkText(intent)
+    if (this.#made !== wanted) this.#made = ''
+    try {
+      if (this.#held?.device !== intent.device) {
+        this.#held?.close()
+        this.#held = undefined
+      }
+      if (this.#held === undefined) {
+        this.#held = this.#attach(intent.device, (detail) => this.#onLost(detail))
+        if (this.#held.isNew) this.#init.onDeviceMade?.()
+      }
+      // Set before the check, so that a change that comes meanwhile causes another one.
+      this.#fullCheckAt = this.#clock.now() + fullCheckIntervalMs
+      // The first endpoint of a peer is the one that is known to work.
+      const hosts = intent.peers.flatMap(({ endpoints }) => endpoints.slice(0, 1).map(({ host }) => host))
+      const mtu = Math.max((await this.#init.mtu?.(hosts)) ?? intent.mtu, intent.mtuMin)
+      const { changes, problems, networks } = await this.#links.configure({ ...intent, mtu })
+      this.#onNetworks(networks)
+      this.#mtu = mtu
+      const isNews = problems.join() !== this.#problems.join()
+      this.#problems = problems
+      this.#up = true
+      this.#made = wanted
+      this.#detail = problems.join('; ')
+      if (changes.length > 0)
+        this.#say('info', 'OverlayConfigured', `${intent.device}: ${changes.join(', ')}`)
+      if (problems.length > 0 && isNews)
+        this.#say('warn', 'OverlayDegraded', `${intent.device}: ${problems.join('; ')}`)
+    } catch (error) {
+      this.#fail(error instanceof Error ? error.message : String(error))
+      throw error
+    }
+  }
+
+  /** Runs a quick check each time, and a full one if it is due or if the quick one finds a fault. */
+  look(): void {
+    const intent = this.#intent
+    // If a change is running, the next look sees its result.
+    if (intent === undefined || this.#changes > 0) return
+    const isDue = this.#clock.now() >= this.#fullCheckAt
+    // With IPv6 switched off, the quick check would never pass. The full one is enough.
+    const isWrong =
+      this.#held === undefined || (this.#problems.length === 0 && !this.#links.isConfigured(intent))
+    if (this.#up && !isDue && !isWrong) return
+    if (this.#up && isWrong) this.#fail(`${intent.device} lost its addresses or was switched off`)
+    void this.#inOrder(async () => {
+      const wasUp = this.#up
+      await this.#reconcile()
+      if (!wasUp) this.#say('info', 'OverlayRepaired', `${intent.device} is up again`)
+    }).catch(() => {
+      // Said by #fail; the next look tries again.
+    })
+  }
+
+  #onLost(detail: string): void {
+    this.#held = undefined
+    const device = this.#intent?.device ?? overlayDeviceName
+    this.#fail(new MusterError('ERR_OVERLAY_DEVICE', { device, detail: `it vanished (${detail})` }).message)
+    this.look()
+  }
+
+  #fail(message: string): void {
+    // Reported once for each failure, not at each look.
+    if (this.#up || this.#detail !== message) this.#say('error', 'OverlayFailed', message)
+    this.#up = false
+    this.#detail = message
+  }
+
+  #say(level: OverlayEvent['level'], reason: string, message: string): void {
+    this.#init.onEvent?.({ level, reason, message })
+  }
+}
+
+function linkText(intent: LinkIntent): string {
+  const { device, address4, prefix4, address6, prefix6, mtu, serviceNetworks } = intent
+  return JSON.stringify([device, address4, prefix4, address6, prefix6, mtu, serviceNetworks])
+}

@@ -1,0 +1,299 @@
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { createClock } from '../adapters/clock.ts'
+import type { Clock } from '../adapters/clock.ts'
+import { createCrypto } from '../adapters/crypto.ts'
+import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
+import { runProgram } from '../adapters/exec.ts'
+import { readFacts } from '../adapters/facts.ts'
+import { createK3s } from '../adapters/k3s/k3s.ts'
+import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
+import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
+import { createNetwork } from '../adapters/libp2p/index.ts'
+import { createLinks } from '../adapters/netlink/links.ts'
+import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
+import { processServices } from '../adapters/service/processes.ts'
+import { systemdServices } from '../adapters/service/systemd.ts'
+import { openState } from '../adapters/store/open-state.ts'
+import { createServiceNotifier } from '../adapters/systemd/notify.ts'
+import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
+import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
+import type { Logger } from '../adapters/log.ts'
+import { sharedApiAddress } from './api-address.ts'
+import { cancelLeave } from './joins-again.ts'
+import { linkKeys } from './link-keys.ts'
+import { rebuildPodNetwork } from './pod-network.ts'
+import { k3sWhereAllowed } from './without-k3s.ts'
+import { judgeK3sFiles } from '../config/foreign-k3s.ts'
+import type { AgentConfig } from '../config/index.ts'
+import { birthDigest } from '../core/identity/birth.ts'
+import { bootCodec, nextBoot } from '../core/identity/boot.ts'
+import type { BootRecord } from '../core/identity/boot.ts'
+import { machineMarks } from '../system/machine-marks.ts'
+import { overlayDeviceName } from '../core/k3s/files.ts'
+import type { Crypto } from '../core/model/crypto.ts'
+import { decodeTree, list, struct, text } from '../core/model/codec.ts'
+import type { Hash, NodeId } from '../core/model/ids.ts'
+import { shortId } from '../core/model/ids.ts'
+import type { NodeFacts } from '../core/model/member.ts'
+import { announce, levelMax, levelOf } from '../core/model/level.ts'
+import type { PlanHeader } from '../core/model/plan.ts'
+import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
+import type {
+  ApiAddress,
+  Distribution,
+  KubeNodes,
+  Installations,
+  Network,
+  OverlayDevice,
+  PeerAddress,
+  ChunkExchange,
+  RunProgram,
+  Store,
+  StoredState,
+} from '../core/ports.ts'
+import type { NetworkKeys } from '../core/token/key-schedule.ts'
+import { hex } from '../core/token/primitives.ts'
+import { secretsAtStart } from '../core/token/secrets.ts'
+import { MusterError } from '../errors/index.ts'
+import { protocolVersion, version } from '../version.ts'
+
+/** What `createComponents` needs. */
+export interface ComponentsInit {
+  readonly config: AgentConfig
+  /** What the network derives from its token. */
+  readonly keys: NetworkKeys
+  /** Of the token. The state may have newer ones. */
+  readonly secret: Uint8Array
+  /** Of the token in the file that a rollout has replaced, if there is one. */
+  readonly previousSecret?: Uint8Array | undefined
+  /** Prefix of all paths; empty on a machine, a directory for a host of the lab. */
+  readonly root: string
+  /** What runs k3s: systemd, or the agent itself with plain processes. */
+  readonly services: 'systemd' | 'process'
+  /** Path of the k3s binary. */
+  readonly k3sPath: string
+  readonly hostname: string | undefined
+  /** Peers that the token names, in addition to those of the configuration. */
+  readonly tokenPeers: readonly string[]
+  readonly logger: Logger
+}
+
+/** The ports that the agent runs with, and what was read at its start. */
+export interface Components {
+  readonly clock: Clock
+  readonly crypto: Crypto
+  readonly store: Store
+  /** The two ends of a quarantine: the identity is kept, or moved aside. */
+  readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
+  readonly network: Network
+  readonly overlay: OverlayDevice
+  readonly distribution: Distribution
+  readonly kubeNodes: KubeNodes
+  /** Undefined: no image of muster runs here. */
+  readonly installations: Installations | undefined
+  readonly pieces: ChunkExchange
+  readonly run: RunProgram
+  /** Undefined if none is configured. */
+  readonly apiAddress: ApiAddress | undefined
+  readonly notifier: ServiceNotifier
+  readonly self: NodeId
+  readonly facts: NodeFacts
+  readonly birth: Hash
+  readonly boot: BootRecord
+  readonly stored: StoredState
+  /** The secrets of the network in hex, the present one first. */
+  readonly secrets: readonly string[]
+  readonly entropy: Uint8Array
+  readonly overlayPort: number
+  readonly overlayKey: string
+  /** Why the identity is in doubt; undefined when it is not. */
+  readonly quarantine: string | undefined
+  /** Releases the state directory and the overlay's socket, and stops watching processes. */
+  close(): Promise<void>
+}
+
+export { tokenPrimitives } from '../adapters/crypto.ts'
+export { isStreamFault } from '../adapters/libp2p/index.ts'
+export { createLogger } from '../adapters/log.ts'
+export type { LogFormat, Logger } from '../adapters/log.ts'
+
+const rememberedCodec = struct({
+  peers: list(struct({ id: text(64), endpoints: list(text(256), 16) }), 64),
+})
+
+/** The composition root of the agent: the only place that knows all of its adapters. */
+export async function createComponents(init: ComponentsInit): Promise<Components> {
+  const { config, keys, root, logger } = init
+  const stateDirectory = join(root, config.stateDirectory)
+  const clock = createClock()
+  const machine = readFacts({
+    ...(root === '' ? {} : { root }),
+    ...(init.hostname === undefined ? {} : { hostname: init.hostname }),
+    excludedLinks: [overlayDeviceName],
+    statePath: root === '' ? '/var' : root,
+  })
+  const opened = await openState({
+    directory: stateDirectory,
+    birth: machine.birth,
+    createSeed: generateSeed,
+  })
+  if (opened.loss !== undefined) logger.error({ reason: 'IdentityLost' }, opened.loss.reason)
+  for (const repair of opened.repairs) logger.warn({ reason: 'StateRepaired' }, repair)
+  /** Called in reverse order. A socket or timer that stays open would keep a failed process alive. */
+  const closers = [(): Promise<void> => opened.store.close()]
+  const close = async (): Promise<void> => {
+    for (const each of closers.toReversed()) await each()
+  }
+  try {
+    return await compose()
+  } catch (error) {
+    await close()
+    throw error
+  }
+
+  async function compose(): Promise<Components> {
+    await cancelLeave(opened.store, stateDirectory)
+    const stored = await opened.store.load()
+    requireSameNetwork(stored, keys.networkId, stateDirectory)
+    const identity = identityFromSeed(opened.seed)
+    const self = identity.nodeId
+    const crypto = createCrypto({ identity })
+    const previous = stored.values.boot === undefined ? undefined : decodeTree(bootCodec, stored.values.boot)
+    const boot = nextBoot(previous, randomBytes(16).toString('hex'))
+    const remembered: readonly PeerAddress[] =
+      stored.values.peers === undefined ? [] : decodeTree(rememberedCodec, stored.values.peers).peers
+    logger.info(
+      { reason: 'Identity', nodeId: self, boot: boot.counter },
+      `${opened.created ? 'a new identity' : 'the identity of before'}: ${shortId(self)}`,
+    )
+    const secrets = secretsAtStart(
+      stored.values.secrets,
+      hex(init.secret),
+      hex(init.previousSecret ?? init.secret),
+    )
+    const host = machine.facts.hostname
+    const services =
+      init.services === 'process'
+        ? processServices({ directory: join(root, 'var/lib/muster-services'), host })
+        : { ...systemdServices({ exec: runProgram }), close: () => undefined }
+    closers.push(async () => services.close())
+    // Before all that takes time: after a crash, packets of k3s wait for it.
+    const links = createLinks({ run: runProgram })
+    const overlay = createOverlayDevice(
+      { links, clock },
+      {
+        psk: keys.overlayKey,
+        self,
+        port: config.listen.overlayPort,
+        device: overlayDeviceName,
+        // Another machine may have the same identity and address: then its peers must hear of this one first.
+        ...(opened.decision.kind === 'quarantine' ? {} : { memory: join(root, '/run/muster') }),
+        mtu: async (hosts) => config.overlay.mtu ?? mtuOverLinks(runProgram, overlayDeviceName, hosts),
+        onEvent: ({ level, reason, message }) => logger[level]({ reason }, message),
+        onDeviceMade: () => void rebuildPodNetwork(services, logger),
+      },
+    )
+    closers.push(() => overlay.stop())
+    const { port: overlayPort, publicKey: overlayKey } = await overlay.start()
+    const network = await createNetwork(
+      { logger },
+      {
+        identitySeed: opened.seed,
+        secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
+        keysOf: (secret) => linkKeys(secret, keys.networkId),
+        listenPort: config.listen.port,
+        staticPeers: [...config.discovery.staticPeers, ...init.tokenPeers],
+        remembered,
+        discovery: config.discovery,
+        protocolVersion,
+        excludeDevices: [overlayDeviceName],
+        sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
+      },
+    )
+    const k3s = createK3s(
+      { services, exec: runProgram, wallClock: () => new Date(), judgeFiles: judgeK3sFiles },
+      {
+        binary: config.k3s.enabled ? init.k3sPath : '',
+        root,
+        nodePassword: nodePasswordOf(opened.seed),
+        environment: { MUSTER_HOST: host },
+        externalIp: config.k3s.externalIp,
+        apiFrom: config.k3s.apiFrom,
+        routedFrom: config.k3s.routedFrom,
+        serverEnvironment: config.k3s.serverEnvironment,
+        agentEnvironment: config.k3s.agentEnvironment,
+        delaysShutdown: init.services === 'systemd',
+      },
+    )
+    const distribution = k3sWhereAllowed(k3s, { enabled: config.k3s.enabled, root })
+    const facts: NodeFacts = {
+      ...machine.facts,
+      zone: config.zone,
+      // A server without k3s would prevent others from leaving the cluster.
+      roles: config.k3s.enabled ? config.roles : ['worker'],
+      durable: !existsSync(join(root, machineMarks.live)),
+      version: announce(version, isOnTrial(root) ? levelOf(headerOf(stored)) : levelMax),
+      k3sVersion: (await distribution.version()) ?? '',
+    }
+    return {
+      clock,
+      crypto,
+      store: opened.store,
+      identity: {
+        keep: () => opened.store.adoptBirth(machine.birth),
+        abandon: () => opened.store.abandon(),
+      },
+      network,
+      overlay,
+      distribution,
+      kubeNodes: createKubeNodes(root),
+      installations: await installationsOf(init),
+      pieces: network.pieces,
+      run: runProgram,
+      apiAddress:
+        config.k3s.apiAddress &&
+        sharedApiAddress({ services, exec: runProgram }, config.k3s.apiAddress, root),
+      notifier: createServiceNotifier(),
+      self,
+      facts,
+      birth: birthDigest(machine.birth, crypto),
+      boot,
+      stored,
+      secrets,
+      entropy: randomBytes(32),
+      overlayPort,
+      overlayKey,
+      quarantine: opened.decision.kind === 'quarantine' ? opened.decision.reason : undefined,
+      close,
+    }
+  }
+}
+
+/** What can start on this machine, if an image of muster runs here from its disk. */
+async function installationsOf({ root, config, logger }: ComponentsInit): Promise<Installations | undefined> {
+  const isInstalled = existsSync(join(root, machineMarks.boot)) && !existsSync(join(root, machineMarks.live))
+  if (!isInstalled) return undefined
+  const { createInstallations } = await import('./installations.ts')
+  const say = (line: string): void => logger.info({ reason: 'Installations' }, line)
+  return createInstallations({ root, socketPath: join(root, config.socket), say })
+}
+
+/** Whether this system may still go back to the image before. */
+function isOnTrial(root: string): boolean {
+  return existsSync(join(root, machineMarks.unjudged))
+}
+
+/** The header of the newest plan on the disk. */
+function headerOf({ values }: StoredState): PlanHeader | undefined {
+  return values.plan === undefined ? undefined : decodeTree(certifiedPlanCodec, values.plan).plan.header
+}
+
+/** Throws ERR_STATE_FOREIGN if the stored state belongs to a cluster with another token. */
+function requireSameNetwork({ chain }: StoredState, networkId: Hash, path: string): void {
+  const [charter] = chain
+  if (charter === undefined || decodeTree(certifiedHeaderCodec, charter).header.networkId === networkId)
+    return
+  throw new MusterError('ERR_STATE_FOREIGN', { path })
+}

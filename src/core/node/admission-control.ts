@@ -1,0 +1,438 @@
+import type { Chain } from '../consensus/chain.ts'
+import type { PassRule } from '../model/access.ts'
+import { accessOf, presentedTicket, writeTicket } from '../model/access.ts'
+import type { Codec } from '../model/codec.ts'
+import { decodeTree, ownState, text } from '../model/codec.ts'
+import type { Instant, NodeId } from '../model/ids.ts'
+import { sortedIds } from '../model/ids.ts'
+import { announced } from '../model/level.ts'
+import type { MemberRecord, MembershipView, SignedRecord } from '../model/member.ts'
+import type { Message } from '../model/message.ts'
+import { Memo } from '../model/memo.ts'
+import type { ClusterPlan } from '../model/plan.ts'
+import { sameData } from '../model/same-data.ts'
+import { TokenBuckets } from '../model/token-bucket.ts'
+import type { SignedStatement, Statement } from '../model/statement.ts'
+import { admitNewcomers, genuinePassOf } from '../planner/access.ts'
+import type { PassFault } from '../planner/notes.ts'
+import type { AdmissionView, PendingNode as WaitingGuest } from '../status/types.ts'
+import { BlockedAddresses } from './blocked-addresses.ts'
+import type { NodeContext } from './outbox.ts'
+import { fingerprintOf, withoutPlace } from './outside.ts'
+
+/** Orders that the door carries out. */
+const accessOrders: ReadonlySet<Statement['kind']> = new Set(['access', 'ban', 'admit'])
+
+/** How often a guest is asked for its record, or told again that it may come in: messages may get lost. */
+const againMs = 3_000
+
+/** How often a guest is answered in a second, and at once. An honest one asks a few times a minute. */
+const answersPerSecond = 10
+const answersAtOnce = 50
+
+/** The reason with which a guest that asks for the plan is refused. */
+const notLetIn = 'NotLetIn'
+
+/** The reasons of a refusal for each fault. Nodes below level 3 know only the first. */
+const refusalReasons: Readonly<Record<PassFault, string>> = {
+  'no-pass': notLetIn,
+  'used-before': 'PassUsed',
+  'voucher-full': 'VoucherUsedUp',
+  'voucher-over': 'VoucherExpired',
+}
+
+/** The value under the state key `pass`: the operator's leave for this machine. */
+const passCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
+
+/** What the door asks the rest of the node. */
+export interface AdmissionSources {
+  readonly chain: () => Chain
+  readonly record: (id: NodeId) => MemberRecord | undefined
+  readonly own: () => SignedRecord
+}
+
+interface PendingNode {
+  readonly since: Instant
+  record: MemberRecord | undefined
+  toldAt: Instant
+}
+
+/**
+ * Knows who belongs to the cluster, and what a machine outside may do: greet, and ask for the plan. With `admission:
+ * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a pass (docs/protocol.md).
+ *
+ * ```
+ *   connected ─▶ a place in the plan, or a valid pass ─▶ member: all messages count
+ *           └──▶ neither ──▶ guest ── pass, or plan ──▶ member
+ *   banned   ─▶ no link, no record, no place
+ * ```
+ */
+export class AdmissionControl {
+  readonly #context: NodeContext
+  readonly #sources: AdmissionSources
+  readonly #guests = new Map<NodeId, PendingNode>()
+  readonly #assigned = new Memo<ReadonlySet<NodeId>>()
+  readonly #ruled = new Memo<PassRule>()
+  readonly #barred = new Memo<readonly NodeId[]>()
+  readonly #members = new Memo<readonly NodeId[]>()
+  readonly #inside = new Memo<readonly NodeId[]>()
+  readonly #unwatched = new Memo<boolean>()
+  readonly #answers = new TokenBuckets(answersPerSecond, answersAtOnce)
+  readonly #blocked: BlockedAddresses
+  #told: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
+  #shown: readonly unknown[] = []
+  /** Why a cluster has refused this node. */
+  #refusal: PassFault | undefined
+
+  constructor(context: NodeContext, sources: AdmissionSources) {
+    this.#context = context
+    this.#sources = sources
+    this.#blocked = new BlockedAddresses(context)
+  }
+
+  get #plan(): ClusterPlan | undefined {
+    return this.#sources.chain().newest?.plan
+  }
+
+  /** By whom passes must be signed: as the plan says, and before there is one as this machine's file does. */
+  get #rule(): PassRule {
+    const { networkId, operatorKey, admission = 'open' } = this.#context.init
+    const body = this.#plan?.body
+    return this.#ruled.of(0, [body], () => {
+      if (body !== undefined) return { ...accessOf(body), networkId }
+      return { networkId, admission, operators: operatorKey === 'none' ? [] : [operatorKey] }
+    })
+  }
+
+  /** Whether it takes more than the token to come in. */
+  get isClosed(): boolean {
+    return this.#rule.admission !== 'open'
+  }
+
+  /** Whether a node belongs to the cluster, or may come in. */
+  isInside(id: NodeId): boolean {
+    return !this.isClosed || id === this.#context.init.self || this.#belongs(id, this.#sources.record(id))
+  }
+
+  /** Whether the operator let this machine in, or nobody asks for that. */
+  get isLetIn(): boolean {
+    const { self } = this.#context.init
+    return !this.isClosed || this.#belongs(self, this.#sources.own().record)
+  }
+
+  #belongs(id: NodeId, record: MemberRecord | undefined): boolean {
+    const plan = this.#plan
+    const assigned = this.#assigned.of(
+      0,
+      [plan],
+      () => new Set(plan?.body.assignments.map(({ nodeId }) => nodeId)),
+    )
+    return assigned.has(id) || this.#faultOf(record) === undefined
+  }
+
+  /** Why a node that is not in the plan may not join. A pass that is used up or expired counts as little as none. */
+  #faultOf(record: MemberRecord | undefined): PassFault | undefined {
+    const { init, moment } = this.#context
+    const { networkId, crypto } = init
+    if (record === undefined || genuinePassOf(record, this.#rule, crypto) === undefined) return 'no-pass'
+    const body = this.#plan?.body
+    if (body === undefined) return undefined
+    const input = { access: accessOf(body), networkId, retired: body.retired, crypto, clock: moment.clock }
+    return admitNewcomers({ ...input, recordOf: () => record }, [record.nodeId]).refused[0]?.fault
+  }
+
+  /** Those of the connected peers that are inside. The same object as long as nothing changes. */
+  insiders(connected: readonly NodeId[], view: object): readonly NodeId[] {
+    if (!this.isClosed) return connected
+    return this.#inside.of(0, [connected, this.#rule, view], () =>
+      connected.filter((id) => !this.#guests.has(id) && this.isInside(id)),
+    )
+  }
+
+  /** Whether membership may send this. A node whose pass has ended gets no probes and no gossip, even if a member asks. */
+  maySend(to: NodeId, { kind }: Message): boolean {
+    return kind === 'hello' || kind === 'records-request' || this.isInside(to)
+  }
+
+  isGuest(id: NodeId): boolean {
+    return this.#guests.has(id)
+  }
+
+  /** A peer that is outside has connected: both say who they are. */
+  greet(peer: NodeId): void {
+    const { outbox, moment } = this.#context
+    this.#guests.set(peer, { since: moment.now, record: undefined, toldAt: moment.now })
+    outbox.send(peer, { kind: 'hello', record: this.#sources.own() })
+  }
+
+  /** A peer has gone, or belongs to the cluster by now. */
+  forget(peer: NodeId): void {
+    this.#guests.delete(peer)
+  }
+
+  /** Whether everybody with the token comes in, and nobody was ever turned away: nothing is left to do here. */
+  isUnwatched(statements: readonly SignedStatement[]): boolean {
+    if (this.isClosed || this.#guests.size + this.banned.length > 0) return false
+    const body = this.#plan?.body
+    return this.#unwatched.of(0, [body, statements], () => {
+      const isSettled = body === undefined || accessOf(body).secret === ''
+      return isSettled && !statements.some(({ statement }) => accessOrders.has(statement.kind))
+    })
+  }
+
+  /** Whether a new plan or record has made a guest a member. */
+  isPromoted(id: NodeId): boolean {
+    const guest = this.#guests.get(id)
+    if (guest === undefined || this.banned.includes(id)) return false
+    return !this.isClosed || this.#belongs(id, guest.record)
+  }
+
+  promoted(): readonly NodeId[] {
+    return [...this.#guests.keys()].filter((id) => this.isPromoted(id))
+  }
+
+  /**
+   * What is left of a guest's message, for the other parts; undefined: nothing. It may show its record, ask and answer
+   * about plans, which prove themselves, and hand on the operator's leave for somebody.
+   */
+  hear(from: NodeId, message: Message): Message | undefined {
+    const { init } = this.#context
+    switch (message.kind) {
+      case 'hello':
+        return this.#look(from, message.record, message)
+      case 'gossip': {
+        const own = message.records.find(({ record }) => record.nodeId === from)
+        return own && this.#look(from, own, { kind: 'hello', record: own })
+      }
+      case 'ping':
+        this.#answer(from, { kind: 'ack', nonce: message.nonce, claims: [] })
+        return undefined
+      case 'records-request':
+        if (message.ids.includes(init.self))
+          this.#answer(from, { kind: 'hello', record: this.#sources.own() })
+        return undefined
+      case 'plan-request':
+        if (this.#mayReadPlan(from)) return message
+        this.#answer(from, refusalOf(init.self, message.fromGeneration, this.#reasonFor(from)))
+        return undefined
+      case 'plan-announce':
+      case 'plan-chain':
+        return message
+      case 'refuse':
+        this.turnedAway(message)
+        return undefined
+      case 'statement':
+        return message.signed.statement.kind === 'admit' ? message : undefined
+      default:
+        return undefined
+    }
+  }
+
+  /**
+   * Whoever hands on the operator's leave for this machine has not seen the pass that it shows since. Gossip may not reach
+   * that peer: others may have said that it is dead.
+   */
+  showAgain(peer: NodeId, message: Message): void {
+    if (message.kind !== 'statement') return
+    const { statement } = message.signed
+    const own = this.#sources.own()
+    const isForUs = statement.kind === 'admit' && statement.subject === this.#context.init.self
+    if (isForUs && statement.serial <= (presentedTicket(own.record)?.pass.serial ?? -1))
+      this.#answer(peer, { kind: 'hello', record: own })
+  }
+
+  /** Answers a peer, unless it asks without end: nobody talks this node into a storm. */
+  #answer(peer: NodeId, message: Message): void {
+    const { moment, outbox } = this.#context
+    if (this.#answers.take(peer, 1, moment.now)) outbox.send(peer, message)
+  }
+
+  /** Takes note if a message says that the operator has not let this machine in. */
+  turnedAway(message: Message): void {
+    if (message.kind !== 'refuse' || this.#plan !== undefined) return
+    const faults = Object.keys(refusalReasons) as PassFault[]
+    this.#refusal = faults.find((fault) => refusalReasons[fault] === message.reason) ?? this.#refusal
+  }
+
+  #reasonFor(guest: NodeId): string {
+    const record = this.#guests.get(guest)?.record
+    const isCurrent = record !== undefined && announced(record.facts.version).level > 2
+    return isCurrent ? refusalReasons[this.#faultOf(record) ?? 'no-pass'] : notLetIn
+  }
+
+  /** The part of a member's gossip that counts: records of members, and of machines that have a pass. */
+  sift(message: Message): Message {
+    if (message.kind !== 'gossip' || !this.isClosed) return message
+    const records = message.records.filter(({ record }) => {
+      const { nodeId } = record
+      return this.#sources.record(nodeId) !== undefined || this.#belongs(nodeId, record)
+    })
+    return records.length === message.records.length ? message : { ...message, records }
+  }
+
+  #look(from: NodeId, { record }: SignedRecord, message: Message): Message | undefined {
+    const guest = this.#guests.get(from)
+    if (guest === undefined || record.nodeId !== from) return undefined
+    guest.record = record
+    return this.#belongs(from, record) ? message : undefined
+  }
+
+  /** A retired node must learn that it was retired. */
+  #mayReadPlan(id: NodeId): boolean {
+    return this.#plan?.body.retired.some(({ nodeId }) => nodeId === id) === true
+  }
+
+  /** Nodes that are out for good, by the plan or by an order that it has not carried out yet. Sorted. */
+  get banned(): readonly NodeId[] {
+    return this.#barred.last ?? []
+  }
+
+  /** The addresses of banned nodes that the firewall blocks, sorted. */
+  barredAddresses(view: MembershipView, statements: readonly SignedStatement[]): readonly string[] {
+    this.#blocked.update(this.#plan, this.banned, view, statements)
+    return this.#blocked.addresses
+  }
+
+  /** Takes the operator's bans. Returns the nodes that are banned since the last call. */
+  ban(statements: readonly SignedStatement[]): readonly NodeId[] {
+    const before = this.banned
+    const plan = this.#plan
+    const now = this.#barred.of(0, [plan, statements], () => {
+      const ordered = statements.flatMap(({ statement }) =>
+        statement.kind === 'ban' ? statement.subjects : [],
+      )
+      const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...ordered])
+      return sameData(all, before) ? before : all
+    })
+    return now === before ? [] : now.filter((id) => !before.includes(id))
+  }
+
+  /** Tells the network who belongs to the cluster, and who is banned. */
+  tellNetwork(): void {
+    const plan = this.#plan
+    const members = this.#members.of(
+      0,
+      [plan],
+      () => plan?.body.assignments.map(({ nodeId }) => nodeId) ?? [],
+    )
+    const door = { banned: this.banned, members }
+    if (!sameData(door, this.#told ?? { banned: [], members: [] }))
+      this.#context.outbox.push({ kind: 'door', door })
+    this.#told = door
+  }
+
+  /** Hands guests the operator's leave, and asks those for their record who have not shown it. */
+  settle(statements: readonly SignedStatement[]): void {
+    const { outbox, moment } = this.#context
+    this.#introduce()
+    for (const [id, guest] of this.#guests) {
+      if (moment.now < guest.toldAt + againMs) continue
+      guest.toldAt = moment.now
+      if (guest.record === undefined) outbox.send(id, { kind: 'records-request', ids: [id] })
+      else if (understands(guest.record))
+        for (const signed of leaveFor(id, statements)) outbox.send(id, signed)
+    }
+  }
+
+  /** Shows guests this machine's record again when it has another pass or another release: they may be members. */
+  #introduce(): void {
+    const record = this.#sources.own()
+    const { specKeys, facts } = record.record
+    const isKnown = sameData([specKeys, facts.version], this.#shown)
+    this.#shown = [specKeys, facts.version]
+    if (isKnown) return
+    for (const id of this.#guests.keys()) this.#context.outbox.send(id, { kind: 'hello', record })
+  }
+
+  /** When `settle` has something to say to a guest. */
+  nextDeadline(): Instant {
+    let next = Number.POSITIVE_INFINITY
+    for (const { toldAt } of this.#guests.values()) next = Math.min(next, toldAt + againMs)
+    return next
+  }
+
+  /** What this machine shows in its record from now on, if the operator let it in by one of these statements. */
+  leave(statements: readonly SignedStatement[]): MemberRecord['specKeys'] | undefined {
+    const { init, outbox } = this.#context
+    const { record } = this.#sources.own()
+    for (const { statement, signer, signature } of statements) {
+      if (statement.kind !== 'admit' || statement.subject !== init.self) continue
+      const { serial } = statement
+      if (serial <= (presentedTicket(record)?.pass.serial ?? -1)) continue
+      const texts = writeTicket({
+        pass: { nodeId: init.self, serial, signer, signature },
+        voucher: undefined,
+      })
+      outbox.persist({ op: 'put', key: 'pass', value: texts })
+      this.#refusal = undefined
+      const { voucher: _, ...others } = record.specKeys
+      return { ...others, ...texts }
+    }
+    return undefined
+  }
+
+  view(members: MembershipView): AdmissionView {
+    const { init, moment } = this.#context
+    const { self, crypto } = init
+    const refused = this.isClosed ? withoutPlace(this.#plan, members, init, moment.clock) : []
+    const refusal = this.#plan === undefined ? this.#refusal : undefined
+    // A node that has left stays connected until its agent is stopped, and does not ask to join.
+    const asking = [...this.#guests].filter(([, { record }]) => record?.left !== true)
+    const guests = asking.map(([nodeId, { record, since }]): WaitingGuest => {
+      const hostname = record?.facts.hostname ?? ''
+      const fault = this.#faultOf(record) ?? 'no-pass'
+      const voucherUntil = record && presentedTicket(record)?.voucher?.until
+      return { nodeId, fingerprint: fingerprintOf(nodeId, crypto), hostname, since, fault, voucherUntil }
+    })
+    return {
+      admission: this.#rule.admission,
+      fingerprint: fingerprintOf(self, crypto),
+      guests: [
+        ...guests,
+        ...refused.filter(
+          ({ nodeId }) => nodeId !== self && !this.isGuest(nodeId) && !this.banned.includes(nodeId),
+        ),
+      ],
+      fault:
+        refusal === 'no-pass' ? undefined : (refusal ?? refused.find(({ nodeId }) => nodeId === self)?.fault),
+      isLetIn: this.isLetIn,
+      isTurnedAway: refusal !== undefined,
+      banned: this.banned,
+      blocked: this.#blocked.owners,
+    }
+  }
+}
+
+/** The pass with which a node starts: what the operator signed for it counts more than its voucher. */
+export function firstPass(
+  stored: unknown,
+  voucher: Readonly<Record<string, string>> | undefined,
+): Readonly<Record<string, string>> {
+  return stored === undefined ? (voucher ?? {}) : decodeTree(passCodec, stored)
+}
+
+/** Whether a node reads the forms of level 2. */
+function understands({ facts }: MemberRecord): boolean {
+  return announced(facts.version).level > 1
+}
+
+function leaveFor(id: NodeId, statements: readonly SignedStatement[]): readonly Message[] {
+  return statements.flatMap((signed): readonly Message[] =>
+    signed.statement.kind === 'admit' && signed.statement.subject === id
+      ? [{ kind: 'statement', signed }]
+      : [],
+  )
+}
+
+/** An answer in a form that every release reads. */
+function refusalOf(self: NodeId, generation: number, reason: string): Message {
+  return {
+    kind: 'refuse',
+    generation,
+    ballot: { number: 0, proposer: self },
+    reason,
+    message: 'the operator of this cluster has not let this machine in',
+    promised: null,
+    view: [],
+  }
+}

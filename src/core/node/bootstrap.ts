@@ -1,0 +1,201 @@
+import type { Verdict } from '../consensus/acceptor.ts'
+import { autoMinimum, charterTerms, mayVoteUnder, sameSetting } from '../consensus/terms.ts'
+import type { NodeId } from '../model/ids.ts'
+import { charterListMax } from '../model/limits.ts'
+import { withId } from '../model/ids.ts'
+import type { Waiting } from '../model/condition.ts'
+import type { Hash } from '../model/ids.ts'
+import type { MembershipView, MemberView } from '../model/member.ts'
+import type { CharterTerms } from '../model/plan.ts'
+import type { BootstrapSetting } from '../model/spec.ts'
+import { describeBootstrap } from '../model/spec.ts'
+
+/** Everything that the rules of generation 0 depend on. */
+export interface BootstrapSituation {
+  readonly self: NodeId
+  readonly setting: BootstrapSetting
+  readonly specHash: Hash
+  readonly controlPlane: number
+  /** Whether this node has an installed, durable store. */
+  readonly durable: boolean
+  /** Every identity ever heard of, sorted. */
+  readonly seen: readonly NodeId[]
+  readonly view: MembershipView
+  /** Whether the operator let this machine in, where that takes more than the token. */
+  readonly isLetIn: boolean
+  /** A certified plan of this network was heard of: join beats init. */
+  readonly planHeard: boolean
+  /** Milliseconds until voting is enabled: the configured delay, or the settle time of `auto`. */
+  readonly holdMs: number
+  /** `auto`: listed nodes without which the founding may continue, by order of the operator. */
+  readonly without: readonly NodeId[]
+}
+
+/** The terms that this node may offer now, why it may not, or what it waits for. */
+export type BootstrapOffer =
+  | { readonly kind: 'offer'; readonly terms: CharterTerms }
+  | { readonly kind: 'refused'; readonly reason: string; readonly message: string }
+  | { readonly kind: 'waiting'; readonly waiting: Omit<Waiting, 'since' | 'retryAt'> }
+
+/** The identities that count for the founding: all except those that are known to be live systems. */
+function countedIdentities(situation: BootstrapSituation): readonly NodeId[] {
+  const fleeting = situation.view.members.filter((member) => !member.record.facts.durable)
+  if (fleeting.length === 0) return situation.seen
+  const ids = new Set(fleeting.map((member) => member.record.nodeId))
+  return situation.seen.filter((id) => !ids.has(id))
+}
+
+/** Members that would found a cluster together with this node: installed, alive, with the same settings. */
+export function founders(situation: BootstrapSituation): readonly NodeId[] {
+  const founding = situation.view.members
+    .filter((member) => isFounder(member, situation))
+    .map((member) => member.record.nodeId)
+  return situation.durable ? withId(founding, situation.self) : founding
+}
+
+function isFounder(member: MemberView, { setting, specHash }: BootstrapSituation): boolean {
+  const { record, liveness } = member
+  return (
+    record.facts.durable &&
+    !record.left &&
+    (liveness === 'alive' || liveness === 'suspect') &&
+    record.plan.generation < 0 &&
+    record.specHash === specHash &&
+    sameSetting(record.bootstrap, setting)
+  )
+}
+
+/** Whom to ask for a promise under these terms. */
+export function bootstrapElectors(situation: BootstrapSituation, terms: CharterTerms): readonly NodeId[] {
+  return terms.list.length > 0 ? terms.list.filter((id) => mayVoteUnder(terms, id)) : founders(situation)
+}
+
+/** Decides whether this node may propose a charter now, and under which terms. */
+export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
+  const { setting, self, durable, planHeard, holdMs } = situation
+  const wait = (
+    what: string,
+    have: number,
+    need: number,
+    missing: readonly string[],
+    message: string,
+  ): BootstrapOffer => ({ kind: 'waiting', waiting: { for: what, have, need, missing, message } })
+
+  if (!durable) return { kind: 'refused', reason: 'NotInstalled', message: 'a live installer does not vote' }
+  if (planHeard) {
+    const until = setting.mode === 'auto' ? 'its agent is restarted' : 'ten minutes have passed'
+    const message = `a cluster of this network exists, by the word of a machine: this one joins no founding before it hears of that cluster again, or ${until}`
+    return wait('plan', 0, 1, [], message)
+  }
+  if (!situation.isLetIn) return { kind: 'refused', reason: 'NotLetIn', message: notLetIn }
+  const crowded = tooMany(situation)
+  if (crowded !== undefined) return { kind: 'refused', ...crowded }
+  const ready = founders(situation)
+  const terms = charterTerms(setting, countedIdentities(situation), situation.without)
+  if (!mayVoteUnder(terms, self)) {
+    return { kind: 'refused', reason: 'NotAVoter', message: 'this node is not in the list of voters' }
+  }
+  if (terms.list.length > 0) {
+    const electors = bootstrapElectors(situation, terms)
+    const missing = electors.filter((id) => !ready.includes(id))
+    if (setting.mode === 'auto') {
+      const need = Math.max(autoMinimum(situation.controlPlane), electors.length)
+      if (ready.length < need) {
+        return wait('machines', ready.length, need, missing, autoMessage(ready.length, need, missing.length))
+      }
+    } else if (electors.length - missing.length < terms.quorum) {
+      const have = electors.length - missing.length
+      return wait(
+        'voters',
+        have,
+        terms.quorum,
+        missing,
+        `${have} of the ${terms.quorum} named voters needed are here`,
+      )
+    }
+  } else if (ready.length < terms.quorum) {
+    const message = `${ready.length} of ${terms.quorum} machines found each other (${describeBootstrap(setting)})`
+    return wait('machines', ready.length, terms.quorum, [], message)
+  }
+  if (holdMs > 0) {
+    const why =
+      setting.mode === 'auto'
+        ? 'no new machine has appeared for long enough'
+        : terms.quorum === 1
+          ? 'it is clear that there is no cluster to join'
+          : 'voting is enabled'
+    return wait('time', 0, 1, [], `waiting ${Math.ceil(holdMs / 1_000)} s more until ${why}`)
+  }
+  return { kind: 'offer', terms }
+}
+
+const notLetIn = 'the operator has not let this machine in: it founds no cluster'
+
+function autoMessage(have: number, need: number, missing: number): string {
+  return missing > 0
+    ? `auto: ${missing} known machine(s) are silent, and nothing is decided without them`
+    : `auto: ${have} of at least ${need} machines found each other`
+}
+
+/** Whether this node may promise or accept under these terms now. The answer holds for this moment only. */
+export function admitBootstrap(
+  situation: BootstrapSituation,
+  terms: CharterTerms,
+  proposer: NodeId,
+): Verdict {
+  const { setting, self, durable, planHeard, holdMs } = situation
+  const no = (reason: string, message: string, view?: readonly NodeId[]): Verdict =>
+    view === undefined ? { ok: false, reason, message } : { ok: false, reason, message, view }
+
+  if (!durable) return no('NotInstalled', 'a live installer does not vote')
+  if (planHeard) return no('PlanHeard', 'a certified plan of this network exists: join beats init')
+  if (!situation.isLetIn) return no('NotLetIn', notLetIn)
+  if (!sameSetting(setting, terms.setting)) {
+    return no(
+      'BootstrapDiffers',
+      `this machine has ${describeBootstrap(setting)}, not ${describeBootstrap(terms.setting)}`,
+    )
+  }
+  const asker = situation.view.members.find((member) => member.record.nodeId === proposer)
+  if (proposer !== self && asker !== undefined && asker.record.specHash !== situation.specHash) {
+    return no('SpecDiffers', 'the proposer has other settings for the cluster')
+  }
+  const crowded = tooMany(situation)
+  if (crowded !== undefined) return no(crowded.reason, crowded.message)
+  if (setting.mode === 'auto') {
+    const counted = countedIdentities(situation)
+    if (counted.some((id) => !terms.list.includes(id))) {
+      return no('ViewNotInList', 'this node knows machines that are not in the list', counted)
+    }
+    if (terms.list.length < autoMinimum(situation.controlPlane)) {
+      return no('TooFew', `auto needs at least ${autoMinimum(situation.controlPlane)} machines`)
+    }
+    if (terms.without.some((id) => !situation.without.includes(id))) {
+      return no('WithoutNotOrdered', 'this node has no request to continue without a listed machine')
+    }
+  } else if (holdMs > 0) {
+    return no('VotingNotEnabled', `voting is enabled in ${Math.ceil(holdMs / 1_000)} s`)
+  }
+  return { ok: true }
+}
+
+/** A node that has seen 2q identities refuses: it is safe only while 2q > M. `auto` has a limit of its own. */
+function tooMany(situation: BootstrapSituation): { reason: string; message: string } | undefined {
+  const { setting } = situation
+  if (setting.mode === 'auto') {
+    const known = countedIdentities(situation).length
+    if (known <= charterListMax) return undefined
+    const message = `${known} machines are known, and auto founds a cluster with at most ${charterListMax}`
+    return { reason: 'TooManyForAuto', message }
+  }
+  if (setting.mode !== 'expect' && setting.mode !== 'tolerate') return undefined
+  const quorum = charterTerms(setting, [], []).quorum
+  const counted = countedIdentities(situation).length
+  if (counted < 2 * quorum) return undefined
+  return {
+    reason: 'TooManyIdentities',
+    message:
+      `${counted} machines are known, and ${describeBootstrap(setting)} is safe with at most ${2 * quorum - 1}: ` +
+      'two clusters could be founded',
+  }
+}

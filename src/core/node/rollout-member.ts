@@ -1,0 +1,228 @@
+import type { Codec } from '../model/codec.ts'
+import { decodeTree, integer, ownState, text } from '../model/codec.ts'
+import type { Membership } from '../membership/membership.ts'
+import type { Instant, NodeId } from '../model/ids.ts'
+import { textBytesMax } from '../model/limits.ts'
+import { majorityOf } from '../model/majority.ts'
+import type { MemberRecord, MembershipView } from '../model/member.ts'
+import { membersById } from '../model/member.ts'
+import { Memo } from '../model/memo.ts'
+import type { ClusterPlan } from '../model/plan.ts'
+import { assignmentOf } from '../model/plan.ts'
+import type { Rollout, SystemIntent, SystemReport } from '../model/rollout.ts'
+import { rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollout.ts'
+import { sameData } from '../model/same-data.ts'
+import { serversOf } from '../planner/evidence.ts'
+import { isNewestKnown } from '../planner/newest.ts'
+import { checkerOf, isOpen, scheduleOf, serversBefore, untilWindowTurns } from '../planner/schedule.ts'
+import type { History } from './history.ts'
+import type { NodeContext } from './outbox.ts'
+import type { Connectivity } from './connectivity.ts'
+import { isGoing, stepWith } from './reboot-step.ts'
+import type { Statements } from './statements.ts'
+
+/** A turn that cannot be used for so long is given back: others wait for it, and for whatever the control plane needs. */
+const lateMs = 60_000
+/** Such a machine rests before it asks for another turn, longer each time: others must get theirs meanwhile. */
+const restMsMax = 3_600_000
+
+/** The last turn that was over for this node: it never restarts by that one again. */
+interface EndedTurn {
+  readonly turn: number
+  readonly fault: string
+}
+
+const endedCodec: Codec<EndedTurn> = ownState({ turn: integer(), fault: text(textBytesMax) })
+
+/** The parts of the node that a roll-out concerns. */
+export interface ReleasesParts {
+  readonly history: History
+  readonly membership: Membership
+  readonly words: Statements
+  readonly reach: Connectivity
+}
+
+/**
+ * What a roll-out asks of this machine: to get a release ready, to restart into it when the plan gives it a turn and the
+ * others can miss it, and to say when that is over.
+ */
+export class RolloutMember {
+  readonly #context: NodeContext
+  readonly #parts: ReleasesParts
+  #ended: EndedTurn | undefined
+  #report: SystemReport | undefined
+  #intent: SystemIntent | undefined
+  /** Number of the last intent that let the system restart. */
+  #allowedIn = 0
+  /** Since when this node has a turn that it cannot use. */
+  #heldUp: { readonly turn: number; readonly since: Instant } | undefined
+  /** Turns in a row that it could not use, and until when it asks for no other one. */
+  #unused = { times: 0, restsUntil: Number.NEGATIVE_INFINITY }
+  #nextAt: Instant = Number.POSITIVE_INFINITY
+  readonly #sources = new Memo<readonly NodeId[]>()
+
+  constructor(context: NodeContext, parts: ReleasesParts) {
+    this.#parts = parts
+    const { turn } = context.init.stored.values
+    this.#context = context
+    this.#ended = turn === undefined ? undefined : decodeTree(endedCodec, turn)
+  }
+
+  /** How far the system of this machine is; undefined: it has not said so since the start. */
+  get report(): SystemReport | undefined {
+    return this.#report
+  }
+
+  /** When time alone may change what this machine does. */
+  nextDeadline(): Instant {
+    return this.#nextAt
+  }
+
+  reported(report: SystemReport): void {
+    this.#report = report
+  }
+
+  /** Asks the system for what the plan brings, says when a turn is over, and shows the others how far this machine is. */
+  settle(): void {
+    const { history, membership, reach } = this.#parts
+    const { plan } = history
+    this.#nextAt = Number.POSITIVE_INFINITY
+    if (plan === undefined || this.#context.quarantine.isActive) return
+    const rollout = rolloutOf(plan.body)
+    if (rollout.serial === 0) return
+    const view = membership.view()
+    const turn = rollout.turns.find(({ nodeId }) => nodeId === view.self)?.number
+    const { serial, image, config } = rollout
+    this.#ask({
+      serial,
+      image,
+      config,
+      turn: turn !== undefined && this.#mayUse(turn, plan, rollout, view) ? turn : null,
+      check: this.#checkOf(plan, rollout, view),
+      sources: this.#sourcesOf(rollout, view, reach.connected),
+    })
+    const { now } = this.#context.moment
+    const { rollout: _, check: __, ...others } = membership.own().record.specKeys
+    membership.update({ specKeys: { ...others, ...this.#shown(rollout) } }, now)
+  }
+
+  /** Whether this machine may restart now. Says it when the turn is over, which is on disk before anybody hears it. */
+  #mayUse(turn: number, plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
+    const { membership, words } = this.#parts
+    if (this.#ended?.turn !== turn) {
+      const canGo = this.#canGo(plan, rollout, view)
+      const { phase } = membership.own().record
+      const isLate = this.#isLate(turn, canGo || !isGoing(rollout))
+      const report = this.#report
+      const step = stepWith({ rollout, report, allowedIn: this.#allowedIn, phase, canGo, isLate })
+      if (step.kind !== 'over') return step.kind === 'go'
+      this.#unused = this.#unusedAfter(isLate && report?.state === 'ready')
+      this.#ended = { turn, fault: step.fault }
+      this.#context.outbox.persist({ op: 'put', key: 'turn', value: this.#ended })
+    }
+    const { fault } = this.#ended
+    const isSaid = words
+      .all()
+      .some(
+        ({ signer, statement }) =>
+          signer === view.self && statement.kind === 'turn-over' && statement.turn === turn,
+      )
+    if (!isSaid) words.say({ kind: 'turn-over', turn, fault })
+    return false
+  }
+
+  /**
+   * Whether people and the others can do without this machine now, as far as it knows: a majority of the voters is heard,
+   * nobody knows a newer plan, and if it is a server, the other servers are well. The plan looked at the same, but a while
+   * ago.
+   */
+  #canGo(plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
+    const { header, body } = plan
+    const { clock, now } = this.#context.moment
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowTurns(rollout.pace, clock))
+    if (!isOpen(rollout.pace, clock)) return false
+    const members = membersById(view)
+    const isHeard = (id: NodeId): boolean => id === view.self || members.get(id)?.liveness === 'alive'
+    const isNewest = isNewestKnown(plan, view)
+    if (!isNewest || header.voters.filter(isHeard).length < majorityOf(header.voters.length)) return false
+    if (assignmentOf(body, view.self)?.role !== 'control-plane') return true
+    const servers = serversOf(body.assignments).map(({ nodeId }) => nodeId)
+    return serversBefore(view.self, servers, { view, without: rollout.without }).length === 0
+  }
+
+  /** Whether this turn could not be used for too long. */
+  #isLate(turn: number, isUsable: boolean): boolean {
+    const { now } = this.#context.moment
+    if (isUsable) this.#heldUp = undefined
+    else if (this.#heldUp?.turn !== turn) this.#heldUp = { turn, since: now }
+    if (this.#heldUp === undefined) return false
+    const lateAt = this.#heldUp.since + lateMs
+    if (now < lateAt) this.#nextAt = Math.min(this.#nextAt, lateAt)
+    return now >= lateAt
+  }
+
+  #unusedAfter(isLate: boolean): { readonly times: number; readonly restsUntil: Instant } {
+    if (!isLate) return { times: 0, restsUntil: Number.NEGATIVE_INFINITY }
+    const { times } = this.#unused
+    const restMs = Math.min(restMsMax, lateMs * 2 ** times)
+    return { times: times + 1, restsUntil: this.#context.moment.now + restMs }
+  }
+
+  /** The operator's check, if this machine is to run it now. */
+  #checkOf(plan: ClusterPlan, rollout: Rollout, view: MembershipView): SystemIntent['check'] {
+    const { header, body } = plan
+    const { check: command } = rollout.pace
+    if (command === '' || checkerOf(body.assignments, view) !== view.self) return null
+    const { clock, now } = this.#context.moment
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowTurns(rollout.pace, clock))
+    const { assignments } = body
+    const { deadAfterMs } = body.spec.timers
+    const situation = { header, assignments, rollout, view, now, deadAfterMs, clock, isChanging: false }
+    return scheduleOf(situation).wait?.code === 'check' ? { since: rollout.since, command } : null
+  }
+
+  #ask(wanted: Omit<SystemIntent, 'number'>): void {
+    const number = this.#intent?.number ?? 0
+    if (sameData({ ...wanted, number }, this.#intent)) return
+    this.#intent = { ...wanted, number: number + 1 }
+    if (wanted.turn !== null) this.#allowedIn = number + 1
+    this.#context.outbox.push({ kind: 'system', intent: this.#intent })
+  }
+
+  #shown({ serial, since }: Rollout): MemberRecord['specKeys'] {
+    const report = this.#report
+    if (report === undefined) return {}
+    const { restsUntil } = this.#unused
+    const rests = report.state === 'ready' && this.#context.moment.now < restsUntil
+    if (rests) this.#nextAt = Math.min(this.#nextAt, restsUntil)
+    const shown = rests ? ({ ...report, state: 'resting' } as const) : report
+    return {
+      ...(report.serial === serial ? { rollout: writeShown(shown) } : {}),
+      ...(report.check?.since === since ? { check: writeCheck(report.check) } : {}),
+    }
+  }
+
+  /** Connected machines that have the release or get it too, while this one needs them. */
+  #sourcesOf({ serial }: Rollout, view: MembershipView, connected: readonly NodeId[]): readonly NodeId[] {
+    const hasAll = this.#report?.serial === serial && this.#report.state !== 'getting'
+    return this.#sources.of(this.#context.moment.now, [view, connected, serial, hasAll], () => {
+      if (hasAll) return []
+      const members = membersById(view)
+      const sources = connected.filter((id) => {
+        const member = members.get(id)
+        const state = member && shownRelease(member.record, serial)?.state
+        return member !== undefined && state !== 'foreign' && state !== 'unable'
+      })
+      return inRow(sources, view.self)
+    })
+  }
+}
+
+/**
+ * Machines in the order in which this one asks them: those before it, the nearest first, then from the end. So each asks
+ * another one, and a release passes through all of them in a row while it leaves its first machine once.
+ */
+export function inRow(sources: readonly NodeId[], self: NodeId): readonly NodeId[] {
+  const sorted = sources.toSorted().toReversed()
+  return [...sorted.filter((id) => id < self), ...sorted.filter((id) => id > self)]
+}

@@ -1,0 +1,84 @@
+import type { LocalAnswer } from '../effect.ts'
+import type { Codec } from '../model/codec.ts'
+import { decodeTree, list, ownState } from '../model/codec.ts'
+import { levelOf } from '../model/level.ts'
+import { provenRequestsMax, statementsPerSignerMax } from '../model/limits.ts'
+import type { ClusterPlan } from '../model/plan.ts'
+import type { MembershipView } from '../model/member.ts'
+import type { SignedStatement, Statement } from '../model/statement.ts'
+import { levelOfStatement } from '../model/statement.ts'
+import { signedStatementCodec } from '../model/wire.ts'
+import { checkSpecChange } from '../planner/spec-change.ts'
+import type { Write } from '../ports.ts'
+import { refuseAccessRequest } from './access-requests.ts'
+import { refuseRemoval } from './departure.ts'
+import { refuseRollout } from './rollout-requests.ts'
+import { isSignedRequest, isPending } from './statement-book.ts'
+
+const ordersCodec: Codec<{ readonly orders: readonly SignedStatement[] }> = ownState({
+  orders: list(signedStatementCodec, statementsPerSignerMax),
+})
+
+/** Keeps the orders among these statements. A node that accepts one may restart before anybody else has it. */
+export function keepRequests(statements: readonly SignedStatement[]): Write {
+  const orders = statements
+    .filter(({ statement }) => isSignedRequest(statement))
+    .slice(0, statementsPerSignerMax)
+  return { op: 'put', key: 'orders', value: { orders } }
+}
+
+/** @param stored the value under the state key `orders`, or undefined */
+export function keptRequests(stored: unknown, plan: ClusterPlan | undefined): readonly SignedStatement[] {
+  if (stored === undefined) return []
+  const { orders } = decodeTree(ordersCodec, stored)
+  return orders.filter(({ statement }) => plan === undefined || isPending(statement, plan))
+}
+
+/** Refuses a local request that only the operator's key may order. */
+export const operatorOnly: LocalAnswer = {
+  accepted: false,
+  reason: 'OperatorOnly',
+  message: 'only the operator can decide this: sign the request with the operator key',
+}
+
+/** Refuses a request that is bound to other settings than those in force. */
+export const staleRequest: LocalAnswer = {
+  accepted: false,
+  reason: 'SettingsChanged',
+  message: 'the request was signed for other settings than the cluster has: another change came first',
+}
+
+/** Why an order cannot be carried out under this plan; undefined if it can. */
+export function refuseRequest(
+  statement: Statement,
+  plan: ClusterPlan | undefined,
+  view: MembershipView,
+  isForced = false,
+): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
+  if (levelOfStatement(statement) > 2 && levelOf(plan?.header) < 3) {
+    const message =
+      'this needs muster 0.3.0 on every node: `muster get conditions` (AllUpgraded) names the others'
+    return { reason: 'OlderMachines', message }
+  }
+  const isKept = statement.kind === 'access' || statement.kind === 'ban'
+  if (isKept && (plan?.body.provenance?.requests.length ?? 0) >= provenRequestsMax) {
+    const message = `the cluster has had ${provenRequestsMax} bans and changes of operator keys, and its plans can hold no more`
+    return { reason: 'ProvenanceFull', message }
+  }
+  if (statement.kind === 'access' || statement.kind === 'ban' || statement.kind === 'admit')
+    return refuseAccessRequest(statement, plan, view, isForced)
+  if (statement.kind === 'without') {
+    if (plan === undefined) return undefined
+    return { reason: 'Chartered', message: 'the cluster is founded: it does not wait for these nodes' }
+  }
+  if (statement.kind === 'keep') return undefined
+  if (statement.kind === 'rollout') return refuseRollout(statement, plan, view)
+  if (statement.kind === 'remove') return refuseRemoval(statement, plan, view)
+  if (statement.kind !== 'spec') return { reason: 'NotAnOrder', message: 'this is not an operator request' }
+  if (plan === undefined) return { reason: 'NoPlan', message: 'there is no plan to change yet' }
+  if (statement.serial <= plan.body.operatorSerial) {
+    return { reason: 'SerialUsed', message: 'another change came first' }
+  }
+  const verdict = checkSpecChange(plan.body.spec, statement.spec, levelOf(plan.header))
+  return verdict.allowed ? undefined : { reason: 'FrozenKey', message: verdict.message }
+}

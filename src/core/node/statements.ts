@@ -1,0 +1,511 @@
+import type { LocalAnswer } from '../effect.ts'
+import type { K3sStatements } from '../k3s/decision.ts'
+import { accessOf, presentedTicket } from '../model/access.ts'
+import type { Instant, NodeId } from '../model/ids.ts'
+import { compareIds, sortedIds } from '../model/ids.ts'
+import { announced, levelOf } from '../model/level.ts'
+import type { MemberRecord, MembershipView } from '../model/member.ts'
+import { membersById } from '../model/member.ts'
+import type { ClusterPlan } from '../model/plan.ts'
+import { assignmentOf } from '../model/plan.ts'
+import { sameData } from '../model/same-data.ts'
+import { isSettingsRequest, isStale } from '../model/settings.ts'
+import type { InitialisedStatement, SignedStatement, Statement } from '../model/statement.ts'
+import { levelOfStatement } from '../model/statement.ts'
+import { serversOf } from '../planner/evidence.ts'
+import { Memo } from '../model/memo.ts'
+import { Selector } from '../model/selector.ts'
+import type { History } from './history.ts'
+import { MovedKeys } from './moved-keys.ts'
+import { Returned } from './returned.ts'
+import { keepRequests, keptRequests, operatorOnly, refuseRequest, staleRequest } from './signed-requests.ts'
+import type { NodeContext } from './outbox.ts'
+import type { StatementScope } from './statement-book.ts'
+import { isSignedRequest, isPast, isPending, isShown, isToCarryOut, StatementBook } from './statement-book.ts'
+import type { TestifiedView, TestimonySituation } from './testimony.ts'
+import type { OwnStatement } from './own-statement.ts'
+import { describeStatement } from './own-statement.ts'
+import { dueTestimony, nextTestimonyAt, sameToTestimony } from './testimony.ts'
+
+/** How often this node repeats its statements to those who wait for them. */
+const repeatMs = 3_000
+
+/** How often it repeats the others, as long as they matter: one may have been lost on its way. */
+const remindMs = 30_000
+
+/** Shortest time between two equal answers to one node. */
+const vouchMs = 1_000
+
+/**
+ * Signed statements: this node's own, those of others, and the operator's orders. Plans rest on them, since only signed
+ * statements can be evidence.
+ */
+export class Statements {
+  readonly #context: NodeContext
+  readonly #history: History
+  readonly #book: StatementBook
+  readonly #returned: Returned
+  /** What the initialiser has reported under this grant, and when it last reported something new. */
+  #progress: { readonly grant: number | undefined; readonly said: ReadonlySet<string>; readonly at: Instant }
+  #repeatedAt: Instant
+  readonly #moved = new MovedKeys()
+  /** Nodes of the plan that this one has no record of since its start, and from when on that counts as silence. */
+  #unheard: ReadonlyMap<NodeId, Instant> = new Map()
+  readonly #testified = new Selector<TestifiedView>(sameToTestimony)
+  readonly #initialised = new Memo<InitialisedStatement | undefined>()
+  readonly #testimony = new Memo<void>()
+  readonly #leaving = new Memo<readonly NodeId[]>()
+  #leavers: readonly NodeId[] = []
+  /** Voters of the newest plan: they have received the earlier statements. */
+  #voters: readonly NodeId[]
+  /** Connected peers that may have ignored all statements, since they followed no plan: each gets them once more. */
+  readonly #untold = new Set<NodeId>()
+  readonly #connected = new Set<NodeId>()
+  readonly #recordOf: (id: NodeId) => MemberRecord | undefined
+  /** When this node last repeated to a machine that it vouches for it. */
+  readonly #vouchedAt = new Map<NodeId, Instant>()
+  readonly #testimonyAt = new Memo<Instant | undefined>()
+
+  /** @param recordOf the record of a node, as far as it is known */
+  constructor(
+    context: NodeContext,
+    history: History,
+    recordOf: (id: NodeId) => MemberRecord | undefined = () => undefined,
+  ) {
+    this.#recordOf = recordOf
+    this.#context = context
+    this.#history = history
+    this.#book = new StatementBook(context.init.crypto)
+    this.#progress = { grant: undefined, said: new Set(), at: context.moment.now }
+    this.#voters = history.plan?.header.voters ?? []
+    this.#repeatedAt = context.moment.now
+    this.#returned = new Returned(context.init.stored.values.returned)
+    for (const signed of keptRequests(context.init.stored.values.orders, history.plan))
+      if (!this.#isStale(signed.statement)) this.#book.add(signed, this.#scope())
+  }
+
+  /** Servers and voters that are leaving but still connected. The same object as long as it names the same nodes. */
+  get leavers(): readonly NodeId[] {
+    return this.#leavers
+  }
+
+  /** All statements that count under the newest plan, in an order that does not depend on when they arrived. */
+  all(): readonly SignedStatement[] {
+    return this.#book.all()
+  }
+
+  /**
+   * Nodes without which the founding may continue. The operator orders this or, without an operator key, root on a
+   * machine that this node has heard of.
+   */
+  without(isKnown: (signer: NodeId) => boolean): readonly NodeId[] {
+    const { operators } = this.#scope()
+    return this.#book
+      .ofKind('without')
+      .filter(([signer]) => operators.includes(signer) || isKnown(signer))
+      .flatMap(([, { without }]) => without)
+      .toSorted(compareIds)
+  }
+
+  /** Signs and takes an order of root to found the cluster without some nodes, if there is no operator key. */
+  orderWithout(without: readonly NodeId[], view: MembershipView): LocalAnswer {
+    const { networkId, operators } = this.#scope()
+    const { init } = this.#context
+    if (operators.length > 0) return operatorOnly
+    const held = this.#book.ofKind('without').find(([signer]) => signer === init.self)?.[1].serial ?? 0
+    const statement: Statement = { kind: 'without', networkId, serial: held + 1, without: sortedIds(without) }
+    const signature = init.crypto.sign('muster/statement/1', statement)
+    return this.order({ statement, signer: init.self, signature }, view)
+  }
+
+  /** The statement of the newest initialiser that it made the CA. */
+  initialised(): InitialisedStatement | undefined {
+    return this.#initialised.of(this.#context.moment.now, [this.#history.plan, this.#book.all()], () =>
+      this.#findInitialised(),
+    )
+  }
+
+  #findInitialised(): InitialisedStatement | undefined {
+    const grant = this.#history.plan?.header.grant
+    if (grant === null || grant === undefined) return undefined
+    const signed = this.#book.find(
+      'initialised',
+      (statement, signer) => statement.grant === grant.number && signer === grant.team[0],
+    )
+    return signed?.statement.kind === 'initialised' ? signed.statement : undefined
+  }
+
+  /**
+   * Takes a statement from a peer. A peer that passes on a forged one is cut off; one that is out of scope is ignored.
+   * Returns whether the statement is new.
+   */
+  hear(from: NodeId, signed: SignedStatement): boolean {
+    const { plan } = this.#history
+    const { statement } = signed
+    const isOurs = 'clusterId' in statement && statement.clusterId === plan?.header.clusterId
+    if (plan !== undefined && isOurs && isPast(statement, plan)) return false
+    // If this node is behind, the request comes again: it is repeated until a plan applies it.
+    if (this.#isStale(statement)) return false
+    if (this.#returned.isOld(statement) || isShown(statement, this.#recordOf)) return false
+    const outcome = this.#book.add(signed, this.#scope())
+    if (outcome === 'forged') {
+      this.#context.outbox.cutOff(from, 'a forged statement')
+    }
+    if (outcome === 'added') this.#passOn(signed, from)
+    // A node that asks again has not received the answer.
+    if (outcome === 'known' && statement.kind === 'moved' && from === signed.signer)
+      this.#vouchAgain(from, statement.boot)
+    return outcome === 'added'
+  }
+
+  /** Whether a request was signed for other settings than those in force. No plan may apply it. */
+  #isStale(statement: Statement): boolean {
+    const { plan } = this.#history
+    return plan !== undefined && isStale(statement, plan.body, this.#context.init.crypto)
+  }
+
+  /**
+   * Passes on the requests that concern every node: whom to cut off, whom to admit, and new settings, on which the next
+   * request must build wherever it is made. A ban is kept on disk, since the node acts on it before a plan says so.
+   */
+  #passOn(signed: SignedStatement, from: NodeId | undefined): void {
+    const { kind } = signed.statement
+    if (kind !== 'ban' && kind !== 'admit' && !isSettingsRequest(signed.statement)) return
+    if (kind === 'ban') this.#context.outbox.persist(keepRequests(this.#book.all()))
+    for (const peer of this.#connected) {
+      if (peer !== from && this.#mayRead(peer, signed.statement))
+        this.#context.outbox.send(peer, { kind: 'statement', signed })
+    }
+  }
+
+  /** Whether a peer reads this statement: older releases do not know all forms, and would take it for garbage. */
+  #mayRead(peer: NodeId, statement: Statement): boolean {
+    const level = levelOfStatement(statement)
+    if (level === 1) return true
+    const { plan } = this.#history
+    const isAssigned = plan !== undefined && assignmentOf(plan.body, peer) !== undefined
+    const record = this.#recordOf(peer)
+    return isAssigned ? levelOf(plan.header) >= level : announced(record?.facts.version ?? '').level >= level
+  }
+
+  #vouchAgain(subject: NodeId, boot: string): void {
+    const { init, outbox, moment } = this.#context
+    const said = this.#book.find(
+      'silent',
+      (one, signer) => signer === init.self && one.subject === subject && one.boot === boot,
+    )
+    const { now } = moment
+    if (said === undefined || now < (this.#vouchedAt.get(subject) ?? Number.NEGATIVE_INFINITY) + vouchMs)
+      return
+    this.#vouchedAt.set(subject, now)
+    outbox.send(subject, { kind: 'statement', signed: said })
+  }
+
+  /** Takes an order from the local API, and sends it to the voters or, before the charter, to all members. */
+  order(signed: SignedStatement, view: MembershipView, isForced = false): LocalAnswer {
+    const plan = this.#history.plan
+    const refusal = refuseRequest(signed.statement, plan, view, isForced)
+    if (refusal !== undefined) return { accepted: false, ...refusal }
+    if (this.#isStale(signed.statement)) return staleRequest
+    const outcome = this.#book.add(signed, this.#scope())
+    if (outcome === 'forged' || typeof outcome === 'object') {
+      const flaw = outcome === 'forged' ? 'a forged signature' : outcome.flaw
+      const message = `the request is not valid here: ${flaw}`
+      return { accepted: false, reason: 'NotGenuine', message }
+    }
+    const isHeld = this.#book.all().some(({ statement }) => sameData(statement, signed.statement))
+    if (!isHeld && signed.statement.kind === 'remove')
+      return {
+        accepted: true,
+        reason: 'AlreadyOrdered',
+        message: 'this was ordered before, and still counts',
+      }
+    if (!isHeld) {
+      const message = 'a later request of this kind already exists: is the clock of this machine right?'
+      return { accepted: false, reason: 'OrderOutdated', message }
+    }
+    this.#context.outbox.persist(keepRequests(this.#book.all()))
+    const audience = plan?.header.voters ?? view.members.map((member) => member.record.nodeId)
+    for (const peer of audience)
+      if (this.#mayRead(peer, signed.statement))
+        this.#context.outbox.send(peer, { kind: 'statement', signed })
+    this.#passOn(signed, undefined)
+    return { accepted: true, reason: 'HandedToVoters', message: 'the request was sent to the voters' }
+  }
+
+  /** Makes the statements that a decision about k3s asks for. */
+  sayOfK3s({ initialised, ready, members, lost, cannotJoin }: K3sStatements): void {
+    if (initialised !== undefined) this.say({ kind: 'initialised', ...initialised })
+    if (ready !== undefined) this.say({ kind: 'ready', ...ready })
+    if (members !== undefined) this.say({ kind: 'members', ...members })
+    if (lost !== undefined) this.say({ kind: 'lost', ...lost })
+    if (cannotJoin !== undefined)
+      this.say(
+        levelOf(this.#history.plan?.header) === 1
+          ? { kind: 'lost', ...cannotJoin, memberId: '' }
+          : { kind: 'cannot-join', ...cannotJoin },
+      )
+  }
+
+  /** Signs a statement and sends it to the voters and the team. Does nothing if this node has already made it. */
+  say(word: OwnStatement): void {
+    const { init, outbox } = this.#context
+    const { networkId, epoch, clusterId } = this.#scope()
+    const statement: Statement = { ...word, networkId, epoch, clusterId }
+    const signature = init.crypto.sign('muster/statement/1', statement)
+    const signed: SignedStatement = { statement, signer: init.self, signature }
+    if (this.#book.add(signed, this.#scope()) !== 'added') return
+    outbox.event('info', 'Stated', describeStatement(word))
+    const audience = this.#audience()
+    if (statement.kind === 'silent' && !audience.includes(statement.subject)) audience.push(statement.subject)
+    for (const peer of audience) outbox.send(peer, { kind: 'statement', signed })
+  }
+
+  /** Another start of this key was heard: this node never attests that the start that asks now is the only one. */
+  heardTwice(id: NodeId): void {
+    this.#moved.heardTwice(this.#book.ofKind('moved').filter(([signer]) => signer === id))
+  }
+
+  peerUp(peer: NodeId): void {
+    this.#connected.add(peer)
+    this.#untold.add(peer)
+    this.repeatTo([peer])
+  }
+
+  peerDown(peer: NodeId): void {
+    this.#connected.delete(peer)
+    this.#untold.delete(peer)
+  }
+
+  /** Sends peers the operator's orders, and the statements of this node that concern them. */
+  repeatTo(peers: readonly NodeId[]): void {
+    const { self } = this.#context.init
+    const due = this.#book.all().filter((one) => one.signer === self || isSignedRequest(one.statement))
+    if (due.length === 0) return
+    const audience = new Set(this.#audience())
+    for (const signed of due) {
+      const { statement } = signed
+      const order = isSignedRequest(statement)
+      for (const peer of peers) {
+        const asked = statement.kind === 'silent' && statement.subject === peer
+        if ((order || asked || audience.has(peer)) && this.#mayRead(peer, statement))
+          this.#context.outbox.send(peer, { kind: 'statement', signed })
+      }
+    }
+  }
+
+  /**
+   * Takes a changed record. A node that begins to follow this cluster ignored earlier statements, and gets them again.
+   * Returns whether the record shows progress of the initialiser. Only a new report counts: an initialiser that fails
+   * and tries again repeats itself.
+   */
+  recorded(record: MemberRecord): boolean {
+    const follows = record.plan.clusterId === this.#history.plan?.header.clusterId
+    if (follows && this.#untold.delete(record.nodeId)) this.repeatTo([record.nodeId])
+    this.#noteAdmitted(record)
+    return this.#noteProgress(record)
+  }
+
+  /** Drops the operator's leave for a machine that shows it. */
+  #noteAdmitted(record: MemberRecord): void {
+    const shown = presentedTicket(record)?.pass.serial
+    if (shown === undefined || this.#book.ofKind('admit').length === 0) return
+    this.#book.prune(
+      (statement) =>
+        statement.kind !== 'admit' || statement.subject !== record.nodeId || statement.serial > shown,
+    )
+  }
+
+  #noteProgress(record: MemberRecord): boolean {
+    const header = this.#history.plan?.header
+    if (header?.phase !== 'granted' || header.grant?.team[0] !== record.nodeId) return false
+    const { grant, said } = this.#progress
+    const word = `${record.phase} ${record.note} ${record.etcd.length}`
+    if (said.has(word)) return false
+    this.#progress = { grant, said: new Set([...said, word]), at: this.#context.moment.now }
+    return true
+  }
+
+  /** Drops obsolete statements, sends the others to new voters, and starts the time of a new initialiser. */
+  adopted(plan: ClusterPlan): void {
+    this.#book.prune((statement) => isPending(statement, plan))
+    // The next request builds on those that are pending, so none may stay that no plan can apply.
+    const { operators } = accessOf(plan.body)
+    this.#book.prune(
+      (statement, signer) =>
+        !isSettingsRequest(statement) || (operators.includes(signer) && !this.#isStale(statement)),
+    )
+    const { voters } = plan.header
+    this.repeatTo(voters.filter((id) => !this.#voters.includes(id)))
+    this.#voters = voters
+    const grant = plan.header.grant?.number
+    if (grant !== this.#progress.grant) {
+      this.#progress = { grant, said: new Set(), at: this.#context.moment.now }
+    }
+  }
+
+  /** Makes the statements that are due about other nodes, and repeats those that others may wait for. */
+  testify(membership: MembershipView, connected: readonly NodeId[]): void {
+    const { plan } = this.#history
+    if (plan !== undefined) this.#testifyUnder(plan, membership, connected)
+    const { now } = this.#context.moment
+    if (now < this.#repeatedAt + this.#repeatAfterMs(plan)) return
+    this.#repeatedAt = now
+    const audience = this.#audience()
+    this.repeatTo(plan === undefined ? connected : connected.filter((id) => audience.includes(id)))
+  }
+
+  #testifyUnder(plan: ClusterPlan, membership: MembershipView, connected: readonly NodeId[]): void {
+    const view = this.#testified.of(membership)
+    const { quarantine, moment } = this.#context
+    const { now } = moment
+    this.#noteLeavers(plan, view, connected)
+    const heard = [this.#leavers, this.#moved.alone, this.#moved.disproved, this.#progress, this.#graceUntil]
+    this.#testimony.of(
+      now,
+      [plan, view, this.#book.all(), quarantine.isActive, ...heard],
+      () => this.#sayWhatIsDue(plan, view),
+      () => this.#nextTestimonyAt(plan, view),
+    )
+  }
+
+  #noteLeavers(plan: ClusterPlan, view: TestifiedView, connected: readonly NodeId[]): void {
+    const leavers = this.#leaving.of(this.#context.moment.now, [plan, view, connected], () => {
+      const left = view.members.filter(({ liveness }) => liveness === 'left')
+      const there = left
+        .map(({ record }) => record.nodeId)
+        .filter((id) => id === view.self || connected.includes(id))
+      if (there.length === 0) return there
+      const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
+      return there.filter((id) => plan.header.voters.includes(id) || servers.includes(id))
+    })
+    if (!sameData(this.#leavers, leavers)) this.#leavers = leavers
+  }
+
+  /** When `testify` may have more to say. */
+  nextDeadline(membership: MembershipView): Instant {
+    const { plan } = this.#history
+    const testimony = plan && this.#nextTestimonyAt(plan, this.#testified.of(membership))
+    return Math.min(this.#repeatedAt + this.#repeatAfterMs(plan), testimony ?? Number.POSITIVE_INFINITY)
+  }
+
+  get #graceUntil(): Instant {
+    return this.#context.moment.graceUntil(this.#history.spec.timers.bootGraceMs)
+  }
+
+  /**
+   * After how long to repeat statements. Others may wait for an order until it is carried out, the team of a grant for
+   * any word, and voters while this node is in doubt.
+   */
+  #repeatAfterMs(plan: ClusterPlan | undefined): number {
+    const said = this.#book.all()
+    if (plan?.header.phase === 'granted' || this.#context.quarantine.isActive) return repeatMs
+    if (said.some(({ statement }) => isToCarryOut(statement))) return repeatMs
+    return said.some(({ signer }) => signer === this.#context.init.self) ? remindMs : Number.POSITIVE_INFINITY
+  }
+
+  #nextTestimonyAt(plan: ClusterPlan, view: TestifiedView): Instant | undefined {
+    let next: Instant | undefined
+    return this.#testimonyAt.of(
+      this.#context.moment.now,
+      [plan, view, this.#moved.alone, this.#unheard, this.#progress, this.#graceUntil],
+      () => (next = nextTestimonyAt(this.#situation(plan, view))),
+      () => next,
+    )
+  }
+
+  #sayWhatIsDue(plan: ClusterPlan, view: TestifiedView): void {
+    const { init, quarantine } = this.#context
+    if (quarantine.isActive && !this.#saidMoved()) this.say({ kind: 'moved', boot: init.boot.nonce })
+    this.#moved.watch(this.#book.ofKind('moved'), view, this.#context.moment.now)
+    this.#watchUnheard(plan, view)
+    this.#watchRemoved(view)
+    for (const word of dueTestimony(this.#situation(plan, view))) {
+      if (!this.#saidAlready(word)) this.say(word)
+    }
+  }
+
+  /** Drops orders to remove nodes that have come back. */
+  #watchRemoved(view: TestifiedView): void {
+    const back = this.#returned.note(this.#book.ofKind('remove'), view)
+    if (back === undefined) return
+    this.#book.prune((statement) => !this.#returned.isOver(statement))
+    this.#context.outbox.persist(back)
+    this.#context.outbox.persist(keepRequests(this.#book.all()))
+  }
+
+  #saidMoved(): boolean {
+    const { init } = this.#context
+    return this.#book.ofKind('moved').some(([id, { boot }]) => id === init.self && boot === init.boot.nonce)
+  }
+
+  /** Notes planned nodes without a record: after a power loss of the whole site, some may not have come back. */
+  #watchUnheard({ header, body }: ClusterPlan, view: TestifiedView): void {
+    const { init, moment } = this.#context
+    if (!header.voters.includes(init.self)) return
+    const members = membersById(view)
+    const silent = body.assignments.filter(({ nodeId }) => nodeId !== init.self && !members.has(nodeId))
+    if (silent.length === this.#unheard.size && silent.every(({ nodeId }) => this.#unheard.has(nodeId)))
+      return
+    const since = Math.max(moment.now, moment.startGraceUntil(body.spec.timers.bootGraceMs))
+    this.#unheard = new Map(silent.map(({ nodeId }) => [nodeId, this.#unheard.get(nodeId) ?? since]))
+  }
+
+  #saidAlready(word: OwnStatement): boolean {
+    const own = this.#book.all().filter(({ signer }) => signer === this.#context.init.self)
+    return own.some(({ statement }) => {
+      if (word.kind === 'stalled') return statement.kind === 'stalled' && statement.grant === word.grant
+      if (word.kind === 'silent')
+        return (
+          statement.kind === 'silent' && statement.subject === word.subject && statement.boot === word.boot
+        )
+      return (
+        word.kind === 'dead' &&
+        statement.kind === 'dead' &&
+        statement.subject === word.subject &&
+        statement.incarnation === word.incarnation
+      )
+    })
+  }
+
+  #situation(plan: ClusterPlan, view: TestifiedView): TestimonySituation {
+    const { init, moment } = this.#context
+    const grants = new Set(this.#history.chain.headers.map((link) => link.header.grant?.number ?? -1))
+    grants.delete(-1)
+    return {
+      self: init.self,
+      plan,
+      view,
+      leavers: this.#leavers,
+      progressAt: this.#progress.at,
+      revocations: Math.max(0, grants.size - 1),
+      graceUntil: this.#graceUntil,
+      moved: this.#moved.alone,
+      unheard: this.#unheard,
+      removed: new Map(
+        this.#book.ofKind('remove').map(([, { subject, incarnation }]) => [subject, incarnation]),
+      ),
+      now: moment.now,
+    }
+  }
+
+  /** Who receives statements: the voters, which decide, and the team, which waits for them. */
+  #audience(): NodeId[] {
+    const header = this.#history.plan?.header
+    const all = sortedIds([...(header?.voters ?? []), ...(header?.grant?.team ?? [])])
+    return all.filter((id) => id !== this.#context.init.self)
+  }
+
+  #scope(): StatementScope {
+    const { networkId, operatorKey } = this.#context.init
+    const plan = this.#history.plan
+    const operators = operatorKey === 'none' ? [] : [operatorKey]
+    return {
+      networkId,
+      epoch: plan?.header.epoch ?? 0,
+      clusterId: plan?.header.clusterId ?? '',
+      operators: plan === undefined ? operators : accessOf(plan.body).operators,
+      witnesses: [...(plan?.header.voters ?? []), ...(plan?.header.grant?.team ?? [])],
+    }
+  }
+}

@@ -1,0 +1,71 @@
+import { levelOf } from '../model/level.ts'
+import { changeOf } from '../model/plan.ts'
+import type { PlanningContext } from './planning-context.ts'
+import type { Draft } from './draft.ts'
+import { evidenceFits, isExactly, memberLists, serversOf } from './evidence.ts'
+import type { Deed } from './notes.ts'
+import { scheduleOf } from './schedule.ts'
+import type { RolloutChange } from './rollout.ts'
+import { changedRollout, pendingRollout } from './rollout.ts'
+
+/** Carries out the operator's order about a roll-out, ends turns, and gives the next ones. */
+export function nextLeases(desk: PlanningContext, draft: Draft): Draft {
+  const { plan } = desk
+  if (levelOf(plan.header) === 1) return draft
+  const { order, over: words } = pendingRollout(plan, desk.statements)
+  const over = words.filter((_, index) => evidenceFits(draft.evidence.length + index + 2))
+  const { assignments } = draft
+  const base: RolloutChange = { order, over, assignments, generation: plan.header.generation + 1 }
+  const settled = changedRollout(draft.rollout, base)
+  const { next } = scheduleOf({
+    header: { ...plan.header, ...draft.header, voters: draft.voters },
+    assignments,
+    rollout: settled,
+    view: desk.view,
+    now: desk.now,
+    deadAfterMs: plan.body.spec.timers.deadAfterMs,
+    clock: desk.clock,
+    isChanging: isChanging(desk, draft),
+  })
+  const given = next.filter((id) => desk.present(id))
+  const rollout = given.length === 0 ? settled : changedRollout(draft.rollout, { ...base, given })
+  if (rollout === draft.rollout) return draft
+  return {
+    ...draft,
+    rollout,
+    evidence: [...draft.evidence, ...(order === undefined ? [] : [order]), ...over],
+    done: [...draft.done, ...deedsOf({ ...base, given })],
+  }
+}
+
+function deedsOf({ order, over = [], given = [] }: RolloutChange): readonly Deed[] {
+  const well = over.filter(({ statement }) => statement.fault === '').map(({ signer }) => signer)
+  return [
+    ...(order === undefined
+      ? []
+      : [
+          {
+            code: 'rollout-ordered',
+            versions: [order.statement.image, order.statement.config].flatMap((one) => one?.version ?? []),
+            isPaused: order.statement.isPaused,
+          } as const,
+        ]),
+    ...(well.length === 0 ? [] : [{ code: 'turns-over', nodes: well } as const]),
+    ...over
+      .filter(({ statement }) => statement.fault !== '')
+      .map(
+        ({ signer, statement }) => ({ code: 'turn-failed', node: signer, fault: statement.fault }) as const,
+      ),
+    ...(given.length === 0 ? [] : [{ code: 'turns-given', nodes: given } as const]),
+  ]
+}
+
+/** Whether etcd may have other members than the plan. A change that leaves an even number stays open until the next one. */
+function isChanging({ plan, statements }: PlanningContext, { header, assignments }: Draft): boolean {
+  if (header.openChange !== undefined) return header.openChange !== null
+  if (changeOf(plan.header) === null) return false
+  const servers = serversOf(assignments)
+  return !memberLists(statements, plan.header, plan.body).some(({ statement }) =>
+    isExactly(statement.members, servers),
+  )
+}

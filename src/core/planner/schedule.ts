@@ -1,0 +1,258 @@
+import type { Instant, NodeId } from '../model/ids.ts'
+import { membersById } from '../model/member.ts'
+import type { NodeAssignment, PlanHeader } from '../model/plan.ts'
+import type { RolloutStrategy, Rollout, ShownCheck, ShownRelease } from '../model/rollout.ts'
+import { hasTarget, shownCheck, shownRelease } from '../model/rollout.ts'
+import type { PlannedMember, PlannedView } from './context.ts'
+import { isPresent, isReady } from './context.ts'
+import { votersAtOnce } from './rollout.ts'
+
+// Who restarts next for a roll-out, and what it waits for. The planner gives turns by this, and every machine can say it.
+
+const minutesOfDay = 1_440
+
+/** What a roll-out waits for. */
+export type RolloutWait =
+  /** These machines restart now, or are about to. */
+  | { readonly code: 'turns'; readonly nodes: readonly NodeId[] }
+  /** These restarted and did not come back: the release may be the reason. */
+  | { readonly code: 'lost'; readonly nodes: readonly NodeId[] }
+  | { readonly code: 'paused' | 'not-active' | 'change-open' }
+  | { readonly code: 'halted'; readonly failures: Rollout['failures'] }
+  | { readonly code: 'window'; readonly from: number }
+  /** The operator's check has not succeeded since the last restart. */
+  | { readonly code: 'check'; readonly by: NodeId | undefined; readonly detail: string }
+  /** These servers are not ready: etcd could not miss another one. */
+  | { readonly code: 'servers'; readonly nodes: readonly NodeId[] }
+  /** Voters that are off: the others could not decide without another one. */
+  | { readonly code: 'voters'; readonly nodes: readonly NodeId[] }
+  /** Nobody whose turn could come has everything yet. */
+  | { readonly code: 'getting'; readonly nodes: readonly NodeId[] }
+  /** These cannot have the release, or went back from it, and nobody else is left whose turn could come. */
+  | { readonly code: 'unable'; readonly nodes: readonly NodeId[] }
+
+/** What the outlook depends on. */
+export interface ScheduleInput {
+  readonly header: Pick<PlanHeader, 'phase' | 'voters'>
+  readonly assignments: readonly NodeAssignment[]
+  readonly rollout: Rollout
+  readonly view: PlannedView
+  readonly now: Instant
+  /** Whoever has a turn and is silent for longer does not come back by itself. */
+  readonly deadAfterMs: number
+  /** Seconds since 1970, by this machine's clock. */
+  readonly clock: number
+  /** The control plane is changing: etcd may have a member more or less. */
+  readonly isChanging: boolean
+}
+
+export interface RolloutSchedule {
+  /** Who can get a turn now. */
+  readonly next: readonly NodeId[]
+  /** Undefined if somebody can, or if nobody needs one. */
+  readonly wait: RolloutWait | undefined
+  /** Machines that are to get the release and do not run it, in the order of their turns. */
+  readonly lacking: readonly NodeId[]
+}
+
+/** Looks ahead. This machine comes last among servers and among workers: it may be the one that decides. */
+export function scheduleOf(input: ScheduleInput): RolloutSchedule {
+  const { rollout, assignments, header, clock } = input
+  if (!hasTarget(rollout)) return { next: [], wait: undefined, lacking: [] }
+  const lacking = inOrder(input)
+  const waiting = (wait: RolloutWait): RolloutSchedule => ({ next: [], wait, lacking })
+  if (rollout.failures.length > 0) return waiting({ code: 'halted', failures: rollout.failures })
+  if (lacking.length === 0 && rollout.turns.length === 0) return { next: [], wait: undefined, lacking }
+  if (rollout.isPaused) return waiting({ code: 'paused' })
+  const lost = lostWithTurn(input)
+  if (lost.length > 0) return waiting({ code: 'lost', nodes: lost })
+  if (header.phase !== 'active') return waiting({ code: 'not-active' })
+  const { window } = rollout.pace
+  if (window !== null && !isOpen(rollout.pace, clock)) return waiting({ code: 'window', from: window.from })
+  const isServer = new Set(
+    assignments.filter(({ role }) => role === 'control-plane').map(({ nodeId }) => nodeId),
+  )
+  const found = lacking.some((id) => isServer.has(id))
+    ? nextServer(
+        input,
+        lacking.filter((id) => isServer.has(id)),
+        [...isServer],
+      )
+    : nextWorkers(input, lacking, assignments.length - isServer.size)
+  if (!Array.isArray(found)) return waiting(found as RolloutWait)
+  const check = found.length === 0 ? undefined : checkWait(input)
+  return check === undefined ? { next: found, wait: undefined, lacking } : waiting(check)
+}
+
+function lostWithTurn({ rollout, view, now, deadAfterMs }: ScheduleInput): readonly NodeId[] {
+  const members = membersById(view)
+  return rollout.turns
+    .map(({ nodeId }) => nodeId)
+    .filter((id) => {
+      const member = members.get(id)
+      return member !== undefined && member.liveness !== 'alive' && now >= member.since + deadAfterMs
+    })
+}
+
+/** Machines that the roll-out still concerns: servers first, this machine last of its kind. */
+function inOrder({ assignments, rollout, view }: ScheduleInput): readonly NodeId[] {
+  const { serial, without } = rollout
+  const members = membersById(view)
+  const rank = ({ nodeId, role }: NodeAssignment): number =>
+    (role === 'control-plane' ? 0 : 2) + (nodeId === view.self ? 1 : 0)
+  return assignments
+    .filter(({ nodeId }) => {
+      const state = stateOf(members.get(nodeId), serial)?.state
+      return !without.includes(nodeId) && state !== 'done' && state !== 'foreign'
+    })
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(({ nodeId }) => nodeId)
+}
+
+function stateOf(member: PlannedMember | undefined, serial: number): ShownRelease | undefined {
+  return member && shownRelease(member.record, serial)
+}
+
+/**
+ * Other servers that must be well before this one restarts, and are not. Of those for which the operator does not wait,
+ * etcd must be able to miss all and this one. A server that is down may restart at once: nothing more is lost.
+ */
+export function serversBefore(
+  id: NodeId,
+  servers: readonly NodeId[],
+  { view, without }: { readonly view: PlannedView; readonly without: readonly NodeId[] },
+): readonly NodeId[] {
+  const members = membersById(view)
+  const unwell = servers.filter((other) => other !== id && !isWell(members.get(other)))
+  return awaitedServers(servers.length, unwell, without)
+}
+
+/** Of the other servers that are not well, those that must be before one more restarts. */
+export function awaitedServers(
+  count: number,
+  unwell: readonly NodeId[],
+  without: readonly NodeId[],
+): readonly NodeId[] {
+  const left = count - unwell.length - 1
+  return 2 * left > count ? unwell.filter((other) => !without.includes(other)) : unwell
+}
+
+function isWell(member: PlannedMember | undefined): boolean {
+  return isPresent(member) && isReady(member)
+}
+
+/** One server at a time, and only while the others are well. One that lost its role may still be restarting. */
+function nextServer(
+  input: ScheduleInput,
+  lacking: readonly NodeId[],
+  servers: readonly NodeId[],
+): readonly NodeId[] | RolloutWait {
+  const { rollout, view, isChanging } = input
+  if (rollout.turns.length > 0) return { code: 'turns', nodes: rollout.turns.map(({ nodeId }) => nodeId) }
+  const ready = lacking.filter((id) => isWaiting(input, id))
+  if (ready.length === 0) return missing(input, lacking)
+  if (isChanging) return { code: 'change-open' }
+  const inTheWay = (id: NodeId): readonly NodeId[] =>
+    serversBefore(id, servers, { view, without: rollout.without })
+  const next = ready.find((id) => inTheWay(id).length === 0)
+  if (next === undefined) return { code: 'servers', nodes: inTheWay(ready[0] as NodeId) }
+  return withVoters(input, [next])
+}
+
+/** Why none of these machines waits for its turn. */
+function missing({ rollout, view }: ScheduleInput, lacking: readonly NodeId[]): RolloutWait {
+  const members = membersById(view)
+  const getting = lacking.filter(
+    (id) => !['unable', 'refused'].includes(stateOf(members.get(id), rollout.serial)?.state ?? ''),
+  )
+  return getting.length > 0 ? { code: 'getting', nodes: getting } : { code: 'unable', nodes: lacking }
+}
+
+function nextWorkers(
+  input: ScheduleInput,
+  lacking: readonly NodeId[],
+  count: number,
+): readonly NodeId[] | RolloutWait {
+  const { turns } = input.rollout
+  const room = workersAtOnce(input.rollout.pace, count) - turns.length
+  if (room <= 0) return { code: 'turns', nodes: turns.map(({ nodeId }) => nodeId) }
+  const ready = lacking.filter((id) => isWaiting(input, id)).slice(0, room)
+  if (ready.length > 0) return withVoters(input, ready)
+  return turns.length > 0
+    ? { code: 'turns', nodes: turns.map(({ nodeId }) => nodeId) }
+    : missing(input, lacking)
+}
+
+/** Whether a machine has everything and waits for its turn. */
+function isWaiting({ rollout, view }: ScheduleInput, id: NodeId): boolean {
+  const member = membersById(view).get(id)
+  return (
+    isPresent(member) &&
+    stateOf(member, rollout.serial)?.state === 'ready' &&
+    !rollout.turns.some(({ nodeId }) => nodeId === id)
+  )
+}
+
+/** Of these, as many as the voters can miss: somebody must decide who is next. */
+function withVoters(input: ScheduleInput, ready: readonly NodeId[]): readonly NodeId[] | RolloutWait {
+  const { header, rollout, view } = input
+  const members = membersById(view)
+  const away = header.voters.filter(
+    (id) => !isPresent(members.get(id)) || rollout.turns.some(({ nodeId }) => nodeId === id),
+  )
+  let room = votersAtOnce(header) - away.length
+  const next = ready.filter((id) => {
+    if (!header.voters.includes(id) || away.includes(id)) return true
+    room -= 1
+    return room >= 0
+  })
+  return next.length > 0 ? next : { code: 'voters', nodes: away }
+}
+
+/** How many workers may restart at once. */
+function workersAtOnce({ workers, isShare }: RolloutStrategy, count: number): number {
+  return Math.max(1, isShare ? Math.floor((count * workers) / 100) : workers)
+}
+
+function checkWait({ rollout, view, assignments }: ScheduleInput): RolloutWait | undefined {
+  if (rollout.pace.check === '') return undefined
+  const members = membersById(view)
+  const results = assignments.flatMap(({ nodeId }): readonly ShownCheck[] => {
+    const member = members.get(nodeId)
+    const check = member && shownCheck(member.record, rollout.since)
+    return check === undefined ? [] : [check]
+  })
+  if (results.some(({ passed }) => passed)) return undefined
+  return { code: 'check', by: checkerOf(assignments, view), detail: results[0]?.detail ?? '' }
+}
+
+/** The server that runs the operator's check: the first one that is well. */
+export function checkerOf(assignments: readonly NodeAssignment[], view: PlannedView): NodeId | undefined {
+  const members = membersById(view)
+  return assignments.find(({ nodeId, role }) => {
+    const member = members.get(nodeId)
+    return role === 'control-plane' && isPresent(member) && isReady(member)
+  })?.nodeId
+}
+
+/** Whether machines may restart at this hour. */
+export function isOpen({ window }: RolloutStrategy, clock: number): boolean {
+  if (window === null) return true
+  const { from, until } = window
+  const minute = minuteOf(clock)
+  return from < until ? minute >= from && minute < until : minute >= from || minute < until
+}
+
+function minuteOf(clock: number): number {
+  return Math.floor(clock / 60) % minutesOfDay
+}
+
+/** Seconds until the window next opens or closes; infinite without one. */
+export function untilWindowTurns({ window }: RolloutStrategy, clock: number): number {
+  if (window === null) return Number.POSITIVE_INFINITY
+  const until = (minute: number): number => {
+    const seconds = minute * 60 - (clock % (minutesOfDay * 60))
+    return seconds > 0 ? seconds : seconds + minutesOfDay * 60
+  }
+  return Math.min(until(window.from), until(window.until))
+}

@@ -1,0 +1,127 @@
+import { autoMinimum, charterQuorum, sameSetting } from '../consensus/terms.ts'
+import type { NodeId } from '../model/ids.ts'
+import { describeBootstrap } from '../model/spec.ts'
+import { waitFor, type WaitingDraft } from './condition-log.ts'
+import type { StatusInput } from './types.ts'
+import { are, counted, listed, namesOf, sentence } from './phrases.ts'
+
+/** How many machines the bootstrap setting requires before a charter can be made. */
+export function machinesNeeded(input: StatusInput): number {
+  const { bootstrap, founding } = input
+  if (founding?.for === 'machines') return founding.need
+  return charterQuorum(bootstrap, autoMinimum(1))
+}
+
+/** How many members are alive and can found a cluster with this node, itself included. */
+export function machinesPresent(input: StatusInput): number {
+  return input.founding?.for === 'machines' ? input.founding.have : living(input).length
+}
+
+/** What the founding waits for: an existing cluster, an obstacle, more machines, or time. */
+export function bootstrapWaits(input: StatusInput): readonly WaitingDraft[] {
+  if (input.following.length > 0) return confirmations(input)
+  const refused = input.clusterObstacle
+  if (refused !== undefined)
+    return [waitFor(refused.reason === 'NotAVoter' ? 'founders' : 'operator', sentence(refused.message))]
+  if (input.founding?.for === 'plan') return [waitFor('plan', sentence(input.founding.message))]
+  if (machinesPresent(input) < machinesNeeded(input)) return [machines(input)]
+  return settle(input)
+}
+
+/** The wait for the proposal, when nothing else is missing. */
+export function proposalWait(input: StatusInput): WaitingDraft {
+  const { leader, retryAt } = input.consensus
+  const who =
+    leader === undefined ? 'one of them' : leader === input.self ? 'this machine' : namesOf(input)(leader)
+  const message = `Enough machines are here (${machinesPresent(input)}, ${machinesNeeded(input)} needed): waiting for ${who} to propose the charter.`
+  return waitFor('charter', message, { retryAt })
+}
+
+/** Join beats init: if a cluster exists, its voters have to confirm it. */
+function confirmations(input: StatusInput): readonly WaitingDraft[] {
+  const name = namesOf(input)
+  return input.following.map(({ clusterId, generation, have, need, missing }) => {
+    const silent = missing.map(name)
+    const message = `Cluster ${clusterId.slice(0, 8)} of this network exists (generation ${generation}). This machine joins it when ${need} of its voters confirm that; not heard: ${listed(silent)}.`
+    return waitFor('voters', message, { have: have.length, need, missing: silent })
+  })
+}
+
+function machines(input: StatusInput): WaitingDraft {
+  const name = namesOf(input)
+  const have = machinesPresent(input)
+  const need = machinesNeeded(input)
+  const { self, bootstrap, founding, view } = input
+  const others = view.members.filter(({ record }) => record.nodeId !== self && record.facts.durable)
+  // Under `auto`, the operator may have ordered to go on without some of them.
+  const isMissed = (id: NodeId): boolean =>
+    bootstrap.mode !== 'auto' || founding?.missing.includes(id) !== false
+  const silent = others
+    .filter(({ record, liveness }) => liveness !== 'alive' && isMissed(record.nodeId))
+    .map(({ record }) => record.nodeId)
+  // Missing machines that have a name: from the setting, or because this machine once heard of them.
+  const listedIds = founding?.missing ?? (bootstrap.mode === 'voters' ? bootstrap.voters : [])
+  const known = new Set(view.members.map(({ record }) => record.nodeId))
+  const absent = [...new Set([...silent, ...listedIds.filter((id) => id !== self && !known.has(id))])]
+  const differing = differs(input)
+  const unmet =
+    bootstrap.mode === 'voters'
+      ? 0
+      : Math.max(0, input.identitiesSeen - known.size - absent.filter((id) => !known.has(id)).length)
+  const strangers = Math.max(0, need - have - absent.length - differing.length - unmet)
+  const missing = absent.map(name)
+  const details = [
+    ...(missing.length === 0 ? [] : [`silent now: ${listed(missing)}`]),
+    ...(differing.length === 0 ? [] : [`here, but with other settings: ${listed(differing.map(name))}`]),
+    ...(unmet === 0 ? [] : [`${unmet} found, but not connected (\`muster get peers\`)`]),
+    ...(strangers === 0 ? [] : [`${strangers} not found yet`]),
+  ]
+  return {
+    for: 'machines',
+    have,
+    need,
+    missing: [
+      ...missing,
+      ...differing.map(name),
+      ...(strangers + unmet === 0 ? [] : [`${strangers + unmet} unknown`]),
+    ],
+    unknown: strangers + unmet,
+    retryAt: input.discoveryAt,
+    message: `Waiting for machines (${describeBootstrap(bootstrap)}): ${have} of ${need} are here; ${details.join('; ')}.`,
+  }
+}
+
+/** Living members with another configuration: they do not count, and the user must learn of it. */
+function differs(input: StatusInput): readonly NodeId[] {
+  const counted = input.founding?.for === 'machines' ? input.founding.have : undefined
+  if (counted === undefined) return []
+  const own = input.view.members.find(({ record }) => record.nodeId === input.self)?.record
+  return living(input).filter((id) => {
+    const record = input.view.members.find((member) => member.record.nodeId === id)?.record
+    if (own === undefined || record === undefined || id === input.self) return false
+    return record.specHash !== own.specHash || !sameSetting(record.bootstrap, input.bootstrap)
+  })
+}
+
+function settle(input: StatusInput): readonly WaitingDraft[] {
+  const { settleAt, now, bootstrap } = input
+  if (settleAt === undefined || settleAt <= now) return []
+  const have = machinesPresent(input)
+  const message =
+    bootstrap.mode === 'auto'
+      ? `${counted(have, 'machine')} ${are(have)} here. The charter is proposed when no new machine has appeared for a while.`
+      : `${counted(have, 'machine')} ${are(have)} here. Voting is held back by \`bootstrap: delay\`.`
+  return [waitFor('settle time', message, { have, need: machinesNeeded(input), retryAt: settleAt })]
+}
+
+function living(input: StatusInput): readonly NodeId[] {
+  const { bootstrap, self } = input
+  return input.view.members
+    .filter(
+      ({ record, liveness }) =>
+        (liveness === 'alive' || record.nodeId === self) &&
+        record.facts.durable &&
+        (bootstrap.mode !== 'voters' || bootstrap.voters.includes(record.nodeId)),
+    )
+    .map(({ record }) => record.nodeId)
+}

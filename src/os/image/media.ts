@@ -1,0 +1,90 @@
+import { closeSync, existsSync, openSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { readIsoFiles } from '../model/iso9660.ts'
+import { imageFiles } from '../model/layout.ts'
+import { MusterError } from '../../errors/index.ts'
+import { readAt } from '../../system/read-at.ts'
+
+/** The files of an image, on an ISO or in a directory. */
+export interface InstallMedia {
+  readonly path: string
+  readonly form: 'iso' | 'directory'
+  /** Size of each file and its offset on the ISO, by its name below `muster/`. */
+  readonly files: ReadonlyMap<string, { readonly bytes: number; readonly offset: number }>
+  /** Reads a file, but at most its first `most` bytes. */
+  readonly read: (name: string, most?: number) => Buffer
+}
+
+/** Opens an ISO or a directory with an image's files. Throws ERR_IMAGE_UNKNOWN when it is neither. */
+export function openMedia(path: string): InstallMedia {
+  if (!existsSync(path)) throw unknown(path, 'there is no such file')
+  return statSync(path).isDirectory() ? openDirectory(path) : openIso(path)
+}
+
+function openIso(path: string): InstallMedia {
+  const found = withFile(path, (descriptor) =>
+    readIsoFiles((offset, bytes) => readAt(descriptor, offset, bytes)),
+  )
+  if (found === undefined) throw unknown(path, 'it has no ISO 9660 file system that can be read')
+  const prefix = `${imageFiles.directory}/`
+  const files = new Map(
+    found
+      .filter((file) => file.path.startsWith(prefix))
+      .map((file) => [file.path.slice(prefix.length), file]),
+  )
+  const medium: InstallMedia = {
+    path,
+    form: 'iso',
+    files,
+    read: (name, most = Number.MAX_SAFE_INTEGER) => {
+      const { offset, bytes } = fileOf(medium, name)
+      const content = withFile(path, (descriptor) => readAt(descriptor, offset, Math.min(bytes, most)))
+      if (content === undefined) throw unknown(path, `${name} is cut`)
+      return content
+    },
+  }
+  return checked(medium)
+}
+
+function openDirectory(path: string): InstallMedia {
+  const names = Object.values(imageFiles).filter((name) => existsSync(join(path, name)))
+  const medium: InstallMedia = {
+    path,
+    form: 'directory',
+    files: new Map(names.map((name) => [name, { bytes: statSync(join(path, name)).size, offset: 0 }])),
+    read: (name, most = Number.MAX_SAFE_INTEGER) => {
+      const { bytes } = fileOf(medium, name)
+      if (bytes <= most) return readFileSync(join(path, name))
+      return withFile(join(path, name), (descriptor) => readAt(descriptor, 0, most)) ?? Buffer.alloc(0)
+    },
+  }
+  return checked(medium)
+}
+
+/** Size and place of a file. Throws ERR_IMAGE_UNKNOWN where the medium has no such file. */
+export function fileOf(
+  medium: InstallMedia,
+  name: string,
+): { readonly bytes: number; readonly offset: number } {
+  const file = medium.files.get(name)
+  if (file === undefined) throw unknown(medium.path, `it has no ${name}`)
+  return file
+}
+
+function checked(medium: InstallMedia): InstallMedia {
+  fileOf(medium, imageFiles.manifest)
+  return medium
+}
+
+function withFile<T>(path: string, work: (descriptor: number) => T): T {
+  const descriptor = openSync(path, 'r')
+  try {
+    return work(descriptor)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+function unknown(path: string, detail: string): MusterError {
+  return new MusterError('ERR_IMAGE_UNKNOWN', { path, detail })
+}

@@ -1,0 +1,76 @@
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Hash } from '../../core/model/ids.ts'
+import { isMissing, namesIn, writeDurably } from '../../system/files.ts'
+import { idOf } from './offer.ts'
+import type { ChunkList } from './chunk-list.ts'
+import { decodeChunkList } from './chunk-list.ts'
+
+const listEnding = '.list'
+
+/** A directory with the few pieces that are in no slot, and with the lists. Only root reads it: configurations are secret. */
+export class KeptChunks {
+  readonly #directory: string
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** A piece or a list; undefined: it is not here, or damaged. */
+  async read(id: Hash): Promise<Uint8Array | undefined> {
+    return (await this.#readFile(id, id)) ?? this.#readFile(`${id}${listEnding}`, id)
+  }
+
+  async add(id: Hash, bytes: Uint8Array, kind: 'piece' | 'list'): Promise<void> {
+    if ((await this.read(id)) !== undefined) return
+    await writeDurably(join(this.#directory, kind === 'list' ? `${id}${listEnding}` : id), bytes, 0o600)
+  }
+
+  /** File names of the lists. */
+  async listNames(): Promise<readonly string[]> {
+    return (await namesIn(this.#directory)).filter((name) => name.endsWith(listEnding))
+  }
+
+  async lists(): Promise<ReadonlyMap<Hash, ChunkList>> {
+    const found = new Map<Hash, ChunkList>()
+    for (const name of await this.listNames()) {
+      const id = name.slice(0, -listEnding.length)
+      const encoded = await this.#readFile(name, id)
+      const list = encoded && decoded(encoded)
+      if (list !== undefined) found.set(id, list)
+    }
+    return found
+  }
+
+  /** Removes everything but these lists and their pieces. */
+  async keepOnly(ids: readonly Hash[]): Promise<void> {
+    const lists = await this.lists()
+    const kept = new Set(
+      ids.flatMap((id) => [
+        `${id}${listEnding}`,
+        ...(lists.get(id)?.files ?? []).flatMap(({ pieces }) => pieces.map((piece) => piece.id)),
+      ]),
+    )
+    for (const name of await namesIn(this.#directory))
+      if (!kept.has(name)) await rm(join(this.#directory, name), { force: true })
+  }
+
+  async #readFile(name: string, id: Hash): Promise<Uint8Array | undefined> {
+    try {
+      const bytes = await readFile(join(this.#directory, name))
+      return idOf(bytes) === id ? bytes : undefined
+    } catch (error) {
+      if (isMissing(error)) return undefined
+      throw error
+    }
+  }
+}
+
+/** A newer muster, which ran here before, may have kept lists that this one does not know. */
+function decoded(encoded: Uint8Array): ChunkList | undefined {
+  try {
+    return decodeChunkList(encoded)
+  } catch {
+    return undefined
+  }
+}

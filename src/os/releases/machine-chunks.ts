@@ -1,0 +1,123 @@
+import { pipe } from 'it-pipe'
+import type { Hash } from '../../core/model/ids.ts'
+import type { Release } from '../../core/model/rollout.ts'
+import { MusterError } from '../../errors/index.ts'
+import type { DiskRegion, ImageSource } from '../ports.ts'
+import { ahead } from './ahead.ts'
+import { KeptChunks } from './kept-chunks.ts'
+import { collect, idOf, sizesFor } from './offer.ts'
+import type { Chunk, ChunkFile, ChunkList } from './chunk-list.ts'
+import { bytesOfFile, decodeChunkList } from './chunk-list.ts'
+import type { ChunkStore, ChunkStoreInit, ChunkWork } from './chunk-store.ts'
+import { isWritten, WrittenChunks } from './written-chunks.ts'
+
+/** How many pieces are asked for at once: enough to keep a distant machine busy. */
+const fetchesMax = 8
+
+/** The files of a release that are in no slot have a few hundred bytes. `/config` has little room. */
+const keptBytesMax = 2 * 1_024 * 1_024
+
+/** The pieces of an installed machine: those in its slots and boot entries, and the few that it keeps besides. */
+export function createChunkStore(init: ChunkStoreInit): ChunkStore {
+  return new MachinePieces(init)
+}
+
+class MachinePieces implements ChunkStore {
+  readonly #kept: KeptChunks
+  readonly #written: WrittenChunks
+
+  constructor(init: ChunkStoreInit) {
+    this.#kept = new KeptChunks(init.directory)
+    this.#written = new WrittenChunks(init, this.#kept)
+  }
+
+  async read(id: Hash): Promise<Uint8Array | undefined> {
+    return (await this.#kept.read(id)) ?? this.#written.read(id)
+  }
+
+  async open(release: Release, work: ChunkWork): Promise<ImageSource> {
+    const list = await this.#keep(release.pieces, work)
+    // In the same way as the release was cut.
+    await this.#written.cutRunning(sizesFor(release.bytes), work.signal)
+    const fileOf = (name: string): ChunkFile | undefined => list.files.find((file) => file.name === name)
+    const name = `release ${release.version}`
+    const unreadable = (detail: string): MusterError =>
+      new MusterError('ERR_IMAGE_SOURCE', { source: name, detail })
+    const stream = (file: ChunkFile, part?: DiskRegion): AsyncIterable<Uint8Array> =>
+      pipe(
+        partsOf(file, part),
+        ahead(fetchesMax, async ({ piece, from, to }: PiecePart) => {
+          work.signal.throwIfAborted()
+          return (await this.#get(piece.id, work)).subarray(from, to)
+        }),
+      )
+    return {
+      name,
+      async read(wanted, bytesMax) {
+        const file = fileOf(wanted)
+        if (file === undefined) return undefined
+        if (bytesOfFile(file) > bytesMax) throw unreadable(`${wanted} is larger than ${bytesMax} bytes`)
+        return collect(stream(file))
+      },
+      open(wanted, part) {
+        const file = fileOf(wanted)
+        if (file === undefined) throw unreadable(`there is no ${wanted} in it`)
+        return stream(file, part)
+      },
+      close: async () => {},
+    }
+  }
+
+  async keepOnly(lists: readonly Hash[]): Promise<void> {
+    const known = await this.#kept.lists()
+    const running = await this.#written.listOfRunning([...known.values()])
+    const own = [...known].flatMap(([id, list]) => (list === running ? [id] : []))
+    await this.#kept.keepOnly([...lists, ...own])
+  }
+
+  /** Gets and keeps what no slot will hold, and the list last: then everything that it names can be served. */
+  async #keep(id: Hash, work: ChunkWork): Promise<ChunkList> {
+    const encoded = await this.#get(id, work)
+    const list = decodeChunkList(encoded)
+    const files = list.files.filter(({ name }) => !isWritten(name))
+    if (files.reduce((sum, file) => sum + bytesOfFile(file), 0) > keptBytesMax)
+      throw new MusterError('ERR_IMAGE_SOURCE', {
+        source: 'the release',
+        detail: 'its small files are too large',
+      })
+    for (const piece of files.flatMap(({ pieces }) => pieces))
+      await this.#kept.add(piece.id, await this.#get(piece.id, work), 'piece')
+    await this.#kept.add(id, encoded, 'list')
+    return list
+  }
+
+  /** A piece of this machine, or else of another one. */
+  async #get(id: Hash, work: ChunkWork): Promise<Uint8Array> {
+    const own = await this.read(id)
+    if (own !== undefined) return own
+    const fetched = await work.fetch(id)
+    if (idOf(fetched) === id) return fetched
+    throw new MusterError('ERR_IMAGE_DAMAGED', { file: `The piece ${id}`, detail: 'its digest differs' })
+  }
+}
+
+/** What is needed of a piece. */
+interface PiecePart {
+  readonly piece: Chunk
+  readonly from: number
+  readonly to: number
+}
+
+/** The pieces of a part of a file. */
+function partsOf(
+  { pieces }: ChunkFile,
+  part: DiskRegion = { offset: 0, bytes: Number.MAX_SAFE_INTEGER },
+): readonly PiecePart[] {
+  let offset = 0
+  return pieces.flatMap((piece) => {
+    const from = Math.max(0, part.offset - offset)
+    const to = Math.min(piece.bytes, part.offset + part.bytes - offset)
+    offset += piece.bytes
+    return from < to ? [{ piece, from, to }] : []
+  })
+}

@@ -1,0 +1,166 @@
+import { pipe } from 'it-pipe'
+import type { Hash } from '../../core/model/ids.ts'
+import { imageFiles } from '../model/layout.ts'
+import type { SlotName } from '../model/slots.ts'
+import { isInstalledEntry } from '../model/slots.ts'
+import type { DiskRegion } from '../ports.ts'
+import type { ChunkSizes } from './cut.ts'
+import { cut } from './cut.ts'
+import type { KeptChunks } from './kept-chunks.ts'
+import { idOf } from './offer.ts'
+import type { Chunk, ChunkList } from './chunk-list.ts'
+import { bytesOfFile } from './chunk-list.ts'
+import type { ChunkStoreInit } from './chunk-store.ts'
+
+/** What is read at once when a slot is cut. */
+const scanBytes = 1_024 * 1_024
+
+const blockBytes = 4_096
+
+/** Where a piece may lie: in a slot, or in any boot entry. */
+interface Spot extends DiskRegion {
+  readonly slot: SlotName | undefined
+}
+
+interface Index {
+  /** The lists that it follows from. Another process may be getting a release ready meanwhile. */
+  readonly of: string
+  readonly spots: Promise<ReadonlyMap<Hash, readonly Spot[]>>
+}
+
+/** Whether a file of a release is in a slot or in a boot entry as soon as it is installed. */
+export function isWritten(name: string): boolean {
+  return name === imageFiles.root || name === imageFiles.installed
+}
+
+/** The pieces in the slots and boot entries of a machine. Lists say where they may lie, and their digests whether they do. */
+export class WrittenChunks {
+  readonly #init: ChunkStoreInit
+  readonly #kept: KeptChunks
+  /** What runs, cut by this machine itself, if no list says what it consists of. */
+  #found: ChunkList | undefined
+  #index: Index | undefined
+
+  constructor(init: ChunkStoreInit, kept: KeptChunks) {
+    this.#init = init
+    this.#kept = kept
+  }
+
+  async read(id: Hash): Promise<Uint8Array | undefined> {
+    for (const spot of (await this.#spots()).get(id) ?? []) {
+      for await (const bytes of this.#readSpot(spot)) if (idOf(bytes) === id) return bytes
+    }
+    return undefined
+  }
+
+  /** The list of the image that runs. Its last piece is of its hash tree, which no other image has. */
+  async listOfRunning(lists: readonly ChunkList[]): Promise<ChunkList | undefined> {
+    const [running] = this.#slots
+    for (const list of lists) {
+      const root = list.files.find(({ name }) => name === imageFiles.root)
+      const last = root?.pieces.at(-1)
+      if (root === undefined || last === undefined) continue
+      const offset = bytesOfFile(root) - last.bytes
+      for await (const bytes of this.#readSpot({ slot: running, offset, bytes: last.bytes }))
+        if (idOf(bytes) === last.id) return list
+    }
+    return undefined
+  }
+
+  /** Cuts what runs, if no list of it was kept. Reads it once. */
+  async cutRunning(sizes: ChunkSizes, signal: AbortSignal): Promise<void> {
+    const lists = [...(await this.#kept.lists()).values()]
+    if (this.#found !== undefined || (await this.listOfRunning(lists)) !== undefined) return
+    const { state, places, disk, entries } = this.#init
+    const entry = state.entries.find(
+      (each) => isInstalledEntry(each) && each.uki!.imageId === state.boot?.imageId,
+    )
+    if (entry === undefined) return
+    const [running] = this.#slots
+    // The hash tree has nothing in common with that of another image.
+    const root = await cutWhole(entry.uki!.blocks * blockBytes, sizes, signal, (offset, bytes) =>
+      disk.read(places[running].offset + offset, bytes),
+    )
+    const present = (await entries.list()).find((file) => file.bytes === entry.bytes)?.name ?? entry.name
+    const installed = await cutWhole(entry.bytes, sizes, signal, (offset, bytes) =>
+      entries.read(present, bytes, offset),
+    )
+    this.#found = {
+      files: [
+        { name: imageFiles.root, pieces: root },
+        { name: imageFiles.installed, pieces: installed },
+      ],
+    }
+    this.#index = undefined
+  }
+
+  /** The slot that runs, and the one that upgrades write. */
+  get #slots(): readonly [SlotName, SlotName] {
+    return this.#init.state.boot?.place === 'b' ? ['b', 'a'] : ['a', 'b']
+  }
+
+  /** What lies there now. An entry may have been renamed or replaced, and of a bad block another machine has a copy. */
+  async *#readSpot({ slot, offset, bytes }: Spot): AsyncGenerator<Uint8Array> {
+    const { disk, entries, places } = this.#init
+    const nothing = (): undefined => undefined
+    if (slot !== undefined) {
+      const found = await disk.read(places[slot].offset + offset, bytes).catch(nothing)
+      if (found !== undefined) yield found
+      return
+    }
+    for (const file of await entries.list()) {
+      if (file.bytes < offset + bytes) continue
+      const found = await entries.read(file.name, bytes, offset).catch(nothing)
+      if (found !== undefined) yield found
+    }
+  }
+
+  async #spots(): Promise<ReadonlyMap<Hash, readonly Spot[]>> {
+    const of = (await this.#kept.listNames()).join(' ')
+    if (this.#index?.of === of) return this.#index.spots
+    const spots = this.#findSpots()
+    this.#index = { of, spots }
+    spots.catch(() => (this.#index = undefined))
+    return spots
+  }
+
+  /** Where pieces may lie: what runs first, since nobody writes there. */
+  async #findSpots(): Promise<ReadonlyMap<Hash, readonly Spot[]>> {
+    const spots = new Map<Hash, Spot[]>()
+    const add = (list: ChunkList, slot: SlotName): void => {
+      for (const { name, pieces } of list.files) {
+        let offset = 0
+        for (const { id, bytes } of isWritten(name) ? pieces : []) {
+          const spot = { slot: name === imageFiles.root ? slot : undefined, offset, bytes }
+          spots.set(id, [...(spots.get(id) ?? []), spot])
+          offset += bytes
+        }
+      }
+    }
+    const [running, other] = this.#slots
+    const lists = [...(await this.#kept.lists()).values()]
+    const known = await this.listOfRunning(lists)
+    const present = known ?? this.#found
+    if (present !== undefined) add(present, running)
+    for (const list of lists) if (list !== known) add(list, other)
+    return spots
+  }
+}
+
+async function cutWhole(
+  fileBytes: number,
+  sizes: ChunkSizes,
+  signal: AbortSignal,
+  read: (offset: number, bytes: number) => Promise<Uint8Array>,
+): Promise<readonly Chunk[]> {
+  const whole = async function* (): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < fileBytes; at += scanBytes) {
+      signal.throwIfAborted()
+      yield await read(at, Math.min(scanBytes, fileBytes - at))
+    }
+  }
+  const pieces: Chunk[] = []
+  for await (const piece of pipe(whole(), cut(sizes)))
+    pieces.push({ id: idOf(piece), bytes: piece.byteLength })
+  return pieces
+}

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Hash, NodeId } from '../core/model/ids.ts'
+import type { ChunkExchange } from '../core/ports.ts'
+
+/** A machine of a case. */
+export interface ChunkMachine {
+  readonly id: NodeId
+  readonly pieces: ChunkExchange
+}
+
+/** Makes the machines of one case. */
+export interface ChunkExchangeHarness {
+  /**
+   * Starts connected machines that serve two others at once, who keep their places for half a second. They wait longer than
+   * that for a piece that is on its way. The last `strangers` of them are not in the plan.
+   */
+  start(machines: number, strangers: number): Promise<readonly ChunkMachine[]>
+}
+
+/** One promise of the port: `for (const c of pieceExchangeSuite) it(c.name, () => c.run(harness))`. */
+export interface ChunkExchangeCase {
+  readonly name: string
+  run(harness: ChunkExchangeHarness): Promise<void>
+}
+
+const content = (text: string): Uint8Array => Buffer.from(text.repeat(10_000))
+const idOf = (bytes: Uint8Array): Hash => createHash('sha256').update(bytes).digest('hex')
+const signal = new AbortController().signal
+
+/** Serves these pieces. */
+function serve({ pieces }: ChunkMachine, ...served: readonly Uint8Array[]): void {
+  const known = new Map(served.map((bytes) => [idOf(bytes), bytes]))
+  pieces.serve(async (piece) => known.get(piece))
+}
+
+function same(answer: Uint8Array | string, expected: Uint8Array): void {
+  assert.ok(typeof answer !== 'string', `it answers ${String(answer)}`)
+  assert.equal(idOf(answer), idOf(expected))
+}
+
+/** Everything that port `ChunkExchange` promises. */
+export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
+  {
+    name: 'hands out the pieces that a machine has, several at once, and says which it does not have',
+    async run(harness) {
+      const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
+      const all = ['one', 'two', 'three', 'four'].map(content)
+      assert.equal(await b.pieces.fetch(a.id, idOf(all[0]!), signal), 'absent')
+      serve(a, ...all)
+      const answers = await Promise.all(all.map((bytes) => b.pieces.fetch(a.id, idOf(bytes), signal)))
+      for (const [index, answer] of answers.entries()) same(answer, all[index]!)
+      assert.equal(await b.pieces.fetch(a.id, idOf(content('five')), signal), 'absent')
+      same(await b.pieces.fetch(a.id, idOf(all[3]!), signal), all[3]!)
+    },
+  },
+  {
+    name: 'waits a moment for a piece that is on its way to the other machine, and not for ever',
+    async run(harness) {
+      const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
+      const [soon, never] = [content('soon'), content('never')]
+      a.pieces.serve(async (piece) => {
+        if (piece === idOf(never)) return new Promise(() => undefined)
+        await pause(100)
+        return soon
+      })
+      same(await b.pieces.fetch(a.id, idOf(soon), signal), soon)
+      assert.equal(await b.pieces.fetch(a.id, idOf(never), signal), 'absent')
+    },
+  },
+  {
+    name: 'gives nothing to a machine that is not in the plan',
+    async run(harness) {
+      const [a, b, stranger] = (await harness.start(3, 1)) as [ChunkMachine, ChunkMachine, ChunkMachine]
+      const secret = content('secret')
+      serve(a, secret)
+      await assert.rejects(stranger.pieces.fetch(a.id, idOf(secret), signal))
+      same(await b.pieces.fetch(a.id, idOf(secret), signal), secret)
+    },
+  },
+  {
+    name: 'takes no other bytes than those that were asked for',
+    async run(harness) {
+      const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
+      a.pieces.serve(async () => content('forged'))
+      await assert.rejects(b.pieces.fetch(a.id, idOf(content('true')), signal))
+      serve(a, content('true'))
+      same(await b.pieces.fetch(a.id, idOf(content('true')), signal), content('true'))
+    },
+  },
+  {
+    name: 'stops waiting when it is told to',
+    async run(harness) {
+      const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
+      a.pieces.serve(() => new Promise(() => undefined))
+      const ending = new AbortController()
+      const fetched = b.pieces.fetch(a.id, idOf(content('a')), ending.signal)
+      ending.abort(new Error('told to'))
+      await assert.rejects(fetched, /told to/)
+      await assert.rejects(b.pieces.fetch(a.id, idOf(content('a')), ending.signal), /told to/)
+      await assert.rejects(b.pieces.fetch('nobody', idOf(content('a')), signal))
+    },
+  },
+  {
+    name: 'serves only some machines at once, and the others later',
+    async run(harness) {
+      const [a, ...others] = (await harness.start(4, 0)) as [ChunkMachine, ...ChunkMachine[]]
+      const bytes = content('wanted')
+      serve(a, bytes)
+      const ask = ({ pieces }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
+        pieces.fetch(a.id, idOf(bytes), signal)
+      const [first, second, third] = others as [ChunkMachine, ChunkMachine, ChunkMachine]
+      same(await ask(first), bytes)
+      same(await ask(second), bytes)
+      assert.equal(await ask(third), 'busy')
+      same(await ask(first), bytes)
+      await pause(700)
+      same(await ask(third), bytes)
+    },
+  },
+]

@@ -1,0 +1,36 @@
+// Proves the promises of port PieceExchange on the fake in one process and on real hosts in a network namespace.
+import { fileURLToPath } from 'node:url'
+import { describe, expect, it } from 'vitest'
+import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
+import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts'
+import { canNetns, createNetLab } from '../../support/netns.ts'
+
+const child = fileURLToPath(new URL('chunks-child.ts', import.meta.url))
+
+describe('the exchange of pieces in memory', () => {
+  it.each(chunkExchangeSuite)('$name', async ({ run }) => {
+    const medium = new MemoryChunks()
+    const start = async (
+      count: number,
+      strangers: number,
+    ): ReturnType<Parameters<typeof run>[0]['start']> => {
+      const ids = Array.from({ length: count }, (_, index) => `machine-${index}`)
+      medium.members = new Set(ids.slice(0, count - strangers))
+      return ids.map((id) => ({ id, pieces: medium.join(id) }))
+    }
+    await expect(run({ start })).resolves.toBeUndefined()
+  })
+})
+
+describe.skipIf(!canNetns)('real hosts (skipped without root and network namespaces)', () => {
+  it('keep every promise', async () => {
+    const lab = await createNetLab('muster-pieces', [{ ipv4: '10.9.0.1/24' }])
+    try {
+      const suite = lab.host(0).node(child)
+      await suite.until('the end of the suite', (line) => (line as { done?: boolean }).done, 60_000)
+      expect(suite.lines.slice(0, -1)).toEqual(chunkExchangeSuite.map(({ name }) => ({ name, failure: '' })))
+    } finally {
+      await lab.close()
+    }
+  }, 90_000)
+})
