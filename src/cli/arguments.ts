@@ -62,12 +62,14 @@ export function findCommand(
     throw usage(`'${first}' is not a command${near}`)
   }
   const typed = words.slice(0, 2).join(' ')
+  const listed = group.filter(({ path, command }) => path === command.path && !command.hidden)
   const verbs = [...new Set(group.map(({ path }) => path[1] ?? ''))]
   const near = didYouMean(
     typed,
     verbs.map((verb) => `${words[0]} ${verb}`),
   )
-  const known = near === '' ? `. \`muster ${words[0]}\` takes: ${verbs.join(', ')}` : near
+  const choices = [...new Set(listed.map(({ path }) => path[1]))].join(', ')
+  const known = near === '' ? `. \`muster ${words[0]}\` takes: ${choices}` : near
   throw usage(`'${typed}' is not a command${known}`)
 }
 

@@ -50,6 +50,8 @@ export interface Command {
   readonly agentFlag?: string
   /** Other names, for example those of Kairos. */
   readonly aliases?: readonly (readonly string[])[]
+  /** Only muster itself calls it. It works and has its own help, but no list of commands shows it. */
+  readonly hidden?: true
   /** Runs the command. Imports heavy modules itself, so that `--help` is fast. */
   readonly run: (invocation: Invocation) => Promise<ExitCode | void>
 }

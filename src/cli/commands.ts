@@ -23,30 +23,45 @@ import { vmMachineCommands } from './commands/vm-machines.ts'
 import { vmCommands } from './commands/vm.ts'
 import { waitCommand } from './commands/wait.ts'
 
-/** Commands that belong together in the overview. */
+/** Commands that belong together in the reference and the manual pages. */
 export interface Section {
   readonly title: string
   readonly commands: readonly Command[]
 }
 
-/** Every command, in the order in which the overview shows them. */
+/** Commands that muster's own units and processes call. */
+const internal: ReadonlySet<string> = new Set([
+  'machine apply',
+  'machine write-release',
+  'console',
+  'lab boot',
+  'vm switch',
+])
+
+function section(title: string, ...members: readonly Command[]): Section {
+  const marked = members.map((command): Command =>
+    internal.has(command.path.join(' ')) ? { ...command, hidden: true } : command,
+  )
+  return { title, commands: marked }
+}
+
+/** Every command, by topic. */
 export const sections: readonly Section[] = [
-  { title: 'Look', commands: [...statusCommands, ...getCommands, waitCommand, kubeconfigCommand] },
-  {
-    title: 'Change the cluster',
-    commands: [...nodeOrderCommands, ...accessCommands, ...specCommands, ...rolloutCommands],
-  },
-  {
-    title: 'Prepare a site',
-    commands: [configInitCommand, ...tokenCommands, ...keyCommands, ...configCommands, ...imageCommands],
-  },
-  { title: 'This machine', commands: [...diskCommands, agentCommand, ...machineCommands, healthCommand] },
-  {
-    title: 'Try it with hosts on this machine',
-    commands: [...labCommands, ...labHostCommands, ...labImageCommands],
-  },
-  { title: 'Try it with emulated machines', commands: [...vmCommands, ...vmMachineCommands] },
-  { title: 'muster itself', commands: aboutCommands },
+  section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
+  section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeOrderCommands),
+  section('Control access', ...accessCommands),
+  section(
+    'Set up a site',
+    configInitCommand,
+    ...tokenCommands,
+    ...keyCommands,
+    ...configCommands,
+    ...imageCommands,
+  ),
+  section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
+  section('Run a lab on this computer', ...labCommands, ...labHostCommands, ...labImageCommands),
+  section('Run a lab of virtual machines', ...vmCommands, ...vmMachineCommands),
+  section('Other commands', ...aboutCommands),
 ]
 
 export const commands: readonly Command[] = sections.flatMap((section) => section.commands)

@@ -4,7 +4,7 @@ import { type Command, hostFlag } from './command.ts'
 // Completion scripts, generated from the table of commands. Only for names of nodes and hosts do they ask muster.
 
 /** For a placeholder in the table of commands: the command whose first column has the names. */
-const listings: Readonly<Record<string, string>> = { NODE: 'get members', HOST: 'lab status' }
+const listings: Readonly<Record<string, string>> = { NODE: 'get nodes', HOST: 'lab status' }
 
 /** What can be completed at one place of the command line. */
 interface Place {
@@ -32,7 +32,7 @@ export function placesOf(commands: readonly Command[]): readonly Place[] {
     if (!candidates.has(candidate) || summary !== '') candidates.set(candidate, summary)
     places.set(words, candidates)
   }
-  for (const command of commands) {
+  for (const command of commands.filter(({ hidden }) => !hidden)) {
     for (const path of [command.path, ...(command.aliases ?? [])]) {
       for (const [index, word] of path.entries()) {
         add(path.slice(0, index).join(' '), word, index === path.length - 1 ? command.summary : '')

@@ -6,22 +6,70 @@ import { folded } from '../terminal/table.ts'
 /** Longest call that has its summary on the same line. */
 const callColumns = 30
 
-/** The overview: every command in one line, or those that begin with the words of `group`. */
-export function overview(sections: readonly Section[], group: readonly string[] = []): string {
-  const shown = sections
-    .map(({ title, commands }) => ({
-      title,
-      commands: commands.filter(({ path }) => group.every((word, index) => path[index] === word)),
-    }))
-    .filter(({ commands }) => commands.length > 0)
-  const intro =
-    group.length > 0 ? '' : 'muster turns identical machines that share one token into one k3s cluster.\n\n'
-  return `${intro}Usage: muster COMMAND [FLAGS]
+/** The top-level help: the first word of every command, on one screen of 80 by 50. */
+const topLevel = `muster turns machines that share one token into one k3s cluster.
 
-${shown.map(({ title, commands }) => `${title}:\n${linesOf(commands)}`).join('\n')}
-\`muster COMMAND --help\` explains a command, with examples.
-\`--host admin@ADDRESS\` runs it for another machine, through ssh. Orders are signed here: no key leaves this computer.
-Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration.
+Usage: muster COMMAND [FLAGS]
+
+Inspect the cluster:
+  status        Show this node's state and what it is waiting for
+  why           Explain what blocks this node, and what to do about it
+  get           List nodes, peers, conditions or addresses, or show the plan
+  plan, role    Show which node has which role, and why
+  wait          Wait until this node reaches a state
+  kubeconfig    Print the admin kubeconfig
+
+Change the cluster:
+  upgrade       Roll out a new image to every node, or upgrade this machine
+  rollout       Show, pause, resume or abort a rollout
+  spec          Show or change the cluster-wide settings
+  leave         Drain this node and remove it from the cluster
+  remove        Remove a dead node
+  start         Bootstrap the cluster without nodes that are missing
+  identity      Release this node from quarantine
+
+Control access:
+  access        Show the admission policy, pending nodes and bans
+  admit         Admit pending nodes
+  ban, unblock  Ban nodes permanently; unblock their addresses
+  admission     Set the admission policy
+  voucher       Create a voucher that lets machines join unattended
+  operator      Add or remove an operator key
+
+Set up a site:
+  config        Create, validate, show or roll out the configuration
+  token         Create, inspect, show or rotate the network token
+  key           Create operator keys and change their passphrases
+  image         Build or inspect the OS image and its ISO
+  lab           Try muster: run a cluster in namespaces on this computer
+  vm            Try the OS: run a cluster of virtual machines
+
+Manage this machine:
+  install       Install the OS to a disk
+  slots         List the installed images
+  rollback      Go back to the previous image
+  reset         Delete data, the identity or the whole installation
+  health        Check whether this boot is healthy
+  machine       Show how this machine booted
+  agent         Run the agent in the foreground
+
+Other commands: version, completion.
+Run \`muster COMMAND --help\` for subcommands, flags and examples.
+Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
+Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.
+`
+
+/** The top-level help, or the list of the commands that begin with the words of `group`. */
+export function overview(sections: readonly Section[], group: readonly string[] = []): string {
+  if (group.length === 0) return topLevel
+  const listed = sections
+    .flatMap(({ commands }) => commands)
+    .filter(({ path, hidden }) => !hidden && group.every((word, index) => path[index] === word))
+  return `Usage: muster COMMAND [FLAGS]
+
+Commands:
+${linesOf(listed)}
+Run \`muster ${group.join(' ')} COMMAND --help\` for flags and examples.
 `
 }
 
@@ -57,7 +105,7 @@ export function commandHelp(command: Command): string {
     ...(command.description === undefined ? [] : ['', command.description]),
     '',
     `Usage: muster ${[...command.path, '[FLAGS]', ...wordsOf(command)].join(' ')}`,
-    ...(aliases.length === 0 ? [] : [`Also:  ${aliases.join(', ')}`]),
+    ...(aliases.length === 0 ? [] : [`Alias: ${aliases.join(', ')}`]),
     '',
     'Flags:',
     ...flags.map(([spelling, summary]) => `  ${spelling.padEnd(width)}  ${summary}`),

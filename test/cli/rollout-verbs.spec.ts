@@ -43,7 +43,7 @@ describe('the status', () => {
 Pace: up to 2 workers at once.
 Before each restart: k3s kubectl get nodes
 
-MACHINE   ROLE            IMAGE   WAITS FOR
+MACHINE   ROLE            IMAGE   STATUS
 h2        control-plane   0.2.0   its restart
 h3        control-plane   0.2.0   its turn: it has everything
 h4        worker          0.2.0   the rest of it: 40 %

@@ -39,10 +39,13 @@ function getCommand(
 }
 
 export const getCommands: readonly Command[] = [
-  getCommand('members', 'List the machines of the network that this node knows', async (invocation) => {
-    const list = await ask<MemberList>(invocation, '/v1/members')
-    await printList(invocation.terminal, formatOf(invocation), list, memberColumns(list.now))
-  }),
+  {
+    aliases: [['get', 'members']],
+    ...getCommand('nodes', 'List the nodes, with their state and role', async (invocation) => {
+      const list = await ask<MemberList>(invocation, '/v1/members')
+      await printList(invocation.terminal, formatOf(invocation), list, memberColumns(list.now))
+    }),
+  },
   getCommand('plan', 'Show the plan that the voters agreed on', async (invocation) => {
     const plan = await ask<PlanResource>(invocation, '/v1/plan')
     await printResource(invocation.terminal, formatOf(invocation), plan, (view) => planText(plan, view))

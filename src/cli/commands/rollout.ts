@@ -13,52 +13,57 @@ function run(name: keyof typeof changes): (invocation: Invocation) => Promise<Ex
   }
 }
 
-/** Commands for what was ordered for all machines: an image (`upgrade --site`), or a configuration. */
+/** Commands for the rollout of an image (`upgrade --site`) or a configuration (`config apply`). */
 export const rolloutCommands: readonly Command[] = [
   {
-    path: ['upgrade', 'status'],
+    path: ['rollout', 'status'],
+    aliases: [['upgrade', 'status']],
     subject: 'agent',
-    summary: 'Show what is rolled out, what each machine has, and what it waits for',
-    description: `With --watch, it ends when the roll-out does: with exit code 0 if every machine that is on has what was ordered, 1 if
-somebody has to do something, and 3 after --timeout.`,
+    summary: 'Show the progress of the rollout on every node',
+    description: `With --watch, waits until the rollout ends. The exit code is then 0 if every online node is up to date, 1 if the
+rollout needs your attention, and 3 after --timeout.`,
     flags: {
-      watch: { type: 'boolean', short: 'w', summary: 'show every change until the roll-out has ended' },
+      watch: { type: 'boolean', short: 'w', summary: 'follow the rollout until it ends' },
       ...timeoutFlag,
       ...outputFlag,
       ...agentFlags,
     },
-    examples: ['muster upgrade status', 'muster upgrade status --watch'],
+    examples: ['muster rollout status', 'muster rollout status --watch'],
     run: run('showRollout'),
   },
   {
-    path: ['upgrade', 'pause'],
+    path: ['rollout', 'pause'],
+    aliases: [['upgrade', 'pause']],
     subject: 'agent',
-    summary: 'Let no other machine restart for the roll-out until it is resumed',
-    description: 'A machine that restarts just now goes on, and the others go on getting what is rolled out.',
+    summary: 'Pause the rollout',
+    description:
+      'No further node reboots. A node that is already rebooting finishes its upgrade, and downloads continue.',
     flags: orderFlags,
-    examples: ['muster upgrade pause --key muster-operator.key'],
+    examples: ['muster rollout pause --key muster-operator.key'],
     run: run('pauseRollout'),
   },
   {
-    path: ['upgrade', 'resume'],
+    path: ['rollout', 'resume'],
+    aliases: [['upgrade', 'resume']],
     subject: 'agent',
-    summary: 'Go on with a roll-out that is paused or halted',
-    description: `A machine that failed may try again, unless it is left out. The other flags change the pace; what they do not name
-stays as it was ordered.`,
+    summary: 'Resume a paused or halted rollout',
+    description: `A node that failed retries, unless you skip it with --without. The other flags change the rollout strategy; settings
+that you do not give keep their values.`,
     flags: { ...withoutFlag, ...paceFlags, ...orderFlags },
     examples: [
-      'muster upgrade resume --key muster-operator.key',
-      'muster upgrade resume --without edge-3 --key muster-operator.key',
+      'muster rollout resume --key muster-operator.key',
+      'muster rollout resume --without edge-3 --key muster-operator.key',
     ],
     run: run('resumeRollout'),
   },
   {
-    path: ['upgrade', 'abort'],
+    path: ['rollout', 'abort'],
+    aliases: [['upgrade', 'abort']],
     subject: 'agent',
-    summary: 'End a roll-out: each machine stays with what it runs',
-    description: 'A machine that restarts just now still tries what is rolled out. Nobody goes back.',
+    summary: 'Abort the rollout; every node keeps what it runs',
+    description: 'A node that is already rebooting finishes its upgrade. No node is rolled back.',
     flags: orderFlags,
-    examples: ['muster upgrade abort --key muster-operator.key'],
+    examples: ['muster rollout abort --key muster-operator.key'],
     run: run('abortRollout'),
   },
 ]

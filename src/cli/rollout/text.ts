@@ -15,7 +15,7 @@ const columns: readonly Column<RolloutItem>[] = [
   { title: 'MUSTER', of: ({ version }) => version, wide: true },
   { title: 'ID', of: ({ system }) => system?.imageId ?? '', wide: true },
   { title: 'CONFIGURATION', of: ({ system }) => system?.configId ?? '', wide: true },
-  { title: 'WAITS FOR', of: awaitedBy },
+  { title: 'STATUS', of: awaitedBy },
 ]
 
 /** What a roll-out does or waits for, in one line. */
