@@ -13,9 +13,9 @@ import { isOnTrial } from '../os/install/running.ts'
 import { writeApart } from '../os/install/write-apart.ts'
 import type { HealthBaseline } from '../os/model/records.ts'
 import { thisProgram } from '../system/this-program.ts'
-import type { InstallerComponents } from './installer.ts'
-import { createInstaller } from './installer.ts'
-import { digestOf, siteConfigOfMachine } from './site-config.ts'
+import type { InstallerComponents } from '../os/ports.ts'
+import { createInstaller } from '../os/wiring/installer.ts'
+import { digestOf, siteConfigOfMachine } from '../site-config/site-config.ts'
 
 /** What `createInstallations` needs. */
 export interface InstallationsInit {

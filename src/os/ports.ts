@@ -1,7 +1,10 @@
 // The ports of the operating system: disks, boot entries, images and the firmware. DiskTarget and BootEntries each have
 // an acceptance suite in src/testing, which the real adapter and the fake both pass.
 
+import type { RunProgram } from '../core/ports.ts'
+import type { DiskFacts } from './model/disk-choice.ts'
 import type { LoaderChoice, LoaderSettings } from './model/loader-settings.ts'
+import type { VerifySignature } from './model/manifest.ts'
 
 /** A part of a disk or a file, in bytes. */
 export interface DiskRegion {
@@ -138,4 +141,27 @@ export interface LoaderMemory {
   read(): Promise<LoaderSettings>
   /** Removes a variable, or gives the loader's file its first text. */
   forget(setting: LoaderChoice['setting']): Promise<void>
+}
+
+/** All ports that are needed to install, upgrade and inspect images. `wiring/installer.ts` creates the real ones. */
+export interface InstallerComponents {
+  readonly run: RunProgram
+  readonly fileSystems: FileSystemImages
+  readonly firmware: Firmware
+  /** Facts of every disk. `hasInstallation` is always false here, because the content has not been inspected yet. */
+  readDisks(): Promise<readonly DiskFacts[]>
+  /** Throws ERR_DISK, ERR_DISK_BUSY. */
+  openDisk(path: string, mode: DiskMode): Promise<DiskTarget>
+  /** Reads a file from muster install media; undefined if there is none, or if it is larger than `bytesMax`. */
+  readMedium(path: string, name: string, bytesMax: number): Uint8Array | undefined
+  openSource(reference: string): Promise<ImageSource>
+  readKeys(paths: readonly string[]): Promise<VerifySignature>
+  /** Like `readKeys`, for PEM keys that are already in memory. */
+  trustKeys(keys: readonly string[]): VerifySignature
+  openEntries(directory: string): BootEntries
+  openText(path: string): TextFile
+  /** `variables`: where efivarfs is mounted; `file`: the loader's own. */
+  openLoader(places: { readonly variables: string; readonly file: string }): LoaderMemory
+  /** Takes a lock that ends with this process at the latest, or returns the process that has it (0: unknown). */
+  lock(path: string): Promise<{ release(): Promise<void> } | { readonly heldBy: number }>
 }

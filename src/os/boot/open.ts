@@ -1,4 +1,4 @@
-import { fetchBytes, runProgram } from '../../components/machine.ts'
+import { fetchBytes, runProgram } from '../wiring/boot.ts'
 import type { Machine } from './machine.ts'
 
 /** The machine below a root, with real programs and the real network. */

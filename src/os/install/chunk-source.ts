@@ -1,4 +1,4 @@
-import type { InstallerComponents } from '../../components/installer.ts'
+import type { InstallerComponents } from '../ports.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
 import type { OpenedMachine } from './machine-facts.ts'

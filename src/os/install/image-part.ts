@@ -1,4 +1,4 @@
-import type { InstallerComponents } from '../../components/installer.ts'
+import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import { progressOf } from '../model/slots.ts'

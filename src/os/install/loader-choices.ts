@@ -1,9 +1,8 @@
 import { join } from 'node:path'
-import type { InstallerComponents } from '../../components/installer.ts'
 import { errorText } from '../../errors/index.ts'
 import { espPaths, systemPaths } from '../model/layout.ts'
 import { loaderChoices, menuSeconds } from '../model/loader-settings.ts'
-import type { LoaderMemory } from '../ports.ts'
+import type { InstallerComponents, LoaderMemory } from '../ports.ts'
 import { recordsOfMachine } from './machine-facts.ts'
 import { readMount } from './mounted.ts'
 

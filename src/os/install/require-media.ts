@@ -1,4 +1,4 @@
-import type { InstallerComponents } from '../../components/installer.ts'
+import type { InstallerComponents } from '../ports.ts'
 import { readConfig } from '../../config/index.ts'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { manifestBytesMax, parseManifest } from '../model/manifest.ts'

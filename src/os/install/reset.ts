@@ -1,6 +1,6 @@
 import { chmod, mkdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { InstallerComponents } from '../../components/installer.ts'
+import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'

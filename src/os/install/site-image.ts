@@ -1,4 +1,4 @@
-import { createInstaller } from '../../components/installer.ts'
+import { createInstaller } from '../wiring/installer.ts'
 import { MusterError } from '../../errors/index.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { Architecture } from '../model/manifest.ts'

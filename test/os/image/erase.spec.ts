@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createInstaller } from '../../../src/components/installer.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
 
 const mebibyte = 1_048_576

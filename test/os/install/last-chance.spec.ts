@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createInstaller } from '../../../src/components/installer.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import type { ImageRecords } from '../../../src/os/model/records.ts'
 import {
   encodeRecords,

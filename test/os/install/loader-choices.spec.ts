@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { createInstaller } from '../../../src/components/installer.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { forgetLoaderChoices } from '../../../src/os/install/loader-choices.ts'
 import { beginBoot } from '../../../src/os/install/running.ts'
 import { encodeRecords, noRecords, withBlessing } from '../../../src/os/model/records.ts'

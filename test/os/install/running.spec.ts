@@ -17,8 +17,8 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { InstallerComponents } from '../../../src/components/installer.ts'
-import { createInstaller } from '../../../src/components/installer.ts'
+import type { InstallerComponents } from '../../../src/os/ports.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import {
   encodeRecords,
   noRecords,
@@ -319,7 +319,7 @@ describe('a running machine', () => {
         const persist = JSON.stringify(join(root, 'persist'))
         const script = `
           import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-          import { createInstaller } from ${source('components/installer.ts')}
+          import { createInstaller } from ${source('os/wiring/installer.ts')}
           import { carryOutReset } from ${source('os/install/reset.ts')}
           cpSync(${persist} + '.full', ${persist}, { recursive: true })
           const layers = ${persist} + '/var/lib/rancher/k3s/agent/containerd'

@@ -1,4 +1,4 @@
-import type { InstallerComponents } from '../../../../src/components/installer.ts'
+import type { InstallerComponents } from '../../../../src/os/ports.ts'
 import type { DiskFacts } from '../../../../src/os/model/disk-choice.ts'
 import { decodeGpt, isProtectiveMbr, tableRegions } from '../../../../src/os/model/gpt.ts'
 import type { CloudConfigFile } from '../../../../src/os/install/install-image.ts'

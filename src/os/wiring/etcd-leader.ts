@@ -1,5 +1,5 @@
-import { EtcdGateway } from '../adapters/k3s/etcd-gateway.ts'
-import { layoutUnder } from '../adapters/k3s/layout.ts'
+import { EtcdGateway } from '../../adapters/k3s/etcd-gateway.ts'
+import { layoutUnder } from '../../adapters/k3s/layout.ts'
 
 /** Makes another server the leader of etcd, if this machine is the leader. Never throws. */
 export function handOverEtcdLead(root: string): Promise<void> {

@@ -1,0 +1,82 @@
+import { createHash } from 'node:crypto'
+import { siteText } from '../config/index.ts'
+import { CodecError } from '../core/model/codec.ts'
+import type { Hash } from '../core/model/ids.ts'
+import type { Release } from '../core/model/rollout.ts'
+import type { PrepareWork } from '../core/ports.ts'
+import { MusterError } from '../errors/index.ts'
+import { mediaConfigBytes } from '../os/model/layout.ts'
+import { decodeChunkList, encodeChunkList } from '../os/releases/chunk-list.ts'
+import type { SiteConfig } from './site-config.ts'
+
+// A configuration as it travels from machine to machine: one piece, and the list that names it.
+
+const fileName = 'site.yaml'
+
+/** Largest one, in bytes: a medium must hold it as well, for machines that join later. */
+export const configBytesMax: number = mediaConfigBytes
+
+/** A configuration as a release, and all of its pieces. */
+export interface ConfigRelease {
+  readonly release: Release
+  readonly pieces: ReadonlyMap<Hash, Uint8Array>
+}
+
+/** @param version for people: when it was ordered */
+export function configRelease(text: string, version: string): ConfigRelease {
+  const content = Buffer.from(siteText(text))
+  const id = digest(content)
+  const list = encodeChunkList({
+    files: [{ name: fileName, pieces: [{ id, bytes: content.length }] }],
+  })
+  const pieces = digest(list)
+  return {
+    release: { id, version, pieces, bytes: content.length, k3sVersion: '' },
+    pieces: new Map([
+      [pieces, list],
+      [id, content],
+    ]),
+  }
+}
+
+/** Gets a configuration from others, and keeps it for a later start of this machine. Throws ERR_CONFIG_RELEASE. */
+export async function receiveConfig(
+  site: Pick<SiteConfig, 'prepare'>,
+  release: Release,
+  { fetch, onProgress }: Pick<PrepareWork, 'fetch' | 'onProgress'>,
+): Promise<void> {
+  if (release.bytes > configBytesMax) throw unusable(`it has more than ${configBytesMax} bytes`)
+  const { id } = onlyPiece(await fetch(release.pieces))
+  await site.prepare(release, await fetch(id))
+  onProgress(1)
+}
+
+/** A piece of a configuration that this machine can hand on; undefined: it is of none. */
+export async function readConfigChunk(
+  site: Pick<SiteConfig, 'texts'>,
+  piece: Hash,
+): Promise<Uint8Array | undefined> {
+  for (const text of await site.texts()) {
+    const found = configRelease(text, '').pieces.get(piece)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+function onlyPiece(list: Uint8Array): { readonly id: Hash } {
+  try {
+    const [piece, ...others] = decodeChunkList(list).files.flatMap(({ pieces }) => pieces)
+    if (piece !== undefined && others.length === 0) return piece
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+  }
+  throw unusable('it is not one file')
+}
+
+function unusable(detail: string): MusterError {
+  return new MusterError('ERR_CONFIG_RELEASE', { detail })
+}
+
+function digest(bytes: Uint8Array): Hash {
+  return createHash('sha256').update(bytes).digest('hex')
+}

@@ -1,0 +1,331 @@
+import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import type { ConfigSource, Diagnostic } from '../config/index.ts'
+import {
+  isSameForMember,
+  machineKeysChanged,
+  readConfig,
+  siteFileOf,
+  siteText,
+  withSiteFile,
+} from '../config/index.ts'
+import type { Hash } from '../core/model/ids.ts'
+import type { Release } from '../core/model/rollout.ts'
+import type { Installed } from '../core/ports.ts'
+import { keysOf } from '../core/token/key-schedule.ts'
+import { parseToken } from '../core/token/text.ts'
+import type { NetworkToken } from '../core/token/token.ts'
+import { MusterError } from '../errors/index.ts'
+import { isCode, isMissing, namesIn } from '../system/files.ts'
+import { createTextFile } from '../os/disk/text-file.ts'
+import type { ConfigCandidate, ConfigRecords } from '../os/model/config-trial.ts'
+import {
+  beginConfigStart,
+  encodeConfigRecords,
+  parseConfigRecords,
+  withCandidate,
+  withConfigFault,
+  withConfigProven,
+  withConfigRefused,
+  withConfigTrial,
+  withConfigUnjudged,
+  withConfigUp,
+  withoutConfigTrial,
+} from '../os/model/config-trial.ts'
+import { configPaths, systemPaths } from '../os/model/layout.ts'
+import type { HealthBaseline } from '../os/model/records.ts'
+import type { TextFile } from '../os/ports.ts'
+import { savedText } from '../system/saved-text.ts'
+import { tokenPrimitives } from '../adapters/crypto.ts'
+
+/** Where a machine keeps its configuration, and what becomes of one that an order brings. */
+export interface SiteConfigPlaces {
+  /** The files of the machine's own configuration, those that count later behind the others. */
+  readonly sources: () => Promise<readonly ConfigSource[]>
+  /** Path of the site's file where none of them is it. */
+  readonly path: string
+  readonly open: (path: string) => TextFile
+  readonly records: TextFile
+  /** Id of the configuration that is on trial since the last start. Ends with a restart of the machine. */
+  readonly mark: TextFile
+  /** Whether the files are for a machine that applies all of a configuration, or for an agent alone. */
+  readonly reader: 'machine' | 'agent'
+}
+
+/** What a start is to use in place of the site's file. */
+export interface TriedConfig {
+  readonly path: string
+  readonly text: string
+}
+
+/** How the health check of a start ended. */
+export interface TrialEnd {
+  readonly end: 'good' | 'bad' | 'open'
+  /** What was awaited. */
+  readonly awaited: string
+}
+
+/**
+ * The configuration of the site on this machine: what an order replaces. A new one is used by the next start, on trial,
+ * and takes the place of the file when it has proved itself (`src/os/model/config-trial.ts`).
+ */
+export class SiteConfig {
+  readonly #places: SiteConfigPlaces
+
+  constructor(places: SiteConfigPlaces) {
+    this.#places = places
+  }
+
+  /** The site's file as it counts without a trial; undefined: none of the files is it. */
+  async own(): Promise<ConfigSource | undefined> {
+    const sources = await this.#places.sources()
+    return siteFileOf(sources) ?? sources.find(({ path }) => path === this.#places.path)
+  }
+
+  /** The token in the file that a rollout has last replaced, if it is of this network. */
+  async previousToken(networkId: Hash): Promise<NetworkToken | undefined> {
+    const own = await this.own()
+    const text = own && (await this.#places.open(`${own.path}.former`).load())
+    const token = text === undefined ? undefined : tokenIn(text)
+    return token && keysOf(token, tokenPrimitives).networkId === networkId ? token : undefined
+  }
+
+  async records(): Promise<ConfigRecords> {
+    return parseConfigRecords(await this.#places.records.load())
+  }
+
+  /** Whether the next start tries another configuration, or the present one does: then the machine may go back by itself. */
+  async isOnTrial(): Promise<boolean> {
+    const { candidate } = await this.records()
+    return candidate !== null && candidate.trial !== null
+  }
+
+  /** How far this machine is with a configuration. */
+  async look({ id, version }: Pick<Release, 'id' | 'version'>): Promise<Installed> {
+    const { candidate, present, refused } = await this.records()
+    if (refused?.id === id && refused.version === version) return { state: 'refused', detail: refused.reason }
+    if (candidate?.id === id) {
+      const isTried = candidate.trial !== null && (await this.#places.mark.load())?.trim() === id
+      return { state: isTried ? 'trial' : 'ready', detail: '' }
+    }
+    if (present === id) return { state: 'done', detail: '' }
+    const own = await this.own()
+    return { state: own !== undefined && digestOf(own.text) === id ? 'done' : 'getting', detail: '' }
+  }
+
+  /** The texts that this machine can hand on: of the one that lies ready or is on trial, and of its own. */
+  async texts(): Promise<readonly string[]> {
+    const { candidate } = await this.records()
+    const own = await this.own()
+    return [
+      ...(candidate === null ? [] : [candidate.text]),
+      ...(own === undefined ? [] : [siteText(own.text)]),
+    ]
+  }
+
+  /**
+   * Checks a configuration together with the files that are of this machine alone, and keeps it for a later start. One that
+   * changes nothing here takes the place of the file at once. Throws ERR_CONFIG_RELEASE, ERR_RELEASE_NOT_READY.
+   */
+  async prepare({ id, version }: Pick<Release, 'id' | 'version'>, bytes: Uint8Array): Promise<void> {
+    const text = Buffer.from(bytes).toString('utf8')
+    if (digestOf(text) !== id) throw refused('it is not the one that was ordered')
+    const { candidate } = await this.records()
+    if (candidate !== null && candidate.trial !== null) {
+      if (candidate.id === id) return
+      const detail = 'another configuration is on trial there until its health is checked'
+      throw new MusterError('ERR_RELEASE_NOT_READY', { detail })
+    }
+    const isSame = await this.#check(text)
+    if (isSame) await this.#replaceOwn(text)
+    await this.#change((records) => {
+      const ready = withCandidate(records, { id, version, text })
+      return isSame ? withConfigProven(ready, id) : ready
+    })
+  }
+
+  /** The next start tries the configuration that lies ready, if it runs this image. */
+  async tryNext(imageId: string, baseline: HealthBaseline | null): Promise<void> {
+    await this.#change((records) => withConfigTrial(records, { imageId, baseline }))
+  }
+
+  /** No start tries it any more until somebody says so again. */
+  async withdraw(): Promise<void> {
+    await this.#change(withoutConfigTrial)
+  }
+
+  /**
+   * Call this at the beginning of a start, before any file of the configuration is read. Returns what to use in place of
+   * the site's file. The start is counted before that; if it cannot be, the former configuration counts.
+   */
+  async begin(imageId: string): Promise<{ readonly tried?: TriedConfig; readonly note: string }> {
+    const records = await this.records()
+    const { candidate } = records
+    if (candidate?.trial === null || candidate === null) return { note: '' }
+    const own = await this.own()
+    const path = own?.path ?? this.#places.path
+    // The program that applies it was ended, and runs again.
+    if (candidate.trial.starts > 0 && (await this.#places.mark.load())?.trim() === candidate.id)
+      return { tried: { path, text: candidate.text }, note: '' }
+    const start = beginConfigStart(records, imageId, own && siteText(own.text))
+    await this.#places.records.save(encodeConfigRecords(start.records))
+    if (start.tried === undefined) return { note: start.note }
+    await this.#places.mark.save(`${candidate.id}\n`)
+    return { tried: { path, text: candidate.text }, note: start.note }
+  }
+
+  /** The configuration that this start tries; undefined: none. */
+  async tried(): Promise<ConfigCandidate | undefined> {
+    const { candidate } = await this.records()
+    const isTried = candidate?.trial && (await this.#places.mark.load())?.trim() === candidate.id
+    return isTried === true ? candidate : undefined
+  }
+
+  /** The present start has come as far as its health check. */
+  async cameUp(): Promise<void> {
+    await this.#change(withConfigUp)
+  }
+
+  /** Ends the trial of this start, or leaves it to the next one. */
+  async conclude({ end, awaited }: TrialEnd): Promise<void> {
+    const candidate = await this.tried()
+    if (candidate === undefined) return
+    if (end === 'bad') return this.#change((records) => withConfigFault(records, awaited))
+    if (end === 'open') return this.#change(withConfigUnjudged)
+    await this.#replaceOwn(candidate.text)
+    await this.#change((records) => withConfigProven(records, candidate.id))
+  }
+
+  /** This machine cannot use the configuration on trial: the former one counts at once. */
+  async refuse(reason: string): Promise<void> {
+    await this.#change((records) => withConfigRefused(records, reason))
+  }
+
+  async #change(change: (records: ConfigRecords) => ConfigRecords): Promise<void> {
+    const before = await this.records()
+    const after = change(before)
+    if (after !== before) await this.#places.records.save(encodeConfigRecords(after))
+  }
+
+  async #replaceOwn(text: string): Promise<void> {
+    const own = await this.own()
+    const path = own?.path ?? this.#places.path
+    // It may have been changed by hand on this machine.
+    if (own !== undefined && siteText(own.text) !== text)
+      await this.#places.open(`${path}.former`).save(own.text)
+    await this.#places.open(path).save(text)
+  }
+
+  /** Refuses what would take this machine out of its cluster. Returns whether it changes anything here. */
+  async #check(text: string): Promise<boolean> {
+    const { reader, path } = this.#places
+    const sources = await this.#places.sources()
+    const own = await this.own()
+    const [lost] = machineKeysChanged(own?.text ?? '', text)
+    if (own !== undefined && lost !== undefined)
+      throw refused(
+        `it changes ${lost}, which is of one machine alone: move that key from ${basename(own.path)} to another file there`,
+      )
+    const next = readConfig(withSiteFile(sources, { path: own?.path ?? path, text }), reader)
+    if (next.config === undefined) throw refused(placesOfErrors(next.diagnostics))
+    const before = readConfig(sources, reader).config
+    if (before === undefined) return false
+    const { token, tokenFile, stateDirectory } = next.config
+    if (stateDirectory !== before.stateDirectory)
+      throw refused('with another muster.state_directory, this machine would lose its identity')
+    if (token === undefined && tokenFile === undefined) throw refused('it has no token')
+    if (tokenFile !== undefined && tokenFile !== before.tokenFile)
+      throw refused('this machine has no such muster.token_file')
+    const [present, later] = [before.token, token].map((each) => each && networkOf(each))
+    if (present !== undefined && later !== undefined && present !== later)
+      throw refused('its token is of another network')
+    return isSameForMember(before, next.config, reader)
+  }
+}
+
+/** Where a configuration has errors. All machines get to know that, so that it says nothing of what is written there. */
+export function placesOfErrors(diagnostics: readonly Diagnostic[]): string {
+  const places = diagnostics
+    .filter(({ severity }) => severity === 'error')
+    .map(({ path, line, file }) => `${path === '' ? 'the text' : path} in line ${line} of ${basename(file)}`)
+  return `with the files of this machine, there are errors: ${[...new Set(places)].slice(0, 3).join(', ')}`
+}
+
+/** The id of a configuration: the digest of its text in the form in which it travels. */
+export function digestOf(text: string): Hash {
+  return createHash('sha256').update(siteText(text)).digest('hex')
+}
+
+/** The token that a site's file has in it; undefined: none that can be read. */
+export function tokenIn(text: string): NetworkToken | undefined {
+  const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token
+  const parsed = written === undefined ? undefined : parseToken(written, tokenPrimitives)
+  return parsed?.ok === true ? parsed.token : undefined
+}
+
+/** Id of the network of a token; undefined: it cannot be read. */
+export function networkOf(token: string): string | undefined {
+  const parsed = parseToken(token, tokenPrimitives)
+  return parsed.ok ? keysOf(parsed.token, tokenPrimitives).networkId : undefined
+}
+
+function refused(detail: string): MusterError {
+  return new MusterError('ERR_CONFIG_RELEASE', { detail })
+}
+
+/** That of a machine that runs from an image of muster. */
+export function siteConfigOfMachine(root: string): SiteConfig {
+  const directory = join(root, systemPaths.config, configPaths.cloudConfig)
+  return new SiteConfig({
+    sources: async () => {
+      const files = (await namesIn(directory))
+        .filter((name) => isYaml(name))
+        .map((name) => join(directory, name))
+      return readAll(files.length === 0 ? [directory] : files)
+    },
+    path: join(directory, '20_medium.yaml'),
+    open: (path) => createTextFile(path, 0o600),
+    records: createTextFile(join(root, systemPaths.config, configPaths.siteConfig), 0o600),
+    mark: createTextFile(join(root, systemPaths.configTrial)),
+    reader: 'machine',
+  })
+}
+
+/** Where an agent without an image of muster finds its configuration. */
+export interface AgentConfigPlaces extends Pick<SiteConfigPlaces, 'sources' | 'path'> {
+  /** Path of the records about what an order brings. */
+  readonly records: string
+}
+
+/** That of an agent alone: its next start tries what an order brings, so that a trial ends with the process. */
+export function siteConfigOfAgent({ sources, path, records }: AgentConfigPlaces): SiteConfig {
+  let mark: string | undefined
+  return new SiteConfig({
+    sources,
+    path,
+    open: (each) => createTextFile(each, 0o600),
+    records: createTextFile(records, 0o600),
+    mark: { load: async () => mark, save: async (text) => void (mark = text) },
+    reader: 'agent',
+  })
+}
+
+function isYaml(name: string): boolean {
+  return /\.ya?ml$/.test(name)
+}
+
+/** The files that there are, as text. */
+async function readAll(paths: readonly string[]): Promise<readonly ConfigSource[]> {
+  const found = await Promise.all(
+    paths.map(async (path) => {
+      try {
+        return [{ path, ...savedText(await readFile(path)) }]
+      } catch (error) {
+        if (isMissing(error) || isCode(error, 'EISDIR')) return []
+        throw error
+      }
+    }),
+  )
+  return found.flat()
+}
