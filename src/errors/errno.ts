@@ -1,4 +1,4 @@
-const words: Readonly<Record<string, string>> = {
+const descriptions: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EPERM: 'permission denied',
   EROFS: 'the filesystem is mounted read-only',
@@ -11,9 +11,9 @@ const words: Readonly<Record<string, string>> = {
   ENFILE: 'too many files are open',
 }
 
-/** Explains in words why a system call failed. */
+/** Explains why a system call failed. */
 export function describeErrno(error: unknown): string {
   const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-  const known = words[code]
+  const known = descriptions[code]
   return known === undefined ? String(error instanceof Error ? error.message : error) : `${known} (${code})`
 }

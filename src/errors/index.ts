@@ -1,4 +1,3 @@
-import { imageErrors } from './image-errors.ts'
 import { describeErrno } from './errno.ts'
 
 /** Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration. */
@@ -12,31 +11,31 @@ interface CatalogueEntry {
   readonly exitCode: ExitCode
 }
 
-/** Every coded error that a user can meet. A test compares `docs/errors.md` with it. */
+/** Every coded error that a user can see. A test compares `docs/errors.md` with it. */
 const catalogue = {
   ERR_USAGE: {
     message: '{detail}',
-    hint: '`muster COMMAND --help` shows its flags and examples, `muster help` all commands.',
+    hint: 'Run `muster COMMAND --help` for flags and examples, or `muster help` for all commands.',
     exitCode: 2,
   },
   ERR_TOKEN_TRUNCATED: {
     message: 'The network token is incomplete: {detail}.',
-    hint: 'Copy the whole token again; it begins with `muster1-` or `muster2-` and is one line.',
+    hint: 'Copy the whole token again. It is a single line that starts with `muster1-` or `muster2-`.',
     exitCode: 4,
   },
   ERR_TOKEN_CHECKSUM: {
     message: 'The network token contains a typo: its checksum does not match.',
-    hint: 'Copy the token again from where it was created; do not type it.',
+    hint: 'Copy and paste the token from its source instead of typing it.',
     exitCode: 4,
   },
   ERR_TOKEN_UNKNOWN: {
     message: 'This is not a network token: {detail}.',
-    hint: '`muster token new` creates a token; tokens of Kairos and edgevpn work too.',
+    hint: 'Create a token with `muster token new`. Kairos and edgevpn tokens also work.',
     exitCode: 4,
   },
   ERR_VOUCHER: {
     message: 'This is not a voucher: {detail}.',
-    hint: '`muster voucher new` makes one for the files of a site.',
+    hint: "Create one with `muster voucher new` and add it to the site's configuration.",
     exitCode: 4,
   },
   ERR_TOKEN_MISSING: {
@@ -45,43 +44,43 @@ const catalogue = {
     exitCode: 4,
   },
   ERR_CONFIG_UNREADABLE: {
-    message: 'The file {path} cannot be read: {detail}.',
+    message: 'Cannot read {path}: {detail}.',
     hint: 'Check the path and the permissions.',
     exitCode: 4,
   },
   ERR_ORDER_REFUSED: {
     message: 'The request was refused: {detail}.',
-    hint: '`muster why` explains the state of this node, `muster spec show` prints the settings of the cluster.',
+    hint: '`muster why` explains the state of this node, and `muster spec show` prints the cluster settings.',
     exitCode: 1,
   },
   ERR_CONFIG_INVALID: {
     message: 'The configuration has {count} error(s).',
-    hint: 'Each error above names file, line and column. `muster config schema` prints what is allowed.',
+    hint: 'Each error above gives its file, line and column. `muster config schema` prints the allowed keys.',
     exitCode: 4,
   },
   ERR_CONFIG_RELEASE: {
-    message: 'This machine cannot use the configuration that was ordered: {detail}.',
-    hint: 'Files that are of one machine alone are in /config/cloud-config, or in /etc/muster where no image of muster runs. `muster config apply` orders a corrected one.',
+    message: 'This node cannot use the configuration that is being rolled out: {detail}.',
+    hint: 'Roll out a corrected one with `muster config apply`. Per-node settings are in /config/cloud-config, or in /etc/muster on machines that do not run a muster image.',
     exitCode: 4,
   },
   ERR_SITE_CONFIG: {
-    message: 'This configuration cannot be ordered for a whole site: {detail}.',
-    hint: 'What is of one machine alone belongs into another file there: in /config/cloud-config, or in /etc/muster where no image of muster runs. Nothing was ordered.',
+    message: 'This configuration cannot be rolled out to the whole site: {detail}.',
+    hint: 'Put per-node settings in a separate file on that node: in /config/cloud-config, or in /etc/muster if it does not run a muster image. No rollout was started.',
     exitCode: 4,
   },
   ERR_CONFIG_LEVEL: {
-    message: 'Not all machines take a configuration by an order yet: {names} has an older muster.',
-    hint: '`muster upgrade --site SOURCE --key FILE` upgrades all machines. Nothing was ordered.',
+    message: 'Not all nodes support configuration rollouts: an older muster runs on {names}.',
+    hint: 'Upgrade all nodes first with `muster upgrade --site SOURCE --key FILE`. No rollout was started.',
     exitCode: 1,
   },
   ERR_SCENARIO_INVALID: {
     message: 'The scenario {path} cannot be run:\n{detail}',
-    hint: 'Each error names file, line and column; docs/scenarios.md describes the format.',
+    hint: 'Each error gives its file, line and column. See docs/scenarios.md for the format.',
     exitCode: 4,
   },
   ERR_SCENARIO_IMPOSSIBLE: {
-    message: 'A lab of real processes cannot do this: {detail}.',
-    hint: 'Run the scenario in the simulator, or remove these parts.',
+    message: 'The lab does not support this scenario: {detail}.',
+    hint: 'Run the scenario in the simulator, or remove the unsupported parts.',
     exitCode: 4,
   },
   ERR_STATE_UNREADABLE: {
@@ -91,145 +90,145 @@ const catalogue = {
   },
   ERR_STATE_LOCKED: {
     message: 'The state directory {path} is in use by another agent (process {pid}).',
-    hint: 'Each agent needs its own directory: stop the other agent, or set another directory for this one.',
+    hint: 'Each agent needs its own state directory. Stop the other agent, or configure a different directory.',
     exitCode: 1,
   },
   ERR_STATE_FORMAT: {
     message: 'The state in {path} has format {found}; this version of muster reads up to {known}.',
-    hint: 'It was written by a newer version: install that version or a later one. Nothing was changed.',
+    hint: 'A newer version of muster wrote it. Install that version or a later one. Nothing was changed.',
     exitCode: 1,
   },
   ERR_STATE_FULL: {
     message: 'No space is left to save state in {path}.',
-    hint: 'Free some space on that filesystem. What was saved before is intact.',
+    hint: 'Free up space on that filesystem. The previously saved state is intact.',
     exitCode: 1,
   },
   ERR_STATE_DAMAGED: {
     message: 'The state in {path} is damaged: {detail}.',
-    hint: 'Restore the file from a copy, or move the directory away to start as a new machine. Nothing was changed.',
+    hint: 'Restore the file from a backup, or move the directory aside to start as a new node. Nothing was changed.',
     exitCode: 1,
   },
   ERR_STATE_FOREIGN: {
-    message: 'The state in {path} belongs to a cluster with another network token.',
-    hint: 'Use the former token again, or make this a new machine: `muster reset --level factory --force`, or, if it does not run from an image of muster, move {path} away. Nothing was changed.',
+    message: 'The state in {path} belongs to a cluster with a different network token.',
+    hint: 'Restore the previous token, or start over as a new node with `muster reset --level factory --force`. On a machine that does not run a muster image, move {path} aside instead. Nothing was changed.',
     exitCode: 1,
   },
   ERR_STATE_UNSURE: {
-    message: 'The disk failed while state was saved in {path}: {detail}.',
-    hint: 'What the disk holds is unknown until it is read again: check the disk, then restart the agent.',
+    message: 'The disk failed while saving state to {path}: {detail}.',
+    hint: 'The write may or may not have reached the disk. Check the disk, then restart the agent.',
     exitCode: 1,
   },
   ERR_IDENTITY_CLONED: {
-    message: 'This machine uses the key of another machine: {detail}.',
-    hint: 'Its state was moved aside and k3s was stopped; the next start creates a new identity. To let it join, move away the k3s data of the copied disk (/var/lib/rancher/k3s).',
+    message: 'This machine uses the identity key of another machine: {detail}.',
+    hint: 'Its state was moved aside and k3s was stopped; the next start creates a new identity. Before it can join, move the cloned k3s data (/var/lib/rancher/k3s) aside too.',
     exitCode: 1,
   },
   ERR_OPERATOR_KEY: {
     message: 'The operator key cannot be used: {detail}.',
-    hint: 'An operator key is one line that begins with `muster-operator`. `muster token new` creates it with the token, and no other key works for that network.',
+    hint: 'An operator key is a single line that starts with `muster-operator`. `muster token new` creates it together with the token; an unrelated key does not work for that network.',
     exitCode: 1,
   },
   ERR_OPERATOR_SELF: {
     message:
-      'An operator key cannot remove itself: if no remaining key worked, the cluster could never be changed again.',
-    hint: 'Sign with a key that stays: `muster operator remove {key} --key OTHER-KEY`.',
+      'An operator key cannot remove itself: if none of the remaining keys worked, you would be locked out of the cluster.',
+    hint: 'Sign with one of the remaining keys: `muster operator remove {key} --key OTHER-KEY`.',
     exitCode: 1,
   },
   ERR_NOT_TOKEN_KEY: {
     message:
-      "This needs the operator key that the site's token names, {key}…: a new machine trusts no other until it has joined.",
-    hint: 'Sign with that key. If it is lost, remove it first (`muster operator remove {key} --key FILE`): then the token names another one.',
+      "This requires the operator key named in the site's token ({key}…): a new node trusts no other key until it has joined.",
+    hint: 'Sign with that key. If it is lost, remove it first with `muster operator remove {key} --key FILE`; the token then names another key.',
     exitCode: 1,
   },
   ERR_NOT_CONFIRMED: {
     message: 'The request was not signed, because you did not confirm it.',
-    hint: 'If it had settings or nodes that you do not know, that node may be compromised: run the command with another --host, and compare.',
+    hint: 'If it listed settings or nodes that you do not recognise, the node you asked may be compromised. Run the command with a different --host and compare.',
     exitCode: 1,
   },
   ERR_PASSPHRASE: {
     message: 'The passphrase for {path} cannot be used: {detail}.',
-    hint: 'It is asked for at the terminal; in scripts, `--passphrase-file FILE` reads it. Nobody can use the key without it.',
+    hint: 'Enter it at the prompt or, in scripts, pass `--passphrase-file FILE`. The key cannot be used without it.',
     exitCode: 1,
   },
   ERR_PORT_IN_USE: {
     message: 'The address {address} is already in use.',
-    hint: 'Another agent or program listens there. Stop it, or set another port or socket in the configuration.',
+    hint: 'Another agent or program is listening there. Stop it, or configure a different port or socket.',
     exitCode: 1,
   },
   ERR_AGENT_UNREACHABLE: {
-    message: 'No agent answers at {path}.',
-    hint: 'Is it running? `systemctl status muster`, or start it with `muster agent`. If `muster.socket` is set, name it with `--socket`. For another machine, `--host admin@ADDRESS`; for one of a lab, `muster lab exec h1 -- muster status`.',
+    message: 'Cannot reach the agent at {path}.',
+    hint: 'Check that it is running (`systemctl status muster`), or start it with `muster agent`. If `muster.socket` is set, pass it with `--socket`. For a remote node, use `--host admin@ADDRESS`; for a lab host, `muster lab exec h1 -- muster status`.',
     exitCode: 3,
   },
   ERR_AGENT_RIGHTS: {
-    message: 'This user may not talk to the agent at {path}.',
+    message: "Permission denied on the agent's socket {path}.",
     hint: 'Run the command as root, for example with `sudo`.',
     exitCode: 1,
   },
   ERR_SSH: {
-    message: '{host} cannot be reached through ssh: {detail}.',
-    hint: '`--host` uses the `ssh` of this computer with its settings: `ssh` alone must lead to that machine, too.',
+    message: 'Cannot reach {host} over ssh: {detail}.',
+    hint: '`--host` uses your local `ssh` and its configuration. Check that plain `ssh` can log in to that machine.',
     exitCode: 1,
   },
   ERR_HOST_RIGHTS: {
-    message: 'This user may not become root on {host}: {detail}.',
-    hint: 'Log in as a user of the group `admin`, or as root. On other systems, sudo must need no password (NOPASSWD).',
+    message: 'Cannot become root on {host}: {detail}.',
+    hint: 'Log in as root or as a member of the `admin` group. On other distributions, sudo must work without a password (NOPASSWD).',
     exitCode: 1,
   },
   ERR_HOST_MUSTER: {
-    message: 'There is no muster on {host}.',
-    hint: 'Is it a machine of the cluster? `muster` must be in the PATH there, or a checkout in /opt/muster.',
+    message: 'muster is not installed on {host}.',
+    hint: 'Check that this is a node of the cluster. It needs `muster` in its PATH, or a checkout in /opt/muster.',
     exitCode: 1,
   },
   ERR_OLDER_SSH: {
-    message: '{name} has muster 0.1.0, is upgraded through ssh, and cannot be reached: {detail}.',
-    hint: 'All machines must let the same user in. Name the key with `--ssh-key FILE`, give the order from your own computer with `--host`, or log in with `ssh -A` and run `sudo --preserve-env=SSH_AUTH_SOCK muster …`.',
+    message: '{name} runs muster 0.1.0 and must be upgraded over ssh, but cannot be reached: {detail}.',
+    hint: 'The same user must be able to log in to every node. Pass the key with `--ssh-key FILE`, run the command from your workstation with `--host`, or log in with `ssh -A` and run `sudo --preserve-env=SSH_AUTH_SOCK muster …`.',
     exitCode: 1,
   },
   ERR_OLDER_MACHINE: {
-    message: '{name} has muster 0.1.0, and cannot be upgraded through ssh: {detail}.',
-    hint: 'Repair that, and give the same order again: it goes on where it was. `--without {name}` leaves the machine as it is.',
+    message: '{name} runs muster 0.1.0 and cannot be upgraded over ssh: {detail}.',
+    hint: 'Fix the problem and run the same command again to resume, or skip this node with `--without {name}`.',
     exitCode: 1,
   },
   ERR_OLDER_HALTED: {
-    message: 'The upgrade is halted, since it failed on {name}: {detail}.',
-    hint: '`muster slots` and `journalctl` on that machine say more. Order a corrected image, or go on with the others: `--without {name}`.',
+    message: 'The upgrade was halted because it failed on {name}: {detail}.',
+    hint: 'Check `muster slots` and `journalctl` on that node. Roll out a fixed image, or skip this node with `--without {name}`.',
     exitCode: 1,
   },
   ERR_OLDER_OFF: {
-    message: 'The other machines have the image, but {names} did not get it and may still have muster 0.1.0.',
-    hint: 'Switch those on, and give the same order again. `muster remove NODE --key FILE` takes out a machine that does not come back.',
+    message: 'The other nodes have the image, but {names} did not get it and may still run muster 0.1.0.',
+    hint: 'Power them on and run the same command again. If a node is not coming back, remove it with `muster remove NODE --key FILE`.',
     exitCode: 3,
   },
   ERR_NOT_READY: {
     message: '{detail}',
-    hint: '`muster status` on the machine says what it waits for; in a lab, `muster lab status` or `muster vm status`.',
+    hint: 'Run `muster status` on the node to see what it is waiting for. In a lab, use `muster lab status` or `muster vm status`.',
     exitCode: 3,
   },
   ERR_TIMEOUT: {
-    message: 'Gave up after {seconds} s: {detail}.',
-    hint: '`muster status` on the machine says what it waits for; in a lab, `muster lab status` or `muster vm status`.',
+    message: 'Timed out after {seconds} s: {detail}.',
+    hint: 'Run `muster status` on the node to see what it is waiting for. In a lab, use `muster lab status` or `muster vm status`.',
     exitCode: 3,
   },
   ERR_NO_OPERATOR: {
     message:
-      'This cluster was founded with a token that has no operator key: its spec cannot be changed, and dead machines cannot be removed.',
-    hint: 'A live machine can still leave (`muster leave`). For the next cluster, `muster token new` creates a token with a key.',
+      'This cluster was bootstrapped with a token that has no operator key, so its spec cannot be changed and dead nodes cannot be removed.',
+    hint: 'A running node can still leave with `muster leave`. For your next cluster, use `muster token new`, which also creates an operator key.',
     exitCode: 1,
   },
   ERR_SPEC_INVALID: {
     message: 'Invalid cluster spec: {path}: {detail}.',
-    hint: '`muster spec show` prints a complete one to start from.',
+    hint: '`muster spec show` prints a complete spec to start from.',
     exitCode: 4,
   },
   ERR_LAB_EXISTS: {
     message: 'A lab named {name} already exists, with {count} host(s).',
-    hint: '`muster lab status --name {name}` shows it, `muster lab down --name {name}` removes it, and `lab up --name` starts another one.',
+    hint: 'Show it with `muster lab status --name {name}`, remove it with `muster lab down --name {name}`, or start another one with `lab up --name`.',
     exitCode: 1,
   },
   ERR_LAB_ABSENT: {
     message: 'There is no lab named {name}. Labs on this machine: {labs}.',
-    hint: '`muster lab up` starts one.',
+    hint: 'Start one with `muster lab up`.',
     exitCode: 1,
   },
   ERR_LAB_HOST_UNKNOWN: {
@@ -238,12 +237,12 @@ const catalogue = {
     exitCode: 2,
   },
   ERR_LAB_HOST_OFF: {
-    message: 'The host {name} is switched off.',
-    hint: '`muster lab start {name}` switches it on.',
+    message: 'The host {name} is powered off.',
+    hint: 'Power it on with `muster lab start {name}`.',
     exitCode: 1,
   },
   ERR_LAB_RIGHTS: {
-    message: 'This user may not create hosts on this machine: {detail}.',
+    message: 'Not permitted to create lab hosts on this machine: {detail}.',
     hint: 'Run as root. Without `--k3s`, user namespaces and access to /dev/net/tun are enough.',
     exitCode: 1,
   },
@@ -253,18 +252,18 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_LAB_COMMAND: {
-    message: 'A command of the lab failed: {command}: {detail}.',
-    hint: 'If the lab still exists, `muster lab down --name LAB` removes it. Then try again.',
+    message: 'A lab command failed: {command}: {detail}.',
+    hint: 'If the lab still exists, remove it with `muster lab down --name LAB`, then retry.',
     exitCode: 1,
   },
   ERR_VM_EXISTS: {
-    message: 'A lab of machines named {name} already exists, with {count} machine(s).',
-    hint: '`muster vm status --name {name}` shows it, `muster vm down --name {name}` removes it, and `vm up --name` starts another one.',
+    message: 'A VM lab named {name} already exists, with {count} machine(s).',
+    hint: 'Show it with `muster vm status --name {name}`, remove it with `muster vm down --name {name}`, or start another one with `vm up --name`.',
     exitCode: 1,
   },
   ERR_VM_ABSENT: {
-    message: 'There is no lab of machines named {name}. Labs on this machine: {labs}.',
-    hint: '`muster vm up` starts one.',
+    message: 'There is no VM lab named {name}. Labs on this machine: {labs}.',
+    hint: 'Start one with `muster vm up`.',
     exitCode: 1,
   },
   ERR_VM_UNKNOWN: {
@@ -273,48 +272,48 @@ const catalogue = {
     exitCode: 2,
   },
   ERR_VM_OFF: {
-    message: 'The machine {name} is switched off.',
-    hint: '`muster vm start {name}` switches it on.',
+    message: 'The machine {name} is powered off.',
+    hint: 'Power it on with `muster vm start {name}`.',
     exitCode: 1,
   },
   ERR_VM_IMAGE: {
     message: 'The image {path} cannot be used: {detail}.',
-    hint: '`muster image build` builds one; in the repository, `npm run image`.',
+    hint: 'Build one with `muster image build`, or with `npm run image` in a checkout.',
     exitCode: 1,
   },
   ERR_VM_START: {
-    message: 'The machine {name} cannot be switched on: {detail}.',
-    hint: 'If the lab still exists, `muster vm down --name LAB` removes it. Then try again.',
+    message: 'Cannot power on the machine {name}: {detail}.',
+    hint: 'If the lab still exists, remove it with `muster vm down --name LAB`, then retry.',
     exitCode: 1,
   },
   ERR_VM_SWITCH: {
-    message: 'The network switch of the lab cannot be used: {detail}.',
-    hint: 'If the lab still exists, `muster vm down --name LAB` removes it. Then try again.',
+    message: "The lab's network switch failed: {detail}.",
+    hint: 'If the lab still exists, remove it with `muster vm down --name LAB`, then retry.',
     exitCode: 1,
   },
   ERR_VM_MONITOR: {
-    message: "QEMU's monitor at {path} failed: {detail}.",
-    hint: '`muster vm status` shows whether the machine is switched on.',
+    message: 'The QEMU monitor at {path} failed: {detail}.',
+    hint: 'Check with `muster vm status` that the machine is powered on.',
     exitCode: 1,
   },
   ERR_VM_GUEST: {
-    message: 'No command can run in the machine {name}: {detail}.',
-    hint: 'This works once the machine runs from its disk; `muster vm logs {name}` shows its progress.',
+    message: 'Cannot run a command in the machine {name}: {detail}.',
+    hint: 'Wait until the machine has booted from its disk. `muster vm logs {name}` shows its progress.',
     exitCode: 3,
   },
   ERR_PROGRAM: {
     message: '`{program}` failed: {detail}.',
-    hint: 'Is it installed and in the PATH of the agent? `muster` needs iproute2 for its overlay.',
+    hint: "Check that it is installed and in the agent's PATH. The overlay network requires iproute2.",
     exitCode: 1,
   },
   ERR_FETCH: {
-    message: '{url} cannot be fetched: {detail}.',
-    hint: 'This needs the network; without one, put such files into the configuration or the image.',
+    message: 'Cannot fetch {url}: {detail}.',
+    hint: 'Check the network. For offline machines, put the file in the configuration or the image.',
     exitCode: 1,
   },
   ERR_NOT_A_MACHINE: {
-    message: 'This system does not run from an image of muster.',
-    hint: 'muster does not touch users, files and mounts of other systems. `--root DIR` works on a directory instead.',
+    message: 'This system does not run a muster image.',
+    hint: 'muster does not manage users, files or mounts on other systems. Use `--root DIR` to work on a directory instead.',
     exitCode: 1,
   },
   ERR_OVERLAY_DEVICE: {
@@ -323,26 +322,277 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_API_GUARD: {
-    message: 'The firewall for the API of k3s cannot be set: {detail}.',
-    hint: 'Install nftables (`nft`) and run the agent as root. Until then, k3s does not start.',
+    message: 'Cannot set up the firewall for the k3s API: {detail}.',
+    hint: 'Install nftables (`nft`) and run the agent as root. k3s does not start without the firewall.',
     exitCode: 1,
   },
   ERR_SERVICE: {
     message: 'The service {name} cannot be {action}: {detail}.',
-    hint: "Look at its log: `journalctl -u {name}` on a machine, the host's directory in a lab.",
+    hint: "Check its log: `journalctl -u {name}` on a machine, or the host's directory in a lab.",
     exitCode: 1,
   },
   ERR_SERVICE_HIDDEN: {
-    message: 'The unit {path} hides the one that muster writes for {name}.',
-    hint: "It comes from k3s' install script or was put there by hand: `systemctl disable --now {name}`, then remove the file. muster starts {name} by itself.",
+    message: 'The unit {path} overrides the one that muster generates for {name}.',
+    hint: 'It was created by the k3s install script or manually. Run `systemctl disable --now {name}`, then delete the file. muster starts {name} automatically.',
     exitCode: 1,
   },
   ERR_K3S_DATA: {
     message: 'The k3s data at {path} cannot be used: {detail}.',
-    hint: 'If nobody needs this data, move the directory away and restart the agent. Nothing was changed.',
+    hint: 'If you no longer need this data, move the directory aside and restart the agent. Nothing was changed.',
     exitCode: 1,
   },
-  ...imageErrors,
+
+  // Images, disks, resets and rollouts.
+  ERR_IMAGE_TOOLS: {
+    message: 'Building an image needs {names}, which could not be installed: {detail}.',
+    hint: 'On Debian: apt-get install {packages}.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_RIGHTS: {
+    message: "Building the image's Debian root filesystem requires root.",
+    hint: 'Build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`). Later builds do not need root.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_MIRROR: {
+    message: "This machine's apt sources have no mirror for Debian {suite}.",
+    hint: 'Build on Debian {suite}, or add a mirror for it to /etc/apt/sources.list.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_COMMAND: {
+    message: 'A build step failed: {command}: {detail}.',
+    hint: 'The previous image is intact. Run `npm run image` again; finished stages are cached.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_CONTENT: {
+    message: 'The image cannot be built: {detail}.',
+    hint: 'Delete `.cache/image/base-*` to rebuild the Debian root filesystem.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_CHECKOUT: {
+    message: 'Building an image requires the muster source, but {path} does not exist.',
+    hint: 'Run `npm ci && npm run image` in a checkout of the repository.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_KEY: {
+    message: 'The signing key {path} cannot be used: {detail}.',
+    hint: 'It must be an Ed25519 key in PEM format: `openssl genpkey -algorithm ed25519 -out FILE`.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_CONFIG_SIZE: {
+    message: 'The configuration is {bytes} bytes, but the ISO has room for only {most}.',
+    hint: 'Download large files at boot, or add them to the image with `--tree`.',
+    exitCode: 4,
+  },
+  ERR_IMAGE_COMMAND_LINE: {
+    message:
+      '--kernel-arguments is {bytes} bytes long, but the kernel would read only {most} of them; {detail}.',
+    hint: 'Put the configuration on the ISO (`--config`), or in the image as `usr/lib/muster/config.d/NAME.yaml` (`--tree`).',
+    exitCode: 2,
+  },
+  ERR_K3S_RELEASE: {
+    message: 'Cannot download k3s {version}: {detail}.',
+    hint: 'See https://github.com/k3s-io/k3s/releases for the available versions. Without internet access, download it elsewhere and pass its path, or set $MUSTER_K3S_RELEASES to a mirror.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_UNKNOWN: {
+    message: '{path} is not a muster image: {detail}.',
+    hint: 'Use the `muster.iso` file or the `image` directory that `muster image build` creates.',
+    exitCode: 1,
+  },
+  ERR_DISK: {
+    message: 'The disk {disk} failed: {detail}.',
+    hint: 'Check the disk and its cable. An interrupted installation starts over when you boot the install media again.',
+    exitCode: 1,
+  },
+  ERR_DISK_BUSY: {
+    message: 'The disk {disk} is in use: {detail}.',
+    hint: 'The disk or one of its partitions is mounted or in use (see `lsblk`), or another installation is running. An interrupted installation can be started over.',
+    exitCode: 1,
+  },
+  ERR_DISK_TOO_SMALL: {
+    message: 'The image does not fit on {disk}: {detail} ({size} bytes available, {needed} required).',
+    hint: 'Use a larger disk, or set smaller sizes under `install.partitions`. Nothing was written.',
+    exitCode: 1,
+  },
+  ERR_DISK_NONE: {
+    message: 'No disk was selected: {detail}.',
+    hint: "The table above shows why each disk was skipped. Select one with `install.device`, or allow overwriting other systems' data with `install.wipe: foreign` (`--wipe`). Nothing was written.",
+    exitCode: 1,
+  },
+  ERR_INSTALL_INCOMPLETE: {
+    message: 'The boot configuration is incomplete: {detail}.',
+    hint: '`muster machine status` shows each error and its location. Fix them and reboot, or run `muster install` to install without those parts. Nothing was written.',
+    exitCode: 4,
+  },
+  ERR_INSTALL_UNSUPPORTED: {
+    message: 'The installer does not support this configuration: {detail}.',
+    hint: 'Change or remove these keys; docs/configuration.md lists the supported ones. Nothing was written.',
+    exitCode: 4,
+  },
+  ERR_IMAGE_SOURCE: {
+    message: 'The image at {source} cannot be read: {detail}.',
+    hint: 'Use `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_UNSIGNED: {
+    message: 'The image at {source} is not signed.',
+    hint: 'Only signed images can be installed. Build it with a key that the running image trusts. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_SIGNATURE: {
+    message:
+      'The image at {source} is not signed with a key that this system trusts, or its manifest was modified.',
+    hint: 'Copy the image again from the build machine. If it was signed with a different key, export the public key there (`openssl pkey -in .cache/image/signing.key -pubout -out key.pem`) and pass it with `muster upgrade --key key.pem`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_DAMAGED: {
+    message: '{file} of the image is damaged: {detail}.',
+    hint: 'Copy the image again. The running image and the last good one are unchanged.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_ARCHITECTURE: {
+    message: 'The image is for another architecture: {detail}.',
+    hint: "Use an image built for this machine's architecture. Nothing was changed.",
+    exitCode: 1,
+  },
+  ERR_ESP_FULL: {
+    message: 'The boot partition has no room for another entry: {detail}.',
+    hint: 'Remove files that do not belong to muster from the ESP, or reinstall with a larger `install.partitions.efi`. The running image is unchanged.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_EPOCH: {
+    message: 'The image is older than this machine accepts: {detail}.',
+    hint: 'This machine has run an image with a higher `--epoch`, which blocks downgrades. Build with that epoch or a higher one. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_REJECTED: {
+    message: 'This machine has already rejected the image: {detail}.',
+    hint: 'Use a different version, or retry this one with `--force`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_NOT_NEWER: {
+    message: 'The image is not newer than the installed one: {detail}.',
+    hint: 'Build it with a higher version, or return to the previous image with `muster rollback`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_UNPROVEN: {
+    message:
+      'Only the running image can become the recovery image, and only after it is marked good: {detail}.',
+    hint: 'Upgrade to it first, then wait until `muster slots` shows it as good. Nothing was changed.',
+    exitCode: 3,
+  },
+  ERR_SLOT_BUSY: {
+    message: 'No slot can be overwritten now: {detail}.',
+    hint: 'Wait until the running image is marked good (`muster slots`), or roll back with `muster rollback`. Nothing was changed.',
+    exitCode: 3,
+  },
+  ERR_SLOT_TOO_SMALL: {
+    message: 'The image does not fit into its slot: {detail}.',
+    hint: 'Reinstall with larger slots (`install.partitions.state`). Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_NOT_INSTALLED: {
+    message: "muster is not installed on this machine's disk: {detail}.",
+    hint: 'Boot the install media and run `muster install` first.',
+    exitCode: 1,
+  },
+  ERR_SERVER_NEEDED: {
+    message: 'The image is ready, but this server was not rebooted: {detail}',
+    hint: 'Wait with `muster wait EtcdRedundant`, then run the same command again, or reboot the machine manually.',
+    exitCode: 3,
+  },
+  ERR_IMAGES_BUSY: {
+    message: 'Another command is changing the images of this machine (process {pid}).',
+    hint: 'Wait for that upgrade or rollback to finish; `muster slots` shows the result. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_RELEASE_NOT_READY: {
+    message: 'This node is not ready to activate the rollout: {detail}.',
+    hint: 'The node retries automatically. `muster slots` shows what is installed. Nothing was changed.',
+    exitCode: 3,
+  },
+  ERR_NOT_MOUNTED: {
+    message: '{path} is not mounted: {detail}.',
+    hint: 'See `journalctl -k -g muster` for the cause. Anything written to {path} now is lost at the next boot. Repair the partition {partition} or its disk, then reboot. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_ROLLBACK_NONE: {
+    message: 'There is no image to roll back to: {detail}.',
+    hint: '`muster slots` shows the installed images and which of them are marked good. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_ALREADY_INSTALLED: {
+    message: 'muster is already installed on {disk}: {detail}.',
+    hint: 'Remove the install media and reboot, or replace the installation and all its data with `muster install --force`.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_KEYS: {
+    message: 'No key for verifying images was found: {detail}.',
+    hint: 'Trusted public keys are the `*.pem` files (Ed25519) in /usr/lib/muster/image-keys. Pass a different one with `--key FILE`.',
+    exitCode: 1,
+  },
+  ERR_RESET_MEMBER: {
+    message:
+      'This node holds etcd data and has not left the cluster: a {level} reset would delete that data.',
+    hint: 'Start the agent and run `muster leave`, or reset anyway with `--force`: `data` and `factory` keep a backup of the etcd data, `reinstall` keeps nothing.',
+    exitCode: 1,
+  },
+  ERR_RESET_NOT_LEFT: {
+    message:
+      'This node has not left the cluster: after a {level} reset it would join as a new node, and its old entry would remain.',
+    hint: 'Start the agent and run `muster leave`, or reset anyway with `--force`; the other nodes will then report this one as missing.',
+    exitCode: 1,
+  },
+  ERR_RESET_NO_MEDIUM: {
+    message: 'No attached install media would reinstall this machine: {detail}.',
+    hint: 'Attach muster install media whose configuration sets `install.auto: true`, or use `--force` if you will reinstall later or in another way. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_SITE_SIGNATURE: {
+    message: 'The nodes would reject the image at {source}: {detail}.',
+    hint: 'Nodes trust only the keys in the image that they run. Build with the same signing key: `.cache/image/signing.key` in the checkout, or `--key FILE`. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_SKEW: {
+    message: 'The nodes cannot upgrade to this image: {detail}.',
+    hint: 'Kubernetes upgrades one minor version at a time and does not support downgrades. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_ARCHITECTURE: {
+    message: 'Not all nodes can run this image: {detail}.',
+    hint: 'Roll out an image for their architecture, or skip them with `--without {name}`. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_NEWER: {
+    message: 'The image is not newer than the one the nodes run: {detail}.',
+    hint: 'Build it with a higher version (`--image-version`), or skip these nodes with `--without {name}`. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_ROOM: {
+    message: 'Not all nodes have room for this image: {detail}.',
+    hint: 'Build a smaller image, reinstall these nodes with larger slots (`install.partitions.state`), or skip them with `--without {name}`. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_LEVEL: {
+    message: 'This node runs an older muster, which does not support rollouts.',
+    hint: 'Upgrade this node first, then start the rollout from it: `muster --host admin@ADDRESS upgrade --source file:PATH --reboot`.',
+    exitCode: 1,
+  },
+  ERR_SITE_ENTRY: {
+    message: 'This node cannot distribute an image because it does not run a muster image.',
+    hint: 'Start the rollout from a node that was installed from a muster image: `muster --host admin@ADDRESS upgrade --site SOURCE --key FILE`.',
+    exitCode: 1,
+  },
+  ERR_ROLLOUT_NONE: {
+    message: 'There is no rollout.',
+    hint: '`muster upgrade --site SOURCE --key FILE` rolls out an image to every node.',
+    exitCode: 1,
+  },
+  ERR_ROLLOUT_REPLACED: {
+    message: 'A newer rollout replaced this one: {detail}.',
+    hint: '`muster rollout status` shows the current rollout.',
+    exitCode: 1,
+  },
 } as const satisfies Record<string, CatalogueEntry>
 
 export type ErrorCode = keyof typeof catalogue
@@ -376,7 +626,7 @@ function fill(template: string, details: Readonly<Record<string, string | number
   return template.replaceAll(/\{(\w+)\}/g, (_, key: string) => String(details[key] ?? '?'))
 }
 
-/** ERR_CONFIG_UNREADABLE for a file, with the reason that the system gave. */
+/** ERR_CONFIG_UNREADABLE for a file, with the system's reason. */
 export function unreadable(path: string, error: unknown): MusterError {
   return new MusterError('ERR_CONFIG_UNREADABLE', { path, detail: describeErrno(error) }, { cause: error })
 }

@@ -84,7 +84,7 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     for (const verb of [['slots'], ['rollback'], ['reset', '--level', 'soft']]) {
       expect(await muster([...verb, '--root', root])).toMatchObject({
         code: 1,
-        stderr: expect.stringContaining('not an installed machine'),
+        stderr: expect.stringContaining('muster is not installed'),
       })
     }
   })
@@ -213,11 +213,11 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     write(join(root, 'persist/var/lib/rancher/k3s/server/db/etcd/member'), 'x')
     expect(await muster(['reset', '--level', 'factory', '--root', root])).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('etcd member'),
+      stderr: expect.stringContaining('holds etcd data'),
     })
     // Before anybody is told that the machine leaves.
     const reinstall = await muster(['reset', '--level', 'reinstall', '--root', root])
-    expect(reinstall).toMatchObject({ code: 1, stderr: expect.stringContaining('No attached medium') })
+    expect(reinstall).toMatchObject({ code: 1, stderr: expect.stringContaining('No attached install media') })
     expect(reinstall.stderr).not.toContain('did not leave')
     expect((await muster(['reset', '--level', 'factory', '--force', '--root', root])).code).toBe(0)
     expect(JSON.parse(readFileSync(flag, 'utf8'))).toMatchObject({ level: 'factory', left: false })
