@@ -34,13 +34,13 @@ try {
   }
   await bundleCommand(parts.command)
   await bundleDouble(parts.double)
-  if (flags.only.includes('executable')) tell(await buildExecutable(parts, work, output))
-  if (flags.only.includes('debian')) tell(await buildDebianPackage(parts, work, output, flags.level))
+  if (flags.only.includes('executable')) report(await buildExecutable(parts, work, output))
+  if (flags.only.includes('debian')) report(await buildDebianPackage(parts, work, output, flags.level))
 } finally {
   rmSync(work, { recursive: true, force: true })
 }
 
-function tell(path: string): void {
+function report(path: string): void {
   process.stdout.write(`${path}\n`)
   process.stderr.write(`${(statSync(path).size / 1e6).toFixed(0)} MB\n`)
 }

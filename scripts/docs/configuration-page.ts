@@ -7,8 +7,8 @@ const guide = `# Configuration
 
 <!-- Generated from the schema in src/config by \`npm run docs\`. -->
 
-A machine reads cloud-config files: YAML, with or without \`#cloud-config\` in the first line. The smallest one that
-works is the same on every machine:
+muster reads cloud-config files: YAML, with or without \`#cloud-config\` on the first line. This is a minimal configuration,
+identical on every machine:
 
 \`\`\`yaml
 #cloud-config
@@ -18,73 +18,75 @@ muster:
     expect: 5
 \`\`\`
 
-* **Several files** are read in alphabetical order and laid over one another: later ones win, key by key; a key without
-  a value is ignored. Lists are joined, as Kairos does it (\`users\`, \`write_files\`, the steps of a stage, \`k3s.args\`,
-  …); only those under \`muster:\` are replaced as a whole. \`muster config show --origin\` tells which file decided.
-* **Mistakes are errors.** An unknown key, a wrong type, two tokens, networks that overlap: all are reported at once,
-  each with file, line, column and, where there is one, the right spelling. \`muster config validate\` only looks.
-* **Files come as they are.** UTF-16, byte-order marks and line ends of Windows are read, and so are tokens and keys with
-  the quotes, line breaks and invisible characters of a mail or a chat.
-* **Secrets stay yours.** There is a warning for a file with a token or a password that others can read, for passwords
-  that work over SSH, for keys and files by plain HTTP, and for an operator key, which belongs on no machine.
-* **Nothing is passed over in silence.** A key that is understood and has no effect yet gives a warning that says so.
-* **Editors** complete and check with the JSON Schema that \`muster config schema\` prints.
-* **Host names** may hold \`{{ .MachineID }}\`, \`{{ .UUID }}\` or \`{{ trunc 4 .MachineID }}\`; \`.Random\` stays the same from
-  start to start.
+* **Multiple files** are merged in alphabetical order. Later files win, key by key, and a key without a value is ignored.
+  Lists are concatenated, as in Kairos (\`users\`, \`write_files\`, the steps of a stage, \`k3s.args\`, …), except that lists
+  under \`muster:\` are replaced. \`muster config show --origin\` shows which file set each value.
+* **Validation is strict.** Unknown keys, wrong types, conflicting tokens and overlapping networks are all reported in one
+  run, with file, line, column and a suggested spelling. \`muster config validate\` checks files without applying them.
+* **Encodings are detected.** UTF-16, byte-order marks and Windows line endings work, and so do tokens and keys that
+  picked up quotes, line breaks or invisible characters in an email or a chat.
+* **Exposed secrets cause warnings:** a token or password in a file that other users can read, password logins over SSH,
+  keys and files fetched over plain HTTP, and an operator key, which should never be on a node.
+* **No key is silently ignored.** A key that muster recognises but does not implement causes a warning.
+* **Editors** can complete and validate files with the JSON Schema from \`muster config schema\`.
+* **Hostnames** may contain \`{{ .MachineID }}\`, \`{{ .UUID }}\` or \`{{ trunc 4 .MachineID }}\`. \`.Random\` is stable across
+  reboots.
 
-## How a cluster is founded
+## Bootstrap modes
 
-Say how many machines there are, and no failure of the network can make two clusters of them:
+If you tell muster how many machines to expect, no network failure can split them into two clusters:
 
-| \`muster.bootstrap\` | founded by | safe because |
+| \`muster.bootstrap\` | bootstraps with | why it is safe |
 |---|---|---|
-| \`expect: 5\` | any five machines | no five others exist; a network that shows ten founds nothing |
-| \`expect: 5\`, \`tolerate: 1\` | any four of five | two groups of four do not fit into five machines. \`slack\` counts machines beyond \`expect\`; what is needed is 2 × (expect − tolerate) > expect + slack |
-| \`voters: […]\` | a majority of the machines listed | two majorities share a machine |
-| \`single: true\` | this machine | it is alone; the same as \`expect: 1\` |
-| \`auto: true\` | all that were found, at least three, after a time of quiet | it is a bet on time, not a proof: machines that cannot hear each other for that long found two clusters |
+| \`expect: 5\` | any five machines | there is no second group of five; if ten machines are visible, bootstrap is refused |
+| \`expect: 5\`, \`tolerate: 1\` | any four of the five | five machines cannot form two groups of four. \`slack\` is the number of machines allowed beyond \`expect\`; the rule is 2 × (expect − tolerate) > expect + slack |
+| \`voters: […]\` | a majority of the listed machines | any two majorities overlap |
+| \`single: true\` | this machine | there is only one; same as \`expect: 1\` |
+| \`auto: true\` | all discovered machines (at least three), after a quiet period | it is not guaranteed: groups that cannot reach each other for that long bootstrap separate clusters |
 
-Where neither the files nor the token say anything, \`auto\` holds. All of this counts only until the cluster is founded:
-machines that come later join it, however many they are.
+The default is \`auto\`, unless the files or the token set a mode. The mode matters only until the cluster is bootstrapped;
+any number of machines can join later.
 
 ## Keys under \`muster:\`
 
-Spans of time are a whole number with its unit: \`500ms\`, \`3s\`, \`5m\`, \`1h\`.
+Durations are a whole number with a unit: \`500ms\`, \`3s\`, \`5m\`, \`1h\`.
 `
 
 const kairosGuide = `
 ## Kairos' keys
 
-You can start from a configuration written for Kairos. \`muster config validate\` warns of keys that have no effect, and
-reports those that you must remove as errors. Where a Kairos key and an own key say the same thing, they must agree;
-otherwise it is an error that names both places. An empty text (\`role: ""\`) says nothing, as on Kairos.
+You can start from a Kairos configuration. \`muster config validate\` warns about keys that have no effect, and reports
+keys that you must remove as errors. If a Kairos key and a muster key control the same setting, they must agree; otherwise
+the error names both. As in Kairos, an empty string (\`role: ""\`) means unset.
 
-Three things differ on purpose. \`p2p.auto.ha.master_nodes\` counts the servers *beside* the first, and
-\`muster.control_plane\` counts them all. And where nothing is said, a cluster has three servers as soon as there are three
-machines, where Kairos makes one. Finally, muster has no relays: machines behind different NATs, which edgevpn connects,
-cannot reach each other and need a VPN.
+There are three deliberate differences:
 
-Where masters and workers have files of their own, \`kubevip.eip\` and the flags under \`k3s:\` and \`k3s-agent:\` must be
-alike in both: otherwise they do not found a cluster together. Write all of them into both files. A label or a taint of
-one machine belongs in a file that k3s reads itself when the machine joins: \`node-label+: [rack=a]\` or
-\`node-taint+: […]\` in \`/etc/rancher/k3s/config.yaml.d/60-site.yaml\`, written by \`write_files\`. Later it is
-\`kubectl label node\`.
+* \`p2p.auto.ha.master_nodes\` counts the servers *in addition to* the first, while \`muster.control_plane\` counts all of them.
+* By default, a cluster with three or more nodes has three servers. Kairos defaults to one.
+* muster has no relays. Machines behind different NATs, which edgevpn can connect, need a VPN to reach each other.
 
-| key | what becomes of it |
+If servers and workers use separate files, \`kubevip.eip\` and the flags under \`k3s:\` and \`k3s-agent:\` must be identical in
+both, or the nodes will not bootstrap a cluster together. Put per-node labels and taints in a file that k3s reads when the
+node joins: use \`write_files\` to add \`node-label+: [rack=a]\` or \`node-taint+: […]\` to
+\`/etc/rancher/k3s/config.yaml.d/60-site.yaml\`. After the node has joined, use \`kubectl label node\`.
+
+| key | effect in muster |
 |---|---|
 `
 
 const machineGuide = `
-The keys for the machine itself (\`users\`, \`ssh_authorized_keys\`, \`ssh_pwauth\`, \`timezone\`, \`locale\`,
-\`write_files\`, \`runcmd\`, \`stages\`, \`install\`, \`upgrade\`, \`reset\`, \`bundles\`, …) are checked as strictly as the
-others. A machine that runs from an image of muster carries out the first nine of these: docs/machine.md says when and how,
-and what becomes of the keys of cloud-init. \`muster config validate\` makes the plans of such a machine, and reports the
-users, files and commands that it would leave out. The other keys are read, not yet acted on, and that is a warning; upgrades and resets are asked for with \`muster upgrade\` and \`muster reset\`. An agent on another
-system leaves all of them alone, and says so.
+## Machine keys
 
-What of \`install\` no installer of muster could carry out (\`grub_options\`, \`encrypted_partitions\`, \`source: oci:…\`, …) is
-an error of \`muster config validate\`, \`muster image build\` and \`muster image inject\`, with its place; the installer
-refuses it too. The keys that it takes are in this table; \`muster config schema\` prints those of the other blocks.
+The keys for the machine itself (\`users\`, \`ssh_authorized_keys\`, \`ssh_pwauth\`, \`timezone\`, \`locale\`, \`write_files\`,
+\`runcmd\`, \`stages\`, \`install\`, \`upgrade\`, \`reset\`, \`bundles\`, …) are validated just as strictly. A machine that runs a
+muster image applies the first nine; [machine.md](machine.md) explains when and how, and covers the cloud-init keys.
+\`muster config validate\` does a dry run for such a machine and reports the users, files and commands that it would skip.
+The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster reset\` instead.
+On any other OS, the agent ignores all of these keys and warns about them.
+
+Unsupported \`install\` options (\`grub_options\`, \`encrypted_partitions\`, \`source: oci:…\`, …) are errors in
+\`muster config validate\`, \`muster image build\`, \`muster image inject\` and the installer. This table lists the supported
+ones; \`muster config schema\` prints the keys of the other blocks.
 
 `
 
@@ -103,7 +105,7 @@ type DeclaredKeys = ReturnType<typeof declaredKeys>
 
 function tableOf(keys: DeclaredKeys): readonly string[] {
   return [
-    '| key | type | default | what it says |',
+    '| key | type | default | description |',
     '|---|---|---|---|',
     ...keys.map(
       ({ key, schema }) =>

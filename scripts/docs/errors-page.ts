@@ -12,16 +12,16 @@ export function errorsPage(): string {
     '',
     '<!-- Generated from src/errors/index.ts by `npm run docs`. -->',
     '',
-    'Every error that muster reports has a code that stays the same across versions. Words in braces are filled in.',
+    'Every muster error has a code that is stable across versions. Names in braces are placeholders.',
     '',
-    'Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration.',
-    'An error without an exit code here has 1.',
+    'Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration.',
+    'Errors exit with 1 unless noted otherwise.',
     '',
     ...sections,
   ].join('\n')
 }
 
-/** Most errors have exit code 1, which is told once. */
+/** Most errors have exit code 1, which the introduction says once. */
 function exitText(exitCode: ExitCode): string {
   return exitCode === 1 ? '' : ` Exit code: ${exitCode}.`
 }

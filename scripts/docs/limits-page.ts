@@ -19,7 +19,7 @@ export function limitsPage(): string {
     '',
     '<!-- Generated from src/core/model/limits.ts by `npm run docs`. -->',
     '',
-    'Every queue, list, message and text of the protocol has a bound. What goes beyond it is refused or dropped, and named.',
+    'Every queue, list, message and string in the protocol is bounded. Anything over a limit is rejected or dropped, and reported.',
     '',
     '| limit | value | what it bounds, and why |',
     '|---|---:|---|',

@@ -26,29 +26,29 @@ const site: Plan = {
   crypto: 'tagged',
 }
 
-/** docs/transcripts.md: what the production core says on a simulated site. */
+/** docs/transcripts.md: the messages of the production core in a simulated cluster. */
 export function transcriptsPage(): string {
   const part = transcribe(site, endMs)
   return `# Transcripts
 
 <!-- Generated from the core by \`npm run docs\`. -->
 
-Four machines, \`a\` to \`d\`, run the core of muster in the simulator. Each line is a message about plans or k3s, or a
-step of k3s. The messages by which machines find and watch each other are left out, and so is what is only repeated.
-[protocol.md](protocol.md) explains the words.
+Four nodes, \`a\` to \`d\`, run muster's core in the simulator. Each line is a message about plans or k3s, or a
+k3s step. Discovery messages, failure detection and retransmissions are omitted.
+[protocol.md](protocol.md) defines the terms.
 
-## A cluster is founded
+## Bootstrapping a cluster
 
 \`\`\`
 ${part(0, diesMs)}
 \`\`\`
 
-The charter needs the votes of all four machines (\`expect: 4\`), a later plan those of a majority of its voters. Votes and
-signed statements are on the disk of their signer before they are sent.
+The charter (the initial plan) needs the votes of all four nodes (\`expect: 4\`); later plans need a majority of the voters.
+A node writes its votes and signed statements to disk before it sends them.
 
 ## A dead server is replaced
 
-Server \`d\` dies. When the others have not heard it for \`dead_after\`, 5 minutes, they sign that.
+Server \`d\` dies. After \`dead_after\` (5 minutes) without contact, the other nodes sign statements that it is dead.
 
 \`\`\`
 ${part(diesMs, endMs)}

@@ -28,7 +28,7 @@ const command = `#!/bin/sh
 exec /usr/lib/muster/node /usr/lib/muster/muster.js "$@"
 `
 
-const environment = `# Environment of muster's agent. What it does is configured in /etc/muster.
+const environment = `# Environment variables for the muster agent. Its configuration is in /etc/muster.
 # NODE_OPTIONS=--max-old-space-size=512
 `
 
@@ -86,12 +86,12 @@ Section: admin
 Priority: optional
 Depends: libc6 (>= 2.28), libstdc++6, iproute2, kmod, nftables
 Suggests: etcd-server, keepalived, openssh-client
-Description: identical machines become one k3s cluster by themselves
- Machines that share one token find each other, agree by consensus on who does
- what, take overlay addresses, and start k3s.
+Description: peer-to-peer k3s cluster bootstrapper
+ Machines that share one token discover each other, agree on their roles and
+ overlay addresses by consensus, and start k3s.
  .
- This package has the agent, its service and the command line. k3s itself is
- not part of it.
+ This package contains the agent, its service and the CLI. It does not include
+ k3s.
 `
 }
 

@@ -7,7 +7,7 @@ import { homedir, tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { getAsset, getRawAsset } from 'node:sea'
 import { pathToFileURL } from 'node:url'
-import { doubleWord } from '../../src/lab/programs.ts'
+import { doubleArgument } from '../../src/lab/programs.ts'
 
 /** Address of the files in this one. */
 const inside = pathToFileURL(`${process.execPath}/`).href
@@ -23,12 +23,12 @@ registerHooks({
       : next(url, context),
 })
 
-const [node = '', , word, script = '', ...rest] = process.argv
-if (word === '-e') {
+const [node = '', , first, script = '', ...rest] = process.argv
+if (first === '-e') {
   process.argv = [node, ...rest]
   // oxlint-disable-next-line no-implied-eval, no-new-func -- what `node -e` does.
   new Function('require', script)(createRequire(process.execPath))
-} else if (word === doubleWord) {
+} else if (first === doubleArgument) {
   process.argv.splice(2, 1)
   void import(`${inside}k3s-contract.js`)
 } else void import(`${inside}muster.js`)

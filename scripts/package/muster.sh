@@ -8,5 +8,5 @@ for node in "$here"/../node_modules/node-linux-*/bin/node "$here"/../../node-lin
     v2[4-9].* | v[3-9][0-9].*) exec "$node" "$here/command.js" "$@" ;;
   esac
 done
-echo "muster: it needs Node 24 or later, and there is ${found:-none}: install it, or muster without --omit=optional" >&2
+echo "muster: Node 24 or later is required (found: ${found:-none}). Install it, or reinstall muster without --omit=optional." >&2
 exit 1

@@ -17,8 +17,8 @@ const releases = 'https://github.com/k3s-io/k3s/releases/download'
 /** What `--k3s` and `--airgap` take in place of a path. */
 const versionPattern = /^v\d+\.\d+\.\d+(\+k3s\d+)?$/
 
-/** How often the progress of a download is told. */
-const tellIntervalMs = 5_000
+/** How often the progress of a download is reported. */
+const reportIntervalMs = 5_000
 
 /** How k3s and Debian name a processor. */
 const processors: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' }
@@ -31,14 +31,14 @@ export type K3sAsset = 'program' | 'airgap'
  * compared. Throws ERR_K3S_RELEASE.
  */
 export async function k3sFile(
-  wanted: string,
+  pathOrVersion: string,
   file: K3sAsset,
   { terminal, signal }: Pick<Invocation, 'terminal' | 'signal'>,
   processor: string = process.arch,
 ): Promise<string> {
-  if (!versionPattern.test(wanted) || existsSync(wanted)) return wanted
+  if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return pathOrVersion
   const { environment, stderr } = terminal
-  const tag = wanted.includes('+') ? wanted : `${wanted}+k3s1`
+  const tag = pathOrVersion.includes('+') ? pathOrVersion : `${pathOrVersion}+k3s1`
   const architecture = processors[processor] ?? processor
   const program = architecture === 'amd64' ? 'k3s' : `k3s-${architecture}`
   const name = file === 'program' ? program : `k3s-airgap-images-${architecture}.tar.zst`
@@ -57,15 +57,15 @@ export async function k3sFile(
       .split('\n')
       .map((line) => line.trim().split(/\s+\*?/))
       .find(([, of]) => of === name)?.[0]
-    if (sum === undefined) throw new Error(`the release has no checksum of ${name}`)
-    stderr.write(`getting ${name} of k3s ${tag}\n`)
+    if (sum === undefined) throw new Error(`the release has no checksum for ${name}`)
+    stderr.write(`downloading ${name} from k3s ${tag}\n`)
     mkdirSync(directory, { recursive: true })
     const found = await download(await open(`${from}/${name}`, signal), part, signal, (line) =>
       stderr.write(`${name}: ${line}\n`),
     )
     if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
     if (file === 'program') chmodSync(part, 0o755)
-    // What has its name is complete.
+    // Only a complete file gets the final name.
     renameSync(part, path)
     return path
   } catch (error) {
@@ -77,28 +77,28 @@ export async function k3sFile(
 
 async function open(url: string, signal: AbortSignal): Promise<Response> {
   const response = await fetch(url, { signal })
-  if (!response.ok) throw new Error(`${url} answers ${response.status}`)
+  if (!response.ok) throw new Error(`${url} returned HTTP ${response.status}`)
   return response
 }
 
-/** Writes an answer to a file, and returns its SHA-256. */
+/** Writes a response to a file, and returns its SHA-256. */
 async function download(
   response: Response,
   path: string,
   signal: AbortSignal,
-  tell: (line: string) => void,
+  report: (line: string) => void,
 ): Promise<string> {
   const total = Number(response.headers.get('content-length') ?? 0)
   const hash = createHash('sha256')
-  let [bytes, toldAt] = [0, performance.now()]
+  let [bytes, reportedAt] = [0, performance.now()]
   const count = new Transform({
     transform(chunk: Buffer, _, done): void {
       hash.update(chunk)
       bytes += chunk.length
-      if (performance.now() - toldAt > tellIntervalMs) {
-        toldAt = performance.now()
+      if (performance.now() - reportedAt > reportIntervalMs) {
+        reportedAt = performance.now()
         const share = total > 0 ? ` of ${(total / 1e6).toFixed(0)}` : ''
-        tell(`${(bytes / 1e6).toFixed(0)}${share} MB`)
+        report(`${(bytes / 1e6).toFixed(0)}${share} MB`)
       }
       done(null, chunk)
     },

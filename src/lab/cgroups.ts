@@ -33,10 +33,10 @@ export function createLabGroups(labDirectory: string): readonly string[] {
     const parents = parentGroups()
     if (parents.length === 0) throw new Error(`there are none in ${mountPoint}`)
     const groups = parents.map((parent) => createGroup(parent, nameOf(labDirectory)))
-    groups.forEach(passOn)
+    groups.forEach(delegateControllers)
     return groups
   } catch (error) {
-    const detail = `no control groups can be created: ${(error as Error).message}`
+    const detail = `cannot create cgroups: ${(error as Error).message}`
     throw new MusterError('ERR_LAB_RIGHTS', { detail }, { cause: error })
   }
 }
@@ -56,7 +56,7 @@ export function settleFirstProcess(hostGroups: readonly string[]): void {
     for (const pid of readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean))
       writeFileSync(join(first, 'cgroup.procs'), pid)
     createGroup(group, commandGroup)
-    passOn(group)
+    delegateControllers(group)
   }
 }
 
@@ -101,7 +101,7 @@ function nameOf(labDirectory: string): string {
  */
 function parentGroups(): readonly string[] {
   if (hasOneTree()) {
-    passOn(mountPoint)
+    delegateControllers(mountPoint)
     return [mountPoint]
   }
   return readFileSync('/proc/self/cgroup', 'utf8')
@@ -129,14 +129,14 @@ function createGroup(parent: string, name: string): string {
   return group
 }
 
-/** Lets the groups within a group be limited. Only cgroup v2 must be told. */
-function passOn(group: string): void {
+/** Enables the controllers for a group's children. Only cgroup v2 needs this. */
+function delegateControllers(group: string): void {
   if (!hasOneTree()) return
   const listed = (file: string): string[] => readFileSync(join(group, file), 'utf8').split(/\s+/)
   const passed = listed('cgroup.subtree_control')
-  const lacking = listed('cgroup.controllers').filter(
+  const missing = listed('cgroup.controllers').filter(
     (name) => limitsOfPods.includes(name) && !passed.includes(name),
   )
-  if (lacking.length > 0)
-    writeFileSync(join(group, 'cgroup.subtree_control'), lacking.map((name) => `+${name}`).join(' '))
+  if (missing.length > 0)
+    writeFileSync(join(group, 'cgroup.subtree_control'), missing.map((name) => `+${name}`).join(' '))
 }

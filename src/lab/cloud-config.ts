@@ -2,7 +2,7 @@ import { parseDocument } from 'yaml'
 import type { Admission } from '../core/model/access.ts'
 
 /** Values for the cloud-config that all hosts of a lab share. */
-export interface CloudConfigWishes {
+export interface CloudConfigValues {
   readonly token: string
   readonly expect: number
   readonly controlPlane: number
@@ -15,24 +15,24 @@ export interface CloudConfigWishes {
 }
 
 /** The cloud-config of a lab, the same for every host. */
-export function labCloudConfig(wishes: CloudConfigWishes): string {
-  const discovery = wishes.mdns ? '' : '  discovery:\n    mdns: false\n    beacon: false\n'
-  const peers = wishes.peers.length === 0 ? '' : `  peers: [${wishes.peers.join(', ')}]\n`
-  const { admission, voucher } = wishes
+export function labCloudConfig(values: CloudConfigValues): string {
+  const discovery = values.mdns ? '' : '  discovery:\n    mdns: false\n    beacon: false\n'
+  const peers = values.peers.length === 0 ? '' : `  peers: [${values.peers.join(', ')}]\n`
+  const { admission, voucher } = values
   const access = Object.entries({ admission, voucher }).flatMap(([key, value]) =>
     value === undefined ? [] : [`  ${key}: ${value}\n`],
   )
   return `#cloud-config
 # The same file on every machine of this lab.
 muster:
-  token: ${wishes.token}
+  token: ${values.token}
 ${access.join('')}  bootstrap:
-    expect: ${wishes.expect}
-  control_plane: ${wishes.controlPlane}
+    expect: ${values.expect}
+  control_plane: ${values.controlPlane}
 ${discovery}${peers}`
 }
 
-/** The same file without what lets a machine in: somebody who found the token has no more. */
+/** The same file without `admission` and `voucher`: all that an outsider with a leaked token has. */
 export function withTokenAlone(cloudConfig: string): string {
   const document = parseDocument(cloudConfig)
   for (const key of ['admission', 'voucher']) document.deleteIn(['muster', key])

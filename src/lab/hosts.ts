@@ -18,7 +18,7 @@ import {
   referenceTo,
   signal,
 } from './processes.ts'
-import { furnish } from './real-k3s.ts'
+import { prepareForK3s } from './real-k3s.ts'
 import { hostOf, type LabHost, type LabState, updateLabState } from './state.ts'
 
 /** State of a host's agent. `starting`: the host is; `off`: it is switched off. */
@@ -73,14 +73,14 @@ async function powerOn(
   host: Omit<LabHost, 'init'>,
 ): Promise<ProcessReference> {
   if (state.groups === undefined) return startHostNamespaces(switchOf(state), host, state.network)
-  // Those of the time before a power loss.
+  // Groups may be left over from before a power loss.
   await removeGroups(state.directory, host.name)
   const groups = createHostGroups(state.groups, host.name)
   const init = await startHostNamespaces(switchOf(state), host, state.network, groups)
   try {
     settleFirstProcess(groups)
     const place = { labDirectory: state.directory, root: host.root, k3s: state.k3s }
-    await furnish(enclosureAt(state, host.name, init), place)
+    await prepareForK3s(enclosureAt(state, host.name, init), place)
     return init
   } catch (error) {
     await endProcess(init)
@@ -103,14 +103,14 @@ export async function startAgent(labName: string, hostName: string): Promise<voi
   const agent = ['env', 'MALLOC_ARENA_MAX=1', ...state.program, 'agent', '--root', host.root]
   agent.push('--services', 'process')
   if (state.k3s !== '') agent.push('--k3s', state.k3s)
-  // The shell exits at once, so that the host's first process adopts the agent: it has no parent outside the lab.
+  // The shell exits immediately, so that the host's first process adopts the agent: it has no parent outside the lab.
   const script = 'log=$1; shift; cd /; setsid "$@" </dev/null >>"$log" 2>&1 &'
   await runInside(enclosureOf(state, host), ['sh', '-c', script, 'sh', logOf(host), ...agent])
-  // An agent that exits at once is no error here: callers that wait for it will notice, and its log has the reason.
+  // An agent that exits immediately is no error here: callers that wait for it will notice, and its log has the reason.
   await trueWithin(() => agentPid(state, host) !== undefined, 2_000)
 }
 
-/** Ends only the agent: at once (`SIGKILL`), or gracefully and by force after 15 s (`SIGTERM`). k3s keeps running. */
+/** Ends only the agent: immediately (`SIGKILL`), or gracefully and by force after 15 s (`SIGTERM`). k3s keeps running. */
 export async function endAgent(state: LabState, host: LabHost, how: 'SIGKILL' | 'SIGTERM'): Promise<void> {
   const pid = agentPid(state, host)
   if (pid === undefined) return
@@ -122,7 +122,7 @@ export async function endAgent(state: LabState, host: LabHost, how: 'SIGKILL' | 
   await trueWithin(() => agentPid(state, host) !== pid, 5_000)
 }
 
-/** Cuts the host's power: all its processes, links and devices are gone at once; the disk stays. */
+/** Cuts the host's power: all its processes, links and devices are gone immediately; the disk stays. */
 export async function cutPower(host: LabHost): Promise<void> {
   if (!isAlive(host.init)) return
   signal(host.init.pid, 'SIGKILL')

@@ -22,13 +22,13 @@ import { descendantsOf, isAlive, signal } from './processes.ts'
 import { type Finished, run, type RunOptions } from './run.ts'
 import { hostOf, labAbsent, labHome, type LabHost, type LabState, updateLabState } from './state.ts'
 import { labEnvironment } from './tools.ts'
-import { type AddOptions, addHost, labDefaults, type LabOptions, raiseLab } from './up.ts'
+import { type AddOptions, addHost, labDefaults, type LabOptions, startLab } from './up.ts'
 
 export interface AwaitOptions {
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
   /** Called each time the hosts have been observed. */
-  readonly onLook?: (hosts: readonly HostObservation[], elapsedMs: number) => void
+  readonly onPoll?: (hosts: readonly HostObservation[], elapsedMs: number) => void
 }
 
 /** Result of waiting for a goal. */
@@ -38,11 +38,11 @@ export interface Awaited extends GoalReport {
 }
 
 /** Pause between two observations of the hosts while waiting for a goal. */
-const lookIntervalMs = 500
+const pollIntervalMs = 500
 
 /** Creates a lab and starts its agents. `lab.down()` ends it. */
 export async function createLab(options: LabOptions = {}): Promise<Lab> {
-  const state = await raiseLab(options)
+  const state = await startLab(options)
   return new Lab(state.name)
 }
 
@@ -100,10 +100,10 @@ export class Lab {
       const hosts = await observeHosts(this.state)
       const report = judgeGoal(goal, hosts)
       const elapsedMs = performance.now() - startedAt
-      options.onLook?.(hosts, elapsedMs)
+      options.onPoll?.(hosts, elapsedMs)
       const isOver = elapsedMs >= (options.timeoutMs ?? 180_000) || options.signal?.aborted === true
       if (report.reached || report.failure !== '' || isOver) return { ...report, elapsedMs, hosts }
-      await sleep(lookIntervalMs)
+      await sleep(pollIntervalMs)
     }
   }
 
@@ -124,16 +124,16 @@ export class Lab {
     const { state, entered } = this.#entered(host, ['env', '--default-signal=INT,QUIT', ...command])
     const program = ['--ignore-signal=INT,QUIT', ...entered]
     const child = spawn('env', program, { stdio: 'inherit', env: this.#environment(state, host) })
-    const passOn = (name: NodeJS.Signals): void => {
+    const forward = (name: NodeJS.Signals): void => {
       for (const pid of descendantsOf(child.pid ?? 0)) signal(pid, name)
     }
     const passed = ['SIGTERM', 'SIGHUP'] as const
-    for (const name of passed) process.on(name, passOn)
+    for (const name of passed) process.on(name, forward)
     try {
       const [code] = (await once(child, 'exit')) as [number | null]
       return code ?? 128
     } finally {
-      for (const name of passed) process.off(name, passOn)
+      for (const name of passed) process.off(name, forward)
     }
   }
 

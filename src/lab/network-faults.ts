@@ -32,12 +32,12 @@ export function parsePartition(words: readonly string[]): Partition {
   const right = namesIn(match?.[3] ?? '')
   if (left.length === 0 || right.length === 0) {
     throw new MusterError('ERR_USAGE', {
-      detail: `'${text}' is no partition: write 'h1,h2 / h3,h4' for both directions or 'h1,h2 > h3' for one`,
+      detail: `'${text}' is not a partition: use 'h1,h2 / h3,h4' for both directions or 'h1,h2 > h3' for one`,
     })
   }
   const both = left.find((name) => right.includes(name))
   if (both !== undefined) {
-    throw new MusterError('ERR_USAGE', { detail: `${both} stands on both sides of the partition` })
+    throw new MusterError('ERR_USAGE', { detail: `${both} is on both sides of the partition` })
   }
   return { left, right, direction: match?.[2] === '>' ? 'left-to-right' : 'both' }
 }
@@ -56,8 +56,8 @@ export function faultsBetween(
 }
 
 /** Adds faults to existing ones. A new fault between two hosts replaces the old one. Sorted. */
-export function mergeFaults(present: readonly Fault[], added: readonly Fault[]): Fault[] {
-  const byPair = new Map([...present, ...added].map((fault) => [`${fault.from}>${fault.to}`, fault]))
+export function mergeFaults(current: readonly Fault[], added: readonly Fault[]): Fault[] {
+  const byPair = new Map([...current, ...added].map((fault) => [`${fault.from}>${fault.to}`, fault]))
   return [...byPair.values()].toSorted((a, b) => a.to - b.to || a.from - b.from)
 }
 

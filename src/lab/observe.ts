@@ -50,7 +50,7 @@ export function judgeGoal(goal: LabGoal, hosts: readonly HostObservation[]): Goa
     })),
   )
   if (report.failure === '' && hosts.length > 0 && hosts.every((host) => host.agent === 'stopped')) {
-    return { reached: false, failure: 'every agent has ended', lacking: hosts.map(({ name }) => name) }
+    return { reached: false, failure: 'every agent has exited', lacking: hosts.map(({ name }) => name) }
   }
   return report
 }
@@ -76,10 +76,10 @@ export function judgeStatuses(
 
 /** What a host is waiting for or, if nothing, what it is doing, in one line. */
 export function situationOf(host: HostObservation): string {
-  if (host.agent === 'off') return 'switched off'
-  if (host.agent === 'stopped') return `agent stopped: \`lab logs ${host.name}\` says why`
+  if (host.agent === 'off') return 'powered off'
+  if (host.agent === 'stopped') return `agent stopped: see \`lab logs ${host.name}\``
   if (host.agent !== 'running') return `agent ${host.agent}`
-  return host.status === undefined ? 'agent does not answer yet' : situationOfStatus(host.status)
+  return host.status === undefined ? 'waiting for the agent to respond' : situationOfStatus(host.status)
 }
 
 /** What an agent is waiting for or, if nothing, what it is doing. */

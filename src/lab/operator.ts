@@ -16,7 +16,7 @@ const answersWithinMs = 60_000
 /** How long the voucher of a lab lets machines in: longer than any lab runs. */
 const voucherMs = 365 * 86_400_000
 
-/** Path of the operator's key. A lab with a cloud-config of somebody else has none. */
+/** Path of the operator's key. A lab started with `--config` has none. */
 export function operatorKeyOf({ directory }: Pick<LabState, 'directory'>): string {
   return join(directory, 'operator.key')
 }
@@ -30,8 +30,8 @@ export function labVoucher(state: LabState, token: string): Promise<string> {
   return voucherFor(keyOf(state), { token }, labHostsMax, new Date(Date.now() + voucherMs))
 }
 
-/** Lets a host into the cluster, once its agent answers. */
-export async function letIn(state: LabState, host: LabHost): Promise<void> {
+/** Admits a host to the cluster, once its agent responds. */
+export async function admitHost(state: LabState, host: LabHost): Promise<void> {
   const socket = socketOf(host)
   const giveUpAt = performance.now() + answersWithinMs
   for (;;) {
@@ -45,7 +45,7 @@ export async function letIn(state: LabState, host: LabHost): Promise<void> {
       )
       return
     } catch (error) {
-      // The agent is starting. If it has ended, whoever waits for the cluster sees that, and its log says why.
+      // The agent is starting. If it has exited instead, this times out, and its log has the reason.
       if (performance.now() > giveUpAt) throw error
       await sleep(250)
     }

@@ -46,7 +46,7 @@ export async function endProcess(reference: ProcessReference): Promise<void> {
   const giveUpAt = performance.now() + 30_000
   while (isAlive(reference)) {
     if (performance.now() > giveUpAt) {
-      const detail = `process ${reference.pid} does not end`
+      const detail = `process ${reference.pid} did not exit`
       throw new MusterError('ERR_LAB_COMMAND', { command: 'kill', detail })
     }
     await sleep(10)

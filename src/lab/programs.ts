@@ -5,12 +5,12 @@ import { fileURLToPath } from 'node:url'
 // The contract double that comes with this program. It is in the same source tree, beside the bundle, or in the single
 // executable, which has Node and both programs in it (scripts/package/executable-start.ts).
 
-/** First word after the single executable that makes it the contract double. */
-export const doubleWord = 'k3s-contract'
+/** The first argument that makes the single executable run the contract double. */
+export const doubleArgument = 'k3s-contract'
 
 /** Command that starts the contract double; undefined if there is none beside this program. */
 export function contractDouble(): readonly string[] | undefined {
-  if (isSea()) return [process.execPath, doubleWord]
+  if (isSea()) return [process.execPath, doubleArgument]
   const double = ['../../simulations/k3s-contract/main.ts', './k3s-contract.js']
     .map((place) => fileURLToPath(new URL(place, import.meta.url)))
     .find(existsSync)

@@ -3,8 +3,8 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { hasOneTree } from './cgroups.ts'
 import { type Enclosure, runInside } from './namespaces.ts'
 
-// What only an emulated machine would have by itself. k3s uses these places whatever its flags say, so hosts that
-// shared them would end each other's pods. All mounts are in the host's own namespace: they are gone with its power.
+// Gives each host private copies of the paths that k3s uses regardless of its flags. Hosts that shared them
+// would kill each other's pods. All mounts are in the host's own namespace: they are gone with its power.
 
 /**
  * Gives a host that has just been switched on a /run of its own, its own view of control groups and of the kernel's
@@ -86,7 +86,7 @@ mount --make-rshared /
 `
 
 /** Makes a host that has just been switched on fit for a real k3s. */
-export async function furnish(
+export async function prepareForK3s(
   enclosure: Enclosure,
   host: { readonly labDirectory: string; readonly root: string; readonly k3s: string },
 ): Promise<void> {

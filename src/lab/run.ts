@@ -40,10 +40,10 @@ export function run(command: readonly string[], options: RunOptions = {}): Promi
 export async function mustRun(command: readonly string[], options: RunOptions = {}): Promise<string> {
   const finished = await run(command, options)
   if (finished.code !== 0) {
-    const said = (finished.stderr || finished.stdout).trim().split('\n').slice(-2).join(' ')
+    const output = (finished.stderr || finished.stdout).trim().split('\n').slice(-2).join(' ')
     throw new MusterError('ERR_LAB_COMMAND', {
       command: command.join(' '),
-      detail: `exit ${finished.code}${said === '' ? '' : `: ${said}`}`,
+      detail: `exit ${finished.code}${output === '' ? '' : `: ${output}`}`,
     })
   }
   return finished.stdout

@@ -54,7 +54,7 @@ export class StateHome<State extends NamedState> {
     const path = this.directory()
     const found = lstatSync(path, { throwIfNoEntry: false })
     if (found !== undefined && (!found.isDirectory() || found.uid !== process.getuid?.()))
-      throw new MusterError('ERR_STATE_UNREADABLE', { path, detail: 'it belongs to somebody else' })
+      throw new MusterError('ERR_STATE_UNREADABLE', { path, detail: 'it belongs to another user' })
     return path
   }
 
@@ -107,7 +107,7 @@ export class StateHome<State extends NamedState> {
   directoryOf(name: string): string {
     if (!namePattern.test(name)) {
       throw new MusterError('ERR_USAGE', {
-        detail: `'${name}' is no name for a lab: use a-z, 0-9 and -, at most 32`,
+        detail: `'${name}' is not a valid lab name: use up to 32 of a-z, 0-9 and -`,
       })
     }
     return join(this.directory(), name)

@@ -56,16 +56,16 @@ export function labEnvironment(toolRoot: string): Record<string, string> {
  */
 export async function provideTools(
   names: readonly ToolName[],
-  say: (line: string) => void,
+  log: (line: string) => void,
   cache: string = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'muster/tools'),
 ): Promise<string> {
   const toolRoot = existsSync(cache) ? cache : ''
   const missing = missingTools(names, toolRoot)
   if (missing.length === 0) return missingTools(names, '').length === 0 ? '' : toolRoot
   const packages = [...new Set(missing.map((name) => packageOf[name]))].toSorted()
-  say(`getting ${packages.join(', ')} from Debian's packages`)
+  log(`fetching Debian packages: ${packages.join(', ')}`)
   const isRoot = process.getuid?.() === 0
-  const detail = isRoot ? await installDebianPackages(packages, say) : await unpackPackages(packages, cache)
+  const detail = isRoot ? await installDebianPackages(packages, log) : await unpackPackages(packages, cache)
   const found = isRoot ? '' : cache
   const still = missingTools(names, found)
   if (detail === '' && still.length === 0) return found

@@ -10,7 +10,7 @@ import { clearLab } from './down.ts'
 import { makeHost, startAgent } from './hosts.ts'
 import { readLabImage } from './machine/lab-image.ts'
 import { brokenK3s } from './machine/power.ts'
-import { labVoucher, letIn, operatorKeyOf } from './operator.ts'
+import { labVoucher, admitHost, operatorKeyOf } from './operator.ts'
 import { namespaceBlocker, startSwitch } from './namespaces.ts'
 import { isAlive } from './processes.ts'
 import { contractDouble } from './programs.ts'
@@ -23,7 +23,7 @@ export interface LabOptions {
   readonly name?: string
   readonly nodes?: number
   readonly controlPlane?: number
-  /** Number of machines that found the cluster; default: all of them. */
+  /** Number of hosts that bootstrap the cluster; default: all of them. */
   readonly expect?: number
   /** Who joins, if the lab makes the cloud-config: with `approve`, the lab lets in the hosts that it starts with. */
   readonly admission?: Admission
@@ -58,7 +58,7 @@ export const labDefaults: { readonly name: string; readonly nodes: number; reado
  * Creates the hosts and starts their agents; does not wait for a cluster. If it fails, it removes everything. Throws
  * ERR_LAB_EXISTS, ERR_LAB_TOOLS, ERR_LAB_RIGHTS, ERR_USAGE.
  */
-export async function raiseLab(options: LabOptions = {}): Promise<LabState> {
+export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const name = options.name ?? labDefaults.name
   const nodes = options.nodes ?? labDefaults.nodes
   const expect = options.expect ?? nodes
@@ -71,20 +71,20 @@ export async function raiseLab(options: LabOptions = {}): Promise<LabState> {
   const double = options.k3s === undefined ? requireDouble() : undefined
   const isReal = double === undefined && options.k3s !== ''
   if (isReal && rootless) {
-    throw new MusterError('ERR_LAB_RIGHTS', { detail: 'those with a real k3s need root' })
+    throw new MusterError('ERR_LAB_RIGHTS', { detail: 'a real k3s requires root' })
   }
   // The pods of a real k3s would outlive a restart of their host.
   if (isReal && options.image !== undefined)
     throw new MusterError('ERR_USAGE', {
-      detail: 'hosts with an image run the contract double, not a real k3s',
+      detail: '--image cannot be used with --k3s: hosts that boot an image run the k3s test double',
     })
   const image = options.image === undefined ? undefined : readLabImage(options.image).manifest
-  refusePresent(name)
+  refuseExisting(name)
   const toolRoot = await provideTools(toolsFor(options), options.say ?? (() => undefined))
   await checkRights(rootless)
   if (!labHome.create(name)) {
-    refusePresent(name)
-    // After a reboot of this machine, the directory of a former lab may still exist.
+    refuseExisting(name)
+    // After a reboot of this machine, the directory of a previous lab may still exist.
     await clearLab(name)
     if (!labHome.create(name)) throw new MusterError('ERR_LAB_EXISTS', { name, count: 0 })
   }
@@ -125,7 +125,7 @@ export async function raiseLab(options: LabOptions = {}): Promise<LabState> {
     labHome.save(state)
     if (options.startAgents ?? true) {
       await Promise.all(hosts.map((host) => startAgent(name, host.name)))
-      if (options.admission === 'approve') await Promise.all(hosts.map((host) => letIn(state, host)))
+      if (options.admission === 'approve') await Promise.all(hosts.map((host) => admitHost(state, host)))
     }
     labHome.created(name)
     return state
@@ -136,10 +136,10 @@ export async function raiseLab(options: LabOptions = {}): Promise<LabState> {
 }
 
 /** Throws ERR_LAB_EXISTS if a lab with this name runs or is being created. */
-function refusePresent(name: string): void {
-  const present = labHome.load(name)
-  if ((present !== undefined && isAlive(present.init)) || labHome.isBeingMade(name))
-    throw new MusterError('ERR_LAB_EXISTS', { name, count: present?.hosts.length ?? 0 })
+function refuseExisting(name: string): void {
+  const existing = labHome.load(name)
+  if ((existing !== undefined && isAlive(existing.init)) || labHome.isBeingMade(name))
+    throw new MusterError('ERR_LAB_EXISTS', { name, count: existing?.hosts.length ?? 0 })
 }
 
 /** The path of a program as agents need it: they start in another directory. */
@@ -149,7 +149,7 @@ function absolute(path: string): string {
 
 /** How a host is added to a running lab. */
 export interface AddOptions {
-  /** Whether its cloud-config lacks what lets a machine in: somebody who found the token has no more. */
+  /** Whether to omit `admission` and `voucher` from its cloud-config, to simulate a leaked token. */
   readonly tokenAlone?: boolean
 }
 
@@ -176,8 +176,8 @@ function toolsFor(options: LabOptions): ToolName[] {
 }
 
 async function checkRights(rootless: boolean): Promise<void> {
-  const obstacle = await namespaceBlocker(rootless)
-  if (obstacle !== undefined) throw new MusterError('ERR_LAB_RIGHTS', { detail: obstacle })
+  const blocker = await namespaceBlocker(rootless)
+  if (blocker !== undefined) throw new MusterError('ERR_LAB_RIGHTS', { detail: blocker })
   try {
     accessSync('/dev/net/tun', constants.R_OK | constants.W_OK)
   } catch (error) {
@@ -211,7 +211,7 @@ function requireDouble(): readonly string[] {
   const double = contractDouble()
   if (double !== undefined) return double
   throw new MusterError('ERR_USAGE', {
-    detail: 'the contract double is not beside this program: name a k3s binary with --k3s PATH',
+    detail: 'this installation does not include the k3s test double: pass a k3s binary with --k3s PATH',
   })
 }
 

@@ -2,7 +2,7 @@ import { realpathSync, statSync } from 'node:fs'
 import { chmod, mkdir, open, readFile, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
-// What is missing is no error here, and what was written survives a power loss.
+// File helpers: reads treat a missing path as empty, and writes survive a power loss.
 
 /** Whether an error is the system's own, with one of these codes. */
 export function isCode(error: unknown, ...codes: readonly string[]): boolean {
@@ -51,7 +51,7 @@ export async function writeDurably(path: string, content: string | Uint8Array, m
     await writeSynced(temporary, content, mode)
     await rename(temporary, path)
   } catch (error) {
-    // What is secret must not stay in a file that nobody knows.
+    // A leftover temporary file could hold a secret.
     await rm(temporary, { force: true }).catch(() => undefined)
     throw error
   }
@@ -65,14 +65,14 @@ async function writeSynced(path: string, content: string | Uint8Array, mode: num
   await file.sync()
 }
 
-/** Creates what is missing of a path. Others than root may look into it, as with k3s, whatever the agent's umask is. */
+/** Creates the missing directories of a path. They are world-readable, like those of k3s, regardless of the umask. */
 async function makeDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true })
   if (first === undefined) return
   for (let made = path; made.length >= first.length; made = dirname(made)) await chmod(made, 0o755)
 }
 
-/** That others can read a file. */
+/** Says that other users can read a file. */
 export interface Exposure {
   /** Who they are, in words. */
   readonly readers: string
@@ -87,7 +87,7 @@ export interface Exposure {
 export function exposureOf(path: string): Exposure | undefined {
   try {
     const { uid, mode } = statSync(path)
-    // With sudo, the files of whoever called it are as good as our own.
+    // Under sudo, the calling user's files count as our own.
     if (![0, process.getuid?.(), Number(process.env['SUDO_UID'] ?? 0)].includes(uid))
       return { readers: `the user ${uid}`, remedy: `Run \`chown root ${path}\`.` }
     if ((mode & 0o004) === 0) return undefined

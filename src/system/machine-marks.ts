@@ -1,4 +1,4 @@
-/** What the operating system leaves for the agent in a running system: paths that exist, or do not. */
+/** Files through which the operating system informs the agent. */
 export const machineMarks = {
   /** JSON: {mode, imageId, disk, partition}, written by the initrd. Only a muster machine has it. */
   boot: '/run/muster/boot.json',

@@ -26,8 +26,8 @@ export interface TextRemark {
 /** How files begin that look like text to people, but are not. */
 const documents: readonly (readonly [string, string])[] = [
   ['\x1f\x8b', 'compressed (gzip)'],
-  ['PK\x03\x04', 'a ZIP archive, or a document of a word processor'],
-  ['{\\rtf', 'a document of a word processor (RTF)'],
+  ['PK\x03\x04', 'a ZIP archive or a word processor document'],
+  ['{\\rtf', 'a word processor document (RTF)'],
   ['%PDF', 'a PDF'],
   ['\xff\xfe\0\0', 'in UTF-32'],
   ['\0\0\xfe\xff', 'in UTF-32'],
@@ -51,13 +51,13 @@ export function savedText(bytes: Uint8Array): SavedText {
   return text.includes('\0') ? noText(mixed) : { text }
 }
 
-const mixed = 'the file has parts in different encodings, or is not text at all'
+const mixed = 'the file mixes encodings, or is not text'
 
 function noText(message: string): SavedText {
-  return { text: '', remark: { severity: 'error', line: 1, message, suggestion: saveAnew } }
+  return { text: '', remark: { severity: 'error', line: 1, message, suggestion: saveAsUtf8 } }
 }
 
-const saveAnew = 'Save it as plain text in UTF-8.'
+const saveAsUtf8 = 'Save it as plain text in UTF-8.'
 
 /** UTF-16 without a mark: every other byte is 0, since files begin with Latin letters. */
 function wideEncodingOf(start: string): string | undefined {
@@ -87,14 +87,14 @@ function tidy(text: string): string {
 /** Characters of Windows-1252 from 0x80 on that Latin-1 does not have; a blank for the five bytes that mean nothing. */
 const windowsLetters = '€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ'
 
-/** Text of a Windows editor that knows no Unicode. Other old encodings cannot be told from this one, so that it is said. */
+/** Decodes Windows-1252, with a warning, because other legacy encodings look the same. */
 function oldText(bytes: Uint8Array): SavedText {
   const latin = Buffer.from(bytes).toString('latin1')
   const text = tidy(latin.replaceAll(/[\x80-\x9f]/g, (sign) => windowsLetters[sign.charCodeAt(0) - 0x80]!))
   if (text.includes('\0') || /[\x81\x8d\x8f\x90\x9d]/.test(latin)) return noText(mixed)
   const line = text.slice(0, text.search(/[^\0-\x7f]/)).split('\n').length
-  const message = 'the file is not in UTF-8: its special characters are read as those of Windows-1252'
-  return { text, remark: { severity: 'warning', line, message, suggestion: saveAnew } }
+  const message = 'the file is not in UTF-8: non-ASCII characters are read as Windows-1252'
+  return { text, remark: { severity: 'warning', line, message, suggestion: saveAsUtf8 } }
 }
 
 /** Like `savedText`. Throws ERR_CONFIG_UNREADABLE if the bytes are no text; `path` names the file. */

@@ -23,7 +23,7 @@ function entryOf(line: string): Record<string, unknown> | undefined {
     const entry = JSON.parse(line) as Record<string, unknown>
     return 'level' in entry && 'message' in entry ? entry : undefined
   } catch {
-    // A program beside the agent wrote it, or the line was cut.
+    // Another program wrote it, or the line is truncated.
     return undefined
   }
 }

@@ -97,7 +97,7 @@ function fitted(
   })
 }
 
-/** Takes from the widest columns what the line has too much. */
+/** Shrinks the widest columns until the line fits. */
 function narrowedTo(widths: readonly number[], width: number): readonly number[] {
   const narrowed = [...widths]
   for (let excess = lineWidth(widths, narrowGap) - width; excess > 0; excess--) {

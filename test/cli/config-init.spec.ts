@@ -64,8 +64,8 @@ it('asks at the terminal for what no flag says', async () => {
   const terminal = { stdin, stdout: new PassThrough(), stderr: screen, environment: {} }
   const words = ['config', 'init', site, '--key', key]
   expect(await runCommandLine(words, terminal, new AbortController().signal)).toBe(0)
-  expect(asked).toContain('How many machines found the cluster? [3] ')
-  expect(readFileSync(site, 'utf8')).toContain('4 machines found the cluster')
+  expect(asked).toContain('How many machines will bootstrap the cluster? [3] ')
+  expect(readFileSync(site, 'utf8')).toContain('bootstraps once 4 machines are up')
 })
 
 it.each([

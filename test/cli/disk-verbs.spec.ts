@@ -161,7 +161,7 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(table).toMatch(/^b\s+2\s+[0-9a-f]{12}\s+yes\s+-\s+3\s+yes\s+-\s+muster_2\+3\.efi$/m)
     expect(await muster(['rollback', '--root', root, '--reason', 'too slow'])).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('version 1 is started at the next boot'),
+      stderr: expect.stringContaining('version 1 will start at the next boot'),
     })
     expect(await slots()).toMatchObject([
       { next: true },

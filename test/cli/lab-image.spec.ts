@@ -35,12 +35,12 @@ it.each([
 it('leaves files alone that are there already', async () => {
   mkdirSync(join(directory, 'mine'))
   writeFileSync(join(directory, 'mine/root.img'), 'mine')
-  expect((await muster(['lab', 'image', join(directory, 'mine')])).stderr).toContain('name a new directory')
+  expect((await muster(['lab', 'image', join(directory, 'mine')])).stderr).toContain('use a new directory')
   expect(readFileSync(join(directory, 'mine/root.img'), 'utf8')).toBe('mine')
 })
 
 it('starts no lab with what is no image for labs', async () => {
   const { code, stderr } = await muster(['lab', 'up', '--name', 'none', '--image', directory])
   expect(code).toBe(1)
-  expect(stderr).toContain('`muster lab image` makes one')
+  expect(stderr).toContain('create one with `muster lab image`')
 })

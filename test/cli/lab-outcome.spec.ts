@@ -14,7 +14,7 @@ it.each([
 ])('%s up refuses %s beside a file', async (group, flag, ...value) => {
   expect(await muster([group, 'up', '--config', '/no/file', flag, ...value])).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining(`${flag} has no effect with --config: write it into the file`),
+    stderr: expect.stringContaining(`${flag} has no effect with --config: set it in the file`),
   })
 })
 

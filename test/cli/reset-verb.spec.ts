@@ -52,7 +52,7 @@ describe('a worker', () => {
     expect(ordered()).toBeUndefined()
     expect(await agent.run(...late, '--force')).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('this machine did not leave the cluster'),
+      stderr: expect.stringContaining('this node did not leave the cluster'),
     })
     expect(ordered()).toEqual({ format: 1, level: 'factory', left: false })
   })

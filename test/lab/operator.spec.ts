@@ -8,7 +8,7 @@ import type { SignedRequestBody } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import { socketOf } from '../../src/lab/hosts.ts'
-import { letIn, operatorKeyOf } from '../../src/lab/operator.ts'
+import { admitHost, operatorKeyOf } from '../../src/lab/operator.ts'
 import type { LabHost, LabState } from '../../src/lab/state.ts'
 import { FakeAgent } from '../cli/fake-agent.ts'
 
@@ -26,7 +26,7 @@ it('a host is let in by an order for its own id', async () => {
     '/v1/access': { networkId: '1'.repeat(64), operators, self: { nodeId } },
     '/v1/order': { accepted: true, reason: '', message: '' },
   })
-  const done = letIn(state, host)
+  const done = admitHost(state, host)
   await sleep(100)
   await agent.listen()
   await done

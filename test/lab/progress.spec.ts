@@ -42,7 +42,7 @@ describe('judgeGoal', () => {
     expect(judgeGoal('active', [waiting, active, dead])).toEqual({
       reached: false,
       failure: '',
-      lacking: ['h1: waiting for machines 2/3 (missing h3)', 'h3: agent stopped: `lab logs h3` says why'],
+      lacking: ['h1: waiting for machines 2/3 (missing h3)', 'h3: agent stopped: see `lab logs h3`'],
     })
     expect(judgeGoal('active', [])).toMatchObject({ reached: false })
   })
@@ -66,7 +66,7 @@ describe('judgeGoal', () => {
   it('gives up at once on two clusters, and where no agent is left', () => {
     const other = withPlan({ plan: { ...active.status!.plan!, clusterId: 'c2' } })
     expect(judgeGoal('active', [active, other]).failure).toBe('there are 2 clusters')
-    expect(judgeGoal('active', [dead, dead]).failure).toBe('every agent has ended')
+    expect(judgeGoal('active', [dead, dead]).failure).toBe('every agent has exited')
   })
 })
 

@@ -68,7 +68,7 @@ it.each([
 ])('says in one line what is missing with %s', (_, node, found) => {
   const { status, stdout, stderr } = run(node)
   expect([status, stdout]).toEqual([1, ''])
-  expect(stderr).toMatch(/^muster: it needs Node 24 or later, and [^\n]+\n$/)
+  expect(stderr).toMatch(/^muster: Node 24 or later is required [^\n]+\n$/)
   expect(stderr).toContain(found)
 })
 

@@ -10,40 +10,40 @@ import { askerOf } from '../questions.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 import { spelledMuster } from './lab-outcome.ts'
 
-/** How a machine gets muster: from an ISO that installs it, or from a package on the system that it has. */
-type Way = 'iso' | 'package'
+/** How a machine gets muster: from an ISO, or as a package on its existing OS. */
+type InstallMethod = 'iso' | 'package'
 
-/** How long the voucher in the file lets machines in. */
+/** How long the voucher in the file is valid. */
 const voucherDays = 30
 
-/** Machines beyond those that found the cluster for which the voucher is good, unless another number is given. */
+/** By default, the voucher admits this many machines in addition to those that bootstrap the cluster. */
 const spareMachines = 2
 
 export const configInitCommand: Command = {
   path: ['config', 'init'],
-  summary: 'Write the configuration of a new site, with its token, and the operator key',
-  description: `Asks at the terminal for what no flag says. The file holds the token and a voucher, so only you can read it. No
-file is ever replaced. Afterwards it says what comes next.`,
+  summary: 'Create the configuration, token and operator key for a new site',
+  description: `Prompts for anything not given as a flag, and prints the next steps when it is done. The file contains the token
+and a voucher, so it is readable only by you. Existing files are never overwritten.`,
   positionals: [{ name: 'FILE', optional: true }],
   flags: {
-    name: { type: 'string', value: 'NAME', default: 'site', summary: 'name of the site, for people to read' },
-    machines: { type: 'string', value: 'N', summary: 'how many machines found the cluster' },
+    name: { type: 'string', value: 'NAME', default: 'site', summary: 'display name of the site' },
+    machines: { type: 'string', value: 'N', summary: 'number of machines that bootstrap the cluster' },
     join: {
       type: 'string',
       value: 'N',
-      summary: `how many may join within ${voucherDays} days (default: ${spareMachines} more than found it)`,
+      summary: `number of machines that may join within ${voucherDays} days (default: --machines plus ${spareMachines})`,
     },
     with: {
       type: 'string',
-      value: 'WAY',
+      value: 'METHOD',
       choices: ['iso', 'package'],
-      summary: 'an ISO installs them, or they get a package on the system that they have',
+      summary: 'install from an ISO, or as a package on an existing OS',
     },
     'ssh-key': {
       type: 'string',
       value: 'KEY',
       multiple: true,
-      summary: 'who may log in (`iso`): a public key, its file, or github:NAME',
+      summary: 'SSH key for the admin user (`iso` only): a public key, a file, or github:NAME',
     },
     key: {
       type: 'string',
@@ -63,14 +63,14 @@ file is ever replaced. Afterwards it says what comes next.`,
 async function init(invocation: Invocation): Promise<void> {
   const { flags, words, terminal } = invocation
   const [path = 'site.yaml'] = words
-  refusePresent(path)
+  refuseExisting(path)
   const keyPath = flags.text('key') ?? ''
   using asker = askerOf(invocation)
   const answer = (flag: string, question: string, usual: string): Promise<string> =>
     asker.ask({ flag, question, usual })
   const machines = wholeNumber(
     'machines',
-    await answer('machines', 'How many machines found the cluster?', '3'),
+    await answer('machines', 'How many machines will bootstrap the cluster?', '3'),
     1,
     membersMax,
   )
@@ -80,11 +80,11 @@ async function init(invocation: Invocation): Promise<void> {
     machines,
     membersMax,
   )
-  const way = wayOf(
-    await answer('with', 'Do they get muster from an `iso` that installs them, or a `package`?', 'iso'),
+  const method = installMethodOf(
+    await answer('with', 'Install from an `iso`, or as a `package` on an existing OS?', 'iso'),
   )
   const sshKeys =
-    way === 'iso'
+    method === 'iso'
       ? await sshKeysOf(invocation, (usual) => answer('ssh-key', 'Which SSH key may log in?', usual))
       : []
   const { newNetwork } = await import('../../agent/api/operator.ts')
@@ -98,31 +98,31 @@ async function init(invocation: Invocation): Promise<void> {
   })
   const until = new Date(Date.now() + voucherDays * 86_400_000)
   const voucher = await voucherFor({ open: async () => operatorKey }, { token }, join, until)
-  const text = siteText({ name, machines, join, until, token, voucher, sshKeys, way })
-  await refuseFaults(path, text, way, terminal)
+  const text = siteText({ name, machines, join, until, token, voucher, sshKeys, method })
+  await refuseFaults(path, text, method, terminal)
   await writeNewKey(invocation, keyPath, operatorKey)
   try {
     writeFileSync(path, text, { mode: 0o600, flag: 'wx', flush: true })
   } catch (error) {
-    // Nothing knows this key.
+    // Without the configuration, the key is useless.
     rmSync(keyPath, { force: true })
-    refusePresent(path)
+    refuseExisting(path)
     throw unreadable(path, error)
   }
-  terminal.stderr.write(nextSteps({ path, keyPath, way }))
+  terminal.stderr.write(nextSteps({ path, keyPath, method }))
 }
 
 /** Throws ERR_USAGE if the file exists. */
-function refusePresent(path: string): void {
-  if (existsSync(path)) throw usage(`${path} exists, and is not replaced: move it, or name another file`)
+function refuseExisting(path: string): void {
+  if (existsSync(path)) throw usage(`${path} already exists: move it, or choose another file name`)
 }
 
-function wayOf(text: string): Way {
+function installMethodOf(text: string): InstallMethod {
   if (text === 'iso' || text === 'package') return text
   throw usage(`--with must be iso or package, not '${text}'`)
 }
 
-/** The SSH keys of the flags, or what is answered, where the user's own key is the usual answer. */
+/** The SSH keys from the flags or, without any, from a prompt that defaults to the user's own key. */
 async function sshKeysOf(
   { flags }: Invocation,
   ask: (usual: string) => Promise<string>,
@@ -148,20 +148,20 @@ interface Site {
   readonly token: string
   readonly voucher: string
   readonly sshKeys: readonly string[]
-  readonly way: Way
+  readonly method: InstallMethod
 }
 
-function siteText({ name, machines, join, until, token, voucher, sshKeys, way }: Site): string {
+function siteText({ name, machines, join, until, token, voucher, sshKeys, method }: Site): string {
   const system = `hostname: "node-{{ trunc 4 .MachineID }}"
 
-# Who may log in: \`ssh admin@ADDRESS\`. The group lets admin use sudo.
+# Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.
 users:
   - name: admin
     groups: [admin]
     ssh_authorized_keys:
-${sshKeys.map((key) => `      - ${JSON.stringify(key)}\n`).join('')}ssh_pwauth: false   # over SSH, only keys
+${sshKeys.map((key) => `      - ${JSON.stringify(key)}\n`).join('')}ssh_pwauth: false   # no password logins over SSH
 
-# The ISO installs itself on an empty disk of each machine that starts from it.
+# A machine that boots the ISO installs to an empty disk, unattended.
 install:
   auto: true
   device: auto
@@ -169,50 +169,58 @@ install:
 
 `
   return `#cloud-config
-# The site "${name}": the same file on every machine. Whoever has it can join, so keep it as safe as a key.
+# Site "${name}". Use the same file on every machine. Anyone who has it can join, so keep it secret.
 # All settings: docs/configuration.md
-${way === 'iso' ? system : ''}muster:
-  # The shared secret of the network. ${machines === 1 ? 'One machine founds' : `${machines} machines found`} the cluster: fewer wait, and say so.
+${method === 'iso' ? system : ''}muster:
+  # The shared network secret. The cluster bootstraps once ${machines === 1 ? 'one machine is' : `${machines} machines are`} up.
   token: ${token}
-  # Lets ${join} machines join until ${until.toISOString().slice(0, 10)}. Later ones need a new voucher, or \`muster admit\`.
+  # Lets ${join} machines join until ${until.toISOString().slice(0, 10)}. After that, use a new voucher or \`muster admit\`.
   voucher: ${voucher}
-  # How many of them run the control plane.
+  # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}
 `
 }
 
-/** Nothing is written that a machine would refuse, such as an SSH key that is none. Throws ERR_CONFIG_INVALID. */
+/** Validates the text before it is written, to catch mistakes such as a malformed SSH key. Throws ERR_CONFIG_INVALID. */
 async function refuseFaults(
   path: string,
   text: string,
-  way: Way,
+  method: InstallMethod,
   { stderr }: Invocation['terminal'],
 ): Promise<void> {
   const { formatDiagnostic, readConfig } = await import('../../config/index.ts')
   const { installRule } = await import('../../os/install/install-options.ts')
   const { tokenRule } = await import('../../agent/token-config.ts')
   const { loginRule } = await import('../../os/image/login-rule.ts')
-  const rules = way === 'iso' ? [installRule, tokenRule, loginRule] : [tokenRule]
-  const { diagnostics } = readConfig([{ path, text }], way === 'iso' ? 'machine' : 'agent', rules)
+  const rules = method === 'iso' ? [installRule, tokenRule, loginRule] : [tokenRule]
+  const { diagnostics } = readConfig([{ path, text }], method === 'iso' ? 'machine' : 'agent', rules)
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   const count = diagnostics.filter(({ severity }) => severity === 'error').length
   if (count > 0) throw new MusterError('ERR_CONFIG_INVALID', { count })
 }
 
-function nextSteps({ path, keyPath, way }: { path: string; keyPath: string; way: Way }): string {
+function nextSteps({
+  path,
+  keyPath,
+  method,
+}: {
+  path: string
+  keyPath: string
+  method: InstallMethod
+}): string {
   const muster = spelledMuster()
   const steps =
-    way === 'iso'
+    method === 'iso'
       ? `  build the ISO, in a checkout     sudo npm run image -- --config ${path} --k3s ${k3sVersion}
-  or use a finished one            ${muster} image inject muster.iso --config ${path}
-  start each machine from the ISO, then look
+  or use an existing ISO           ${muster} image inject muster.iso --config ${path}
+  boot each machine from the ISO, then check
                                    ${muster} --host admin@ADDRESS status`
       : `  on each machine, with k3s in /usr/local/bin
                                    sudo install -D -m 600 ${path} /etc/muster/site.yaml
                                    sudo apt install ./muster_….deb
-  then look                        sudo muster status`
-  return `${path} is the configuration of all machines.
-${keyPath} signs changes of the cluster. Keep it on no machine, and a copy of it: nothing replaces it.
+  then check                       sudo muster status`
+  return `Wrote ${path}, the configuration for every machine.
+Wrote ${keyPath}, which signs cluster changes. Keep it off the nodes and back it up: it cannot be recreated.
 
 Next:
 ${steps}

@@ -21,20 +21,20 @@ const keyFlag: Readonly<Record<'key', Flag>> = {
     type: 'string',
     value: 'FILE',
     multiple: true,
-    summary: "a public key to trust for images, instead of the system's own",
+    summary: 'public key to verify the image with, instead of the built-in keys',
   },
 }
 const rebootFlag: Readonly<Record<'reboot', Flag>> = {
-  reboot: { type: 'boolean', summary: 'restart the machine afterwards' },
+  reboot: { type: 'boolean', summary: 'reboot afterwards' },
 }
 
 /** Flags of an upgrade of one machine. */
 const machineFlags: Readonly<Record<string, Flag>> = {
   source: { type: 'string', value: 'REF', summary: 'the image: `dir:PATH` or `file:PATH`' },
-  force: { type: 'boolean', summary: 'try an image again that this machine rejected' },
+  force: { type: 'boolean', summary: 'retry an image that this machine has rejected' },
   recovery: {
     type: 'boolean',
-    summary: 'replace the recovery image, which upgrades leave alone, with the running one if it is good',
+    summary: 'replace the recovery image with the running one, which must be marked good',
   },
   ...rebootFlag,
 }
@@ -44,39 +44,42 @@ export const diskCommands: readonly Command[] = [
   {
     path: ['install'],
     subject: 'machine',
-    summary: 'Install this machine from its medium; the configuration or the rules choose the disk',
-    description: `Without a device, the rules choose a disk: never one that is removable, on USB, in use or too small, and one that holds
-data only if \`install.wipe: foreign\` allows it. The ranked table is shown. The signature of the image is checked before
-anything is written, and everything is read back. The partition table is written last, so that an interrupted
-installation does not count. If muster is already installed, the machine starts that disk instead. A plain file as
-\`--device\` becomes the image of an installed disk.`,
+    summary: 'Install muster to disk from the install media',
+    description: `Unless a device is given, the installer ranks the disks, prints the ranking and selects the best one. It skips
+disks that are removable, on USB, in use or too small, and disks that hold data unless \`install.wipe: foreign\`
+is set. It verifies the image signature before writing, and reads everything back afterwards. The partition
+table is written last, so an interrupted installation simply starts over. If muster is already installed, the
+machine boots that disk instead. If \`--device\` is a regular file, it becomes a disk image.`,
     flags: {
       unattended: {
         type: 'boolean',
-        summary: 'as the medium does at boot: install only if install.auto is true',
+        summary: 'install only if install.auto is true, as the install media does at boot',
       },
       device: {
         type: 'string',
         value: 'PATH',
-        summary: '`auto`, a disk, a name below /dev/disk/by-*, or a plain file',
+        summary: '`auto`, a disk, a path under /dev/disk/by-*, or a regular file',
       },
       source: {
         type: 'string',
         value: 'REF',
-        summary: '`dir:` or `file:` of an image instead of the medium',
+        summary: 'install this image (`dir:PATH` or `file:PATH`) instead of the one on the install media',
       },
       config: {
         type: 'string',
         value: 'FILE',
         multiple: true,
-        summary: 'cloud-config instead of the one of this boot',
+        summary: 'use this cloud-config instead of the one found at boot',
       },
       wipe: { type: 'boolean', summary: 'allow overwriting data of other systems (install.wipe: foreign)' },
-      force: { type: 'boolean', summary: 'replace an installation of muster, with all its data' },
-      'dry-run': { type: 'boolean', summary: 'only show the table and what would be done' },
+      force: { type: 'boolean', summary: 'replace an existing muster installation and delete its data' },
+      'dry-run': { type: 'boolean', summary: 'show the disks and the planned steps without writing' },
       ...rebootFlag,
-      poweroff: { type: 'boolean', summary: 'switch off afterwards' },
-      'no-reboot': { type: 'boolean', summary: 'neither restart nor switch off, whatever is configured' },
+      poweroff: { type: 'boolean', summary: 'power off afterwards' },
+      'no-reboot': {
+        type: 'boolean',
+        summary: 'do not reboot or power off, even if the configuration says so',
+      },
       ...keyFlag,
       ...rootFlag,
     },
@@ -91,22 +94,24 @@ installation does not count. If muster is already installed, the machine starts 
     path: ['upgrade'],
     subject: 'machine',
     agentFlag: 'site',
-    summary: 'Bring another image to all machines of the site, or install it on this one',
-    description: `With --site, the machines get the image from each other and restart into it by turns: docs/upgrading.md. That
-takes the flags from --site to --dry-run.
-For one machine, REF is \`dir:PATH\` with the files of an image (or a mounted medium), or \`file:PATH\` with a tar of
-them. The image is written to the slot that holds neither the running nor the last good image, and read back; a single
-rename activates it at the next boot. It has three tries to become healthy; after that, the machine returns to the
-present image and rejects the new one. If an upgrade is interrupted, run it again. With --reboot, the node is drained
-before the restart, and takes pods again when it is back. A server is not restarted while another one is missing and
-etcd would lose its quorum.`,
+    summary: 'Roll out a new image to every node, or upgrade only this machine',
+    description: `With --site, nodes download the image from each other and reboot into it in a rolling upgrade; see
+docs/upgrading.md. The flags from --site to --dry-run apply only to rollouts.
+
+With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media) or
+\`file:PATH\` (a tar archive). The image is written to a slot that holds neither the running nor the last good
+image, verified, and activated atomically for the next boot. If it is not healthy after three boot attempts, the
+machine rolls back to the current image and rejects the new one. If an upgrade is interrupted, run it again.
+
+With --reboot, the node is drained first and uncordoned when it is back. A server is not rebooted if another
+server is down and etcd would lose quorum.`,
     flags: {
       ...siteFlags,
       ...machineFlags,
       ...drainFlags,
       key: {
         ...keyFlag.key,
-        summary: 'with --site, the operator key; else a public key to trust for images',
+        summary: 'with --site, the operator key; otherwise a public key to verify the image with',
       },
       ...passphraseFlag,
       ...agentFlags,
@@ -122,7 +127,9 @@ etcd would lose its quorum.`,
       const isSite = flags.isSet('site')
       const stray = Object.keys(isSite ? machineFlags : siteFlags).find((name) => flags.isSet(name))
       if (stray !== undefined)
-        throw usage(`--${stray} ${isSite ? 'is for one machine: leave out --site' : 'needs --site SOURCE'}`)
+        throw usage(
+          `--${stray} ${isSite ? 'applies to a single machine and cannot be used with --site' : 'needs --site SOURCE'}`,
+        )
       if (!isSite) return upgrade(invocation)
       const { upgradeSite } = await import('../rollout/upgrade-site.ts')
       return upgradeSite(invocation)
@@ -131,12 +138,12 @@ etcd would lose its quorum.`,
   {
     path: ['rollback'],
     subject: 'machine',
-    summary: 'Go back to the former image at the next boot, and never start the present one again',
+    summary: 'Roll back to the previous image at the next boot and reject the current one',
     flags: {
       reason: {
         type: 'string',
         value: 'TEXT',
-        default: 'rolled back by hand',
+        default: 'rolled back manually',
         summary: 'the reason that `muster slots` shows',
       },
       ...rebootFlag,
@@ -150,16 +157,16 @@ etcd would lose its quorum.`,
       const { from, to } = await runRollback(
         rootOf(invocation),
         invocation.flags.text('reason') ?? '',
-        sayOn(invocation, 'rollback'),
+        loggerFor(invocation, 'rollback'),
       )
-      invocation.terminal.stderr.write(`version ${to} is started at the next boot; ${from} is rejected\n`)
+      invocation.terminal.stderr.write(`version ${to} will start at the next boot; ${from} is rejected\n`)
       return invocation.flags.isSet('reboot') ? restartDrained(invocation) : 0
     },
   },
   {
     path: ['slots'],
     subject: 'machine',
-    summary: 'Show the images on this machine: the running, good, next and rejected ones',
+    summary: 'List the images on this machine: running, good, next and rejected',
     flags: { ...outputFlag, ...rootFlag },
     examples: ['muster slots', 'muster slots -o json'],
     run: slots,
@@ -168,14 +175,16 @@ etcd would lose its quorum.`,
     path: ['reset'],
     subject: 'machine',
     summary: 'Delete the data, the identity or the whole installation at the next boot',
-    description: `Levels: \`soft\` applies the configuration again. \`data\` deletes everything on the data partition (k3s, its
-volumes, the journal), except what \`install.bind_mounts\` names. \`factory\` also deletes that, the key, the machine id
-and the SSH keys. \`reinstall\` deletes the installation; an attached medium must then install the machine again by
-itself. What these levels delete can still be read from the disk: for a machine that is given away, \`erase\` overwrites
-all of it, which can take hours, and switches the machine off. From \`factory\` on, a machine leaves the cluster first;
-for \`data\`, only an etcd member does. If it may not leave, or not in time, or no agent answers, the reset is refused,
-and the machine stays in the cluster. With --force, it is reset anyway: \`data\` and \`factory\` then keep etcd's data as
-a backup on the data partition, \`reinstall\` and \`erase\` keep nothing.`,
+    description: `\`soft\` reapplies the configuration. \`data\` deletes everything on the data partition (k3s, its volumes, the
+journal) except the paths in \`install.bind_mounts\`. \`factory\` also deletes those paths, the identity key, the
+machine id and the SSH keys. \`reinstall\` deletes the installation, and requires attached install media that
+reinstalls the machine unattended. Data deleted by these levels can still be recovered from the disk. Before you
+give a machine away, use \`erase\`: it overwrites the whole disk, which can take hours, and then powers off.
+
+For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member does.
+If it is not allowed to leave, times out, or its agent is not running, the reset is refused and the node stays
+in the cluster. --force resets it anyway: \`data\` and \`factory\` then keep a backup of the etcd data on the data
+partition, while \`reinstall\` and \`erase\` keep nothing.`,
     flags: {
       level: {
         type: 'string',
@@ -183,13 +192,16 @@ a backup on the data partition, \`reinstall\` and \`erase\` keep nothing.`,
         choices: ['soft', 'data', 'factory', 'reinstall', 'erase'],
         summary: 'how much to reset',
       },
-      force: { type: 'boolean', summary: 'reset even if the machine cannot leave, or no medium is attached' },
-      cancel: { type: 'boolean', summary: 'cancel a reset that has not been carried out yet' },
+      force: {
+        type: 'boolean',
+        summary: 'reset even if the node cannot leave or no install media is attached',
+      },
+      cancel: { type: 'boolean', summary: 'cancel a pending reset' },
       timeout: {
         type: 'string',
         value: 'TIME',
         default: '900',
-        summary: 'longest wait for the cluster to let it leave, in seconds or as 15m',
+        summary: 'how long to wait for the node to leave, in seconds or such as 15m',
       },
       ...rebootFlag,
       ...drainFlags,
@@ -205,12 +217,12 @@ async function install(invocation: Invocation): Promise<ExitCode> {
   const { runInstall, endWith } = await import('../../os/install/commands.ts')
   const { formatDiagnostic } = await import('../../config/index.ts')
   const root = rootOf(invocation)
-  const say = sayOn(invocation, 'install')
+  const say = loggerFor(invocation, 'install')
   const ends = ['reboot', 'poweroff', 'no-reboot'].filter((name) => flags.isSet(name))
   if (ends.length > 1) throw usage(`use only one of --${ends.join(' and --')}`)
   const { InstallProgressFile } = await import('../../os/boot/install-progress.ts')
   const screen = flags.isSet('unattended') ? new InstallProgressFile(root) : undefined
-  const tell = progressOn(say)
+  const logProgress = progressLogger(say)
   const report = await runInstall({
     root,
     configFiles: flags.texts('config'),
@@ -223,7 +235,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     dryRun: flags.isSet('dry-run'),
     unattended: flags.isSet('unattended'),
     onProgress: (progress) => {
-      tell(progress)
+      logProgress(progress)
       screen?.note(progress)
     },
     say,
@@ -247,11 +259,11 @@ async function install(invocation: Invocation): Promise<ExitCode> {
   })
   if (report.kind === 'skipped') say(report.reason)
   else if (report.kind === 'boot-installed')
-    say(`muster is already installed on ${report.disk}: starting it. Remove the medium`)
+    say(`muster is already installed on ${report.disk}: booting it. Remove the install media`)
   else if (report.kind !== 'dry-run') {
     const { version, fingerprint } = report.receipt
     const result = `done: version ${version} on ${report.disk}, fingerprint ${fingerprint}`
-    const next = report.afterwards === 'nothing' ? '. Restart the machine to start it' : ''
+    const next = report.afterwards === 'nothing' ? '. Reboot to start it' : ''
     screen?.ended(`${result}${next}`)
     say(result)
   }
@@ -264,14 +276,14 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   const source = flags.text('source')
   if (source === undefined)
-    throw usage('name the image: --site SOURCE for all machines, or --source REF for this one')
+    throw usage('specify the image: --site SOURCE for all nodes, or --source REF for this machine')
   drainMsOf(invocation)
   const { runUpgrade, readSlots } = await import('../../os/install/commands.ts')
   const { healthBaseline } = await import('../../os/boot/health.ts')
   const root = rootOf(invocation)
   const recovery = flags.isSet('recovery')
   if (recovery && flags.isSet('reboot'))
-    throw usage('replacing the recovery image needs no restart: leave out --reboot')
+    throw usage('replacing the recovery image does not need a reboot: omit --reboot')
   const result = await runUpgrade({
     root,
     source,
@@ -279,26 +291,26 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
     force: flags.isSet('force'),
     keys: flags.texts('key'),
     look: () => healthBaseline(root, socketPathOf(invocation)),
-    onProgress: progressOn(sayOn(invocation, 'upgrade')),
-    say: sayOn(invocation, 'upgrade'),
+    onProgress: progressLogger(loggerFor(invocation, 'upgrade')),
+    say: loggerFor(invocation, 'upgrade'),
   })
   const resource = { apiVersion, kind: 'Upgrade', ...result } as const
   await printResource(terminal, formatOf(invocation), resource, () => upgradeText(result))
   const { version } = result
-  // An earlier upgrade, perhaps one that was interrupted at its end, may still wait for this restart.
+  // An earlier upgrade, perhaps one that was interrupted at its end, may still be waiting for this reboot.
   const isStaged =
     !result.changed &&
     !recovery &&
     (await readSlots(root)).slots.some((slot) => slot.version === version && slot.next && !slot.running)
   if (!flags.isSet('reboot') || !(result.changed || isStaged)) return 0
-  return restartDrained(invocation, () => refuseNeeded(invocation))
+  return restartDrained(invocation, () => refuseQuorumLoss(invocation))
 }
 
 /**
- * Refuses to restart a server without which etcd loses its quorum: another one is missing. Where k3s is not ready on
- * this machine, a restart costs nothing. Throws ERR_SERVER_NEEDED.
+ * Refuses to reboot a server if etcd would lose quorum because another server is down. If k3s is not ready on this
+ * machine, it does not contribute to the quorum and may reboot. Throws ERR_SERVER_NEEDED.
  */
-async function refuseNeeded(invocation: Invocation): Promise<void> {
+async function refuseQuorumLoss(invocation: Invocation): Promise<void> {
   const status = await ask<StatusResource>(invocation, '/v1/status').catch(() => undefined)
   const conditionOf = (type: string): StatusResource['conditions'][number] | undefined =>
     status?.conditions.find((condition) => condition.type === type)
@@ -311,7 +323,7 @@ async function refuseNeeded(invocation: Invocation): Promise<void> {
 function upgradeText({ changed, version, slot, reason }: UpgradeResult): string {
   if (!changed) return `nothing to do: ${reason}\n`
   if (slot === 'recovery') return `version ${version} is now the recovery image\n`
-  return `version ${version} is in slot ${slot}; it is started at the next boot\n`
+  return `version ${version} is in slot ${slot} and will start at the next boot\n`
 }
 
 const slotColumns: readonly Column<SlotStatus>[] = [
@@ -321,7 +333,7 @@ const slotColumns: readonly Column<SlotStatus>[] = [
   { title: 'RUNNING', of: ({ running }) => (running ? 'yes' : '-') },
   { title: 'GOOD', of: ({ good }) => (good ? 'yes' : '-') },
   { title: 'TRIES LEFT', of: ({ triesLeft }) => (triesLeft === null ? '-' : String(triesLeft)) },
-  { title: 'NEXT', of: ({ next, ready }) => (next ? 'yes' : ready ? 'by its turn' : '-') },
+  { title: 'NEXT', of: ({ next, ready }) => (next ? 'yes' : ready ? 'in rollout' : '-') },
   { title: 'REJECTED', of: ({ rejected }) => rejected || '-' },
   { title: 'ENTRY', of: ({ entry }) => entry || '-', wide: true },
 ]
@@ -339,7 +351,7 @@ async function slots(invocation: Invocation): Promise<void> {
       ({ version, imageId, reason }) => `rejected: ${version} (${imageId.slice(0, 12)}): ${reason}\n`,
     )
     const chosen = report.chosen.map(
-      ({ setting, effect }) => `the boot loader ${effect} (${setting}). That counts for one start\n`,
+      ({ setting, effect }) => `the boot loader ${effect} (${setting}). This applies to one boot only\n`,
     )
     return `${table}${lines.join('')}${chosen.join('')}`
   })
@@ -357,7 +369,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     terminal.stderr.write('No reset is pending now.\n')
     if (await isDeparting(invocation).catch(() => false))
       terminal.stderr.write(
-        'This machine is leaving its cluster or has left it: `muster leave --cancel` brings it back.\n',
+        'This node is leaving or has left the cluster. Run `muster leave --cancel` to rejoin.\n',
       )
     return 0
   }
@@ -366,17 +378,17 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     (each) => each === flags.text('level'),
   )
   if (level === undefined)
-    throw usage('say how much to reset: --level soft, data, factory, reinstall or erase')
+    throw usage('specify what to reset: --level soft, data, factory, reinstall or erase')
   const force = flags.isSet('force')
   const { requireMounted } = await import('../../os/install/mounted.ts')
   // Check before the machine leaves: without the mount the data cannot be deleted, and the machine must stay a member.
   if (level === 'data' || level === 'factory') await requireMounted(root, systemPaths.persistent)
   await checkReset({ root, level, force })
-  // With a new identity, or without its etcd data, it is another machine for the cluster.
+  // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
   const goodbye = new Goodbye(invocation)
-  let isOrdered = false
+  let isScheduled = false
   try {
     const left = mustLeave && (await leaveIfPossible(goodbye, invocation, force))
     // The command was interrupted while the machine left: do nothing more.
@@ -385,12 +397,12 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
     await runReset({ root, level, left, force })
-    isOrdered = true
+    isScheduled = true
   } finally {
     // Without a reset, the machine stays in the cluster.
-    if (!isOrdered) await goodbye.takeBack()
+    if (!isScheduled) await goodbye.takeBack()
   }
-  terminal.stderr.write(`reset ${level} is carried out at the next boot\n`)
+  terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
 }
 
@@ -401,24 +413,24 @@ async function leaveIfPossible(goodbye: Goodbye, { terminal }: Invocation, force
     // Without an agent, the machine cannot leave. Whether that matters depends on the data on the disk.
     const isAway = error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'
     if (!isAway && !force) throw error
-    terminal.stderr.write(`this machine did not leave the cluster: ${(error as Error).message}\n`)
+    terminal.stderr.write(`this node did not leave the cluster: ${(error as Error).message}\n`)
     return false
   }
 }
 
 /** Prints lines that begin with the name of the command, to tell them apart on the console of a machine. */
-function sayOn({ terminal }: Invocation, verb: string): (line: string) => void {
+function loggerFor({ terminal }: Invocation, verb: string): (line: string) => void {
   return (line) => void terminal.stderr.write(`muster ${verb}: ${line}\n`)
 }
 
 /** Bytes between two lines about the progress of one step. */
 const progressEveryBytes = 64 * 1_024 * 1_024
 
-function progressOn(say: (line: string) => void): OnProgress {
-  let toldBytes = 0
+function progressLogger(say: (line: string) => void): OnProgress {
+  let reportedBytes = 0
   return ({ number, of, title, bytes }: Progress) => {
-    if (bytes !== undefined && bytes - toldBytes < progressEveryBytes) return
-    toldBytes = bytes ?? 0
+    if (bytes !== undefined && bytes - reportedBytes < progressEveryBytes) return
+    reportedBytes = bytes ?? 0
     say(`[${number}/${of}] ${title}${bytes === undefined ? '' : `: ${Math.round(bytes / 2 ** 20)} MiB`}`)
   }
 }
@@ -432,7 +444,7 @@ function diskTable({ table }: DiskChoice, width: number | undefined): string {
     { title: 'CONTENT', of: ({ content }) => content },
     {
       title: 'VERDICT',
-      of: ({ eligible, reason }) => `${eligible ? 'may be taken' : 'left alone'}: ${reason}`,
+      of: ({ eligible, reason }) => `${eligible ? 'eligible' : 'skipped'}: ${reason}`,
     },
   ]
   return formatTable(columns, table, { width })

@@ -5,8 +5,8 @@ import type { LabState } from '../../lab/state.ts'
 import { spelledCommand, spelledMuster } from './lab-outcome.ts'
 
 /**
- * What there is to see in a lab whose cluster works, and the command for it. Each works after all those above it: people
- * run them in this order.
+ * Commands to try in a running lab, each with a label. People run them from top to bottom, so each must still work after
+ * the ones above it.
  */
 export function labHints(
   { name, directory, groups, machine }: Pick<LabState, 'name' | 'directory' | 'groups' | 'machine'>,
@@ -18,30 +18,28 @@ export function labHints(
   const lab = spelledCommand('lab', name)
   const on = (command: string): string => lab(`exec ${server}`, ` -- ${command}`)
   return [
-    ['the hosts and their roles', lab('status')],
-    ...(groups !== undefined && isActive
-      ? [['the nodes of Kubernetes', on('kubectl get nodes')] as const]
-      : []),
-    ['one node, and what it waits for', on('muster why')],
-    ['the plan that all agreed on', on('muster get plan')],
-    ['who may join, and who waits outside', on('muster access')],
-    ['a ping over the overlay', on(`ping -c3 ${other?.status?.assignment?.address4 ?? '10.144.0.1'}`)],
+    ['list the hosts', lab('status')],
+    ...(groups !== undefined && isActive ? [['list the k3s nodes', on('kubectl get nodes')] as const] : []),
+    ['diagnose a node', on('muster why')],
+    ['show the plan', on('muster get plan')],
+    ['show who may join', on('muster access')],
+    ['ping over the overlay', on(`ping -c3 ${other?.status?.assignment?.address4 ?? '10.144.0.1'}`)],
     changeHint(directory, on),
     ...(machine === undefined ? [] : [upgradeHint(directory, machine.version, on)]),
-    ['kill a node, and start it again', `${lab(`kill ${server}`)}; ${lab(`start ${server}`)}`],
+    ['kill and restart an agent', `${lab(`kill ${server}`)}; ${lab(`start ${server}`)}`],
     ['remove the lab', lab('down')],
   ]
 }
 
-/** A newer image, and the order for it. */
+/** Builds a newer image and rolls it out. */
 function upgradeHint(
   directory: string,
   version: string,
   on: (command: string) => string,
 ): readonly [string, string] {
   const image = join(directory, `${version}.1`)
-  const order = on(`muster upgrade --site ${image} --key ${keyIn(directory) ?? 'FILE'}`)
-  return ['upgrade all hosts', `${spelledMuster()} lab image ${image}; ${order}`]
+  const rollout = on(`muster upgrade --site ${image} --key ${keyIn(directory) ?? 'FILE'}`)
+  return ['upgrade all hosts', `${spelledMuster()} lab image ${image}; ${rollout}`]
 }
 
 /** The operator's key, if the lab made its own token. */
@@ -52,9 +50,7 @@ function keyIn(directory: string): string | undefined {
 
 function changeHint(directory: string, on: (command: string) => string): readonly [string, string] {
   const key = keyIn(directory)
-  // Another number of servers would move etcd, and the next line kills the agent of a server.
+  // Not the number of servers: that would change etcd's membership while the next hint kills a server's agent.
   const change = (file: string): string => on(`muster spec set timers.dead_after=1m --key ${file}`)
-  return key === undefined
-    ? ['change it, with your operator key', change('FILE')]
-    : ['change the cluster', change(key)]
+  return key === undefined ? ['change it (with your key)', change('FILE')] : ['change a setting', change(key)]
 }

@@ -36,7 +36,7 @@ function hostVerb(
 export const labHostCommands: readonly Command[] = [
   {
     path: ['lab', 'exec'],
-    summary: 'Run a command on a host; `muster` there talks to its agent',
+    summary: 'Run a command on a lab host, where `muster` talks to the local agent',
     positionals: [host, { name: 'COMMAND', rest: true, program: true }],
     flags: labNameFlag,
     examples: ['muster lab exec h1 -- ip address', 'muster lab exec h3 -- muster status'],
@@ -52,31 +52,33 @@ export const labHostCommands: readonly Command[] = [
     'Kill the agent of a host with SIGKILL; k3s keeps running',
     'killed',
     (lab, name, { flags }) => (flags.isSet('power') ? lab.cutPower(name) : lab.kill(name)),
-    { power: { type: 'boolean', summary: 'pull the plug: everything on the host dies, its disk stays' } },
+    {
+      power: { type: 'boolean', summary: 'cut the power: kill every process on the host, but keep its disk' },
+    },
   ),
-  hostVerb('stop', 'Stop the agent of a host cleanly', 'stopped', (lab, name) => lab.stop(name)),
-  hostVerb('start', 'Start the agent of a host, and the host if it is off', 'started', (lab, name) =>
+  hostVerb('stop', 'Stop the agent of a host gracefully', 'stopped', (lab, name) => lab.stop(name)),
+  hostVerb('start', 'Start the agent of a host, powering the host on if needed', 'started', (lab, name) =>
     lab.start(name),
   ),
   hostVerb(
     'restart',
-    'Stop and start the agent of a host',
+    'Restart the agent of a host',
     'restarted',
     (lab, name, { flags }) => lab.restart(name, flags.isSet('kill') ? 'SIGKILL' : 'SIGTERM'),
-    { kill: { type: 'boolean', summary: 'with SIGKILL' } },
+    { kill: { type: 'boolean', summary: 'stop it with SIGKILL' } },
   ),
-  hostVerb('wipe', 'Empty the disk of a host and start it as a new machine', 'wiped', (lab, name) =>
+  hostVerb('wipe', 'Wipe the disk of a host and start it as a new node', 'wiped', (lab, name) =>
     lab.wipe(name),
   ),
   hostVerb('pause', 'Freeze every process of a host', 'paused', (lab, name) => lab.pause(name)),
-  hostVerb('resume', 'Let a frozen host continue', 'resumed', (lab, name) => lab.resume(name)),
+  hostVerb('resume', 'Resume a paused host', 'resumed', (lab, name) => lab.resume(name)),
   {
     path: ['lab', 'add'],
-    summary: 'Start one more host from the same cloud-config',
+    summary: 'Add a host with the same cloud-config',
     flags: {
       'token-alone': {
         type: 'boolean',
-        summary: 'without `admission` and `voucher`, like the machine of somebody who found the token',
+        summary: 'omit `admission` and `voucher`, to simulate a leaked token',
       },
       ...labNameFlag,
     },
@@ -89,12 +91,12 @@ export const labHostCommands: readonly Command[] = [
   },
   {
     path: ['lab', 'partition'],
-    summary: 'Cut the network between hosts, or lose a share of the packets',
-    description: `'A,B / C,D' loses everything between the two sides; 'A,B > C' loses what A and B send to C, but not what C
-sends to them. Hosts that are not named keep all their links. Partitions add up until \`heal\`.`,
+    summary: 'Partition the network between hosts, or add packet loss',
+    description: `'A,B / C,D' drops all traffic between the two sides. 'A,B > C' drops traffic from A and B to C, but not the
+other way. Other hosts are not affected. Partitions accumulate until \`muster lab heal\`.`,
     positionals: [{ name: 'HOSTS / HOSTS', rest: true }],
     flags: {
-      loss: { type: 'string', value: 'PERCENT', default: '100', summary: 'share of the packets to lose' },
+      loss: { type: 'string', value: 'PERCENT', default: '100', summary: 'percentage of packets to drop' },
       ...labNameFlag,
     },
     examples: [
@@ -110,25 +112,25 @@ sends to them. Hosts that are not named keep all their links. Partitions add up 
       await lab.partition(partition, loss)
       const sign = partition.direction === 'both' ? '/' : '>'
       const sides = `${partition.left.join(', ')} ${sign} ${partition.right.join(', ')}`
-      invocation.terminal.stderr.write(`${sides}: ${loss} % is lost\n`)
+      invocation.terminal.stderr.write(`${sides}: ${loss}% packet loss\n`)
     },
   },
   {
     path: ['lab', 'heal'],
-    summary: 'End all partitions and losses',
+    summary: 'Remove all partitions and packet loss',
     flags: labNameFlag,
     examples: ['muster lab heal'],
     run: async (invocation) => {
       await (await labOf(invocation)).heal()
-      invocation.terminal.stderr.write('all links work again\n')
+      invocation.terminal.stderr.write('all links restored\n')
     },
   },
   {
     path: ['lab', 'logs'],
-    summary: "Print the agents' logs, of one host or of all",
+    summary: 'Print the agent log of one host, or of all hosts',
     positionals: [{ name: 'HOST', optional: true }],
     flags: {
-      tail: { type: 'string', short: 'n', value: 'LINES', summary: 'the last lines only' },
+      tail: { type: 'string', short: 'n', value: 'LINES', summary: 'print only the last LINES lines' },
       ...labNameFlag,
     },
     examples: ['muster lab logs h1', 'muster lab logs --tail 20'],

@@ -9,14 +9,14 @@ import { rootFlag } from '../command.ts'
 export const labImageCommands: readonly Command[] = [
   {
     path: ['lab', 'image'],
-    summary: 'Make a small image with which hosts of a lab start, and to which they can be upgraded',
-    description: `To muster it is an image like any other. What starts is always the program of the lab; so an image only has a
-version, and what is wrong with it. FAULT is \`panic\` or \`hang\` (the kernel does), \`no-network\` (a driver is missing)
-or \`no-k3s\` (it ends at once). \`FAULT:2\` is wrong only on the second host that starts the image.`,
+    summary: 'Create a small test image for lab hosts to boot or upgrade to',
+    description: `muster treats it like a real image, but hosts always run the lab's own muster, so the image only carries a
+version and optional faults. FAULT is \`panic\` or \`hang\` (of the kernel), \`no-network\` (a missing driver) or
+\`no-k3s\` (k3s exits immediately). \`FAULT:2\` affects only the second host that boots the image.`,
     positionals: [{ name: 'DIR' }],
     flags: {
-      version: { type: 'string', value: 'VERSION', summary: 'default: the name of the directory' },
-      fault: { type: 'string', value: 'FAULT', multiple: true, summary: 'what is wrong with it' },
+      version: { type: 'string', value: 'VERSION', summary: 'image version (default: the directory name)' },
+      fault: { type: 'string', value: 'FAULT', multiple: true, summary: 'a fault to inject' },
     },
     examples: [
       'muster lab image 1.1.0',
@@ -27,7 +27,7 @@ or \`no-k3s\` (it ends at once). \`FAULT:2\` is wrong only on the second host th
   },
   {
     path: ['lab', 'boot'],
-    summary: 'Choose what a host of a lab starts, as a boot loader does; a host calls it by itself',
+    summary: 'Select the image that a lab host boots, like a boot loader (called by the host)',
     flags: rootFlag,
     examples: ['muster lab boot --root DIR'],
     run: async (invocation) => {
@@ -51,7 +51,7 @@ async function makeImage({ words, flags, terminal }: Invocation): Promise<void> 
     if (!(fault in labFaults)) throw usage(`--fault ${text}: use one of ${Object.keys(labFaults).join(', ')}`)
     return [wholeNumber('fault', place, 0, 1_000), fault as LabFault] as const
   })
-  if (!isEmptyDirectory(directory)) throw usage(`${directory} has files in it: name a new directory`)
+  if (!isEmptyDirectory(directory)) throw usage(`${directory} is not empty: use a new directory`)
   writeLabImage(directory, { version, faults: Object.fromEntries(faults) })
   terminal.stderr.write(`version ${version} is in dir:${directory}\n`)
 }

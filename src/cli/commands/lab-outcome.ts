@@ -6,7 +6,7 @@ import type { Flag, Invocation } from '../command.ts'
 
 /** Flag of every command for a lab of hosts or machines: several can exist side by side. */
 export const labNameFlag: Readonly<Record<'name', Flag>> = {
-  name: { type: 'string', value: 'NAME', default: 'default', summary: 'which lab' },
+  name: { type: 'string', value: 'NAME', default: 'default', summary: 'name of the lab' },
 }
 
 /** The result of waiting for the hosts or machines of a lab, and what to print about it. */
@@ -16,7 +16,7 @@ export interface LabOutcome extends GoalReport {
   readonly timeoutMs: number
   /** `lab` or `vm`. */
   readonly group: string
-  /** Suggestions for looking at the lab: what there is to see, and the command for it. */
+  /** Suggestions for looking at the lab: a label and a command each. */
   readonly hints: () => readonly (readonly [what: string, command: string])[]
   /** The last log lines of a host. */
   readonly logTail: (name: string) => string
@@ -26,15 +26,17 @@ export interface LabOutcome extends GoalReport {
 export function refuseBesideConfig({ flags }: Invocation, names: readonly string[]): void {
   const name = names.find((each) => flags.text(each) !== undefined || flags.isSet(each))
   if (flags.text('config') !== undefined && name !== undefined)
-    throw usage(`--${name} has no effect with --config: write it into the file`)
+    throw usage(`--${name} has no effect with --config: set it in the file`)
 }
 
-/** Prints how to go on. Throws ERR_NOT_READY or ERR_TIMEOUT if the goal was not reached. */
+/** Prints the next steps. Throws ERR_NOT_READY or ERR_TIMEOUT if the goal was not reached. */
 export function reportOutcome({ terminal, signal, flags }: Invocation, outcome: LabOutcome): ExitCode {
   const seconds = (outcome.elapsedMs / 1_000).toFixed(1)
   if (outcome.reached) {
-    const lines = outcome.hints().map(([what, command]) => `  ${what.padEnd(36)} ${command}\n`)
-    terminal.stderr.write(`\n${outcome.goal} after ${seconds} s\n\nHow to look at it:\n${lines.join('')}`)
+    const hints = outcome.hints()
+    const width = Math.max(...hints.map(([label]) => label.length))
+    const lines = hints.map(([label, command]) => `  ${label.padEnd(width)}  ${command}\n`)
+    terminal.stderr.write(`\n${outcome.goal} after ${seconds} s\n\nTry next:\n${lines.join('')}`)
     return 0
   }
   if (signal.aborted) {
@@ -46,7 +48,7 @@ export function reportOutcome({ terminal, signal, flags }: Invocation, outcome: 
   }
   const names = new Set(outcome.lacking.map((line) => line.split(':')[0] ?? ''))
   const legible = terminal.stderr.isTTY === true ? plainText : String
-  const tails = [...names].map((name) => `--- last lines of ${name}\n${legible(outcome.logTail(name))}\n`)
+  const tails = [...names].map((name) => `--- last log lines of ${name}\n${legible(outcome.logTail(name))}\n`)
   terminal.stderr.write(`\n${tails.join('')}`)
   const why = outcome.failure === '' ? outcome.lacking.join('; ') : outcome.failure
   if (outcome.failure !== '') throw new MusterError('ERR_NOT_READY', { detail: why })

@@ -30,54 +30,53 @@ const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
     value: 'GOAL',
     choices: ['chartered', 'active', 'ready', 'none'],
     default: 'active',
-    summary: 'what to wait for',
+    summary: 'wait for the initial plan, a running cluster, or k3s on every host',
   },
-  timeout: { type: 'string', value: 'TIME', default: '180', summary: 'longest wait, in seconds or as 3m' },
+  timeout: { type: 'string', value: 'TIME', default: '180', summary: 'how long to wait, such as 90s or 3m' },
 }
 
 export const labCommands: readonly Command[] = [
   {
     path: ['lab', 'up'],
     summary: 'Start several hosts on this machine and watch them become a cluster',
-    description: `Each host is a set of namespaces with its own network interface, machine-id and disk, running the real
-agent from the same cloud-config file. Nothing leaves this machine, and nothing outside the lab is
-changed. Works as root, and as an ordinary user where user namespaces are allowed.
+    description: `Each host is a set of Linux namespaces with its own network interface, machine-id and disk. All hosts run the
+real agent with the same cloud-config. No traffic leaves this machine, and nothing outside the lab is changed.
+Works as root, or as an ordinary user if user namespaces are enabled.
 
-A real k3s (--k3s) needs root. The hosts reach no registry: what pods need must lie in the directory
-\`images\` beside the binary, as \`k3s-airgap-images-amd64.tar.zst\` of the same release.`,
+By default, hosts run a k3s test double with a real etcd. A real k3s (--k3s) requires root. Hosts cannot reach a
+registry, so put the container images in an \`images\` directory next to the k3s binary, such as
+\`k3s-airgap-images-amd64.tar.zst\` from the same release.`,
     flags: {
-      nodes: { type: 'string', value: 'N', default: '5', summary: 'hosts' },
-      'control-plane': { type: 'string', value: 'N', summary: 'control-plane nodes (default 3)' },
-      expect: { type: 'string', value: 'N', summary: 'machines that found the cluster (default: all)' },
+      nodes: { type: 'string', value: 'N', default: '5', summary: 'number of hosts' },
+      'control-plane': { type: 'string', value: 'N', summary: 'number of servers (default 3)' },
+      expect: { type: 'string', value: 'N', summary: 'number of hosts needed to bootstrap (default: all)' },
       admission: {
         type: 'string',
         value: 'WHO',
         choices: ['open', 'approve', 'voucher'],
-        summary: 'who may join (default: `open`, every machine that has the token)',
+        summary: 'who may join (default: `open`, any host with the token)',
       },
       k3s: {
         type: 'string',
         value: 'PATH',
-        summary:
-          'a real k3s: its path, or a version to download (default: the contract double, with a real etcd)',
+        summary: 'path to a real k3s, or a version to download (default: a test double with a real etcd)',
       },
       image: {
         type: 'string',
         value: 'DIR',
-        summary:
-          'an image of `muster lab image`: hosts start it as machines do, to be upgraded; not with --k3s',
+        summary: 'boot hosts from a `muster lab image` image, to try upgrades; not with --k3s',
       },
-      config: { type: 'string', value: 'FILE', summary: 'cloud-config for all hosts (default: a new one)' },
+      config: { type: 'string', value: 'FILE', summary: 'cloud-config for all hosts (default: generated)' },
       network: {
         type: 'string',
         value: 'MODE',
         choices: ['default-route', 'no-route', 'ipv6-only'],
         default: 'default-route',
-        summary: 'network of the hosts',
+        summary: 'network setup of the hosts',
       },
       'no-mdns': {
         type: 'boolean',
-        summary: 'no multicast discovery; only the address of the first host is known',
+        summary: 'disable multicast discovery and use the first host as a static peer',
       },
       ...waitFlags,
       ...labNameFlag,
@@ -88,13 +87,13 @@ A real k3s (--k3s) needs root. The hosts reach no registry: what pods need must 
       'muster lab up --admission voucher',
       'muster lab up --name big --nodes 9 --expect 5 --wait chartered',
     ],
-    run: raise,
+    run: up,
   },
   {
     path: ['lab', 'status'],
-    summary: 'Show the hosts of a lab, their progress and what they wait for',
+    summary: 'Show the status of each lab host',
     flags: {
-      watch: { type: 'boolean', short: 'w', summary: 'show it anew every second' },
+      watch: { type: 'boolean', short: 'w', summary: 'refresh every second' },
       ...outputFlag,
       ...labNameFlag,
     },
@@ -124,13 +123,13 @@ A real k3s (--k3s) needs root. The hosts reach no registry: what pods need must 
     examples: ['muster lab wait active --timeout 3m'],
     run: async (invocation) => {
       const lab = await labOf(invocation)
-      return waitAndTell(invocation, lab, invocation.words[0] as LabGoal)
+      return waitAndReport(invocation, lab, invocation.words[0] as LabGoal)
     },
   },
   {
     path: ['lab', 'down'],
-    summary: 'End a lab and remove everything of it',
-    flags: { ...labNameFlag, all: { type: 'boolean', summary: "all of this user's labs" } },
+    summary: 'Stop a lab and delete its files',
+    flags: { ...labNameFlag, all: { type: 'boolean', summary: 'remove all your labs' } },
     examples: ['muster lab down', 'muster lab down --all'],
     run: async ({ flags, terminal }) => {
       const { endLab } = await import('../../lab/down.ts')
@@ -138,7 +137,7 @@ A real k3s (--k3s) needs root. The hosts reach no registry: what pods need must 
       const names = flags.isSet('all') ? labHome.names() : [flags.text('name') ?? '']
       for (const name of names) {
         await endLab(name)
-        terminal.stderr.write(`lab ${name} is gone\n`)
+        terminal.stderr.write(`lab ${name} removed\n`)
       }
     },
   },
@@ -147,7 +146,7 @@ A real k3s (--k3s) needs root. The hosts reach no registry: what pods need must 
 /** With more, everything else on this machine becomes slow. */
 const hostsPerProcessor = 8
 
-async function raise(invocation: Invocation): Promise<ExitCode> {
+async function up(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   refuseBesideConfig(invocation, ['expect', 'control-plane', 'admission', 'no-mdns'])
   const { createLab } = await import('../../lab/lab.ts')
@@ -158,7 +157,7 @@ async function raise(invocation: Invocation): Promise<ExitCode> {
   const admission = flags.text('admission')
   const named = flags.text('k3s')
   const k3s = named && (await k3sFile(named, 'program', invocation))
-  // The hosts reach no registry. A path of somebody's own stays as it is.
+  // The hosts reach no registry. For a path instead of a version, this does nothing.
   if (named !== undefined) await k3sFile(named, 'airgap', invocation)
   const config = flags.text('config')
   const image = flags.text('image')
@@ -176,23 +175,27 @@ async function raise(invocation: Invocation): Promise<ExitCode> {
     ...(config === undefined ? {} : { config: await checkedConfig(config, terminal, 'agent') }),
   }
   const goal = flags.text('wait') ?? 'active'
-  if (k3s !== undefined && !isProgram(k3s)) throw usage(`--k3s: there is no program ${k3s}`)
+  if (k3s !== undefined && !isProgram(k3s)) throw usage(`--k3s: ${k3s} is not an executable file`)
   if (goal !== 'none' && (options.expect ?? 0) > nodes)
-    throw usage(`--expect ${expect}: with ${nodes} hosts they would wait forever; \`--wait none\` allows it`)
+    throw usage(
+      `--expect ${expect}: ${nodes} hosts would wait forever; pass \`--wait none\` if that is intended`,
+    )
   // Check the flag before anything is started.
   durationMs('timeout', flags.text('timeout') ?? '')
   const processors = availableParallelism()
   if (nodes > hostsPerProcessor * processors)
     terminal.stderr.write(
-      `${nodes} hosts share ${processors} processors: this machine will be busy for minutes, until \`muster lab down\`\n`,
+      `${nodes} hosts share ${processors} CPUs: this machine will be slow until you run \`muster lab down\`\n`,
     )
   const lab = await createLab(options)
-  terminal.stderr.write(`${nodes} hosts started from one cloud-config; state in ${lab.state.directory}\n`)
-  return goal === 'none' ? 0 : waitAndTell(invocation, lab, goal as LabGoal)
+  terminal.stderr.write(
+    `${nodes} ${nodes === 1 ? 'host' : 'hosts'} started from one cloud-config in ${lab.state.directory}\n`,
+  )
+  return goal === 'none' ? 0 : waitAndReport(invocation, lab, goal as LabGoal)
 }
 
-/** Waits with live progress; then says how to look at the cluster, or why there is none. */
-async function waitAndTell(invocation: Invocation, lab: Lab, goal: LabGoal): Promise<ExitCode> {
+/** Waits with live progress; then prints the next steps, or why the goal was not reached. */
+async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): Promise<ExitCode> {
   const { terminal, flags, signal } = invocation
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '180')
   const { hostPresentation, ProgressView } = await import('../../lab/progress.ts')
@@ -200,7 +203,7 @@ async function waitAndTell(invocation: Invocation, lab: Lab, goal: LabGoal): Pro
   const result = await lab.await(goal, {
     timeoutMs,
     signal,
-    onLook: (hosts, elapsedMs) => view.show(hosts, elapsedMs),
+    onPoll: (hosts, elapsedMs) => view.show(hosts, elapsedMs),
   })
   return reportOutcome(invocation, {
     ...result,

@@ -16,12 +16,12 @@ export const machineCommands: readonly Command[] = [
     path: ['machine', 'apply'],
     subject: 'machine',
     summary: 'Apply the configuration to this machine',
-    description: `Normally called by systemd at boot. \`--early\` gathers the configuration from all its sources, then does what
-the boot needs: host name, users, keys, files, the stages initramfs, fs and boot. \`--stage\` runs one stage of
-\`stages:\`. A failure is reported and recorded, and the next action runs; the exit code is then 1.`,
+    description: `Normally run by systemd at boot. \`--early\` collects the configuration from all sources, then applies the
+hostname, users, keys, files and the initramfs, fs and boot stages. \`--stage\` runs one stage from \`stages:\`. If
+an action fails, the failure is reported and recorded, the remaining actions still run, and the exit code is 1.`,
     flags: {
-      early: { type: 'boolean', summary: 'the first part of a boot' },
-      stage: { type: 'string', value: 'NAME', summary: 'one stage, for example network' },
+      early: { type: 'boolean', summary: 'run the early boot steps' },
+      stage: { type: 'string', value: 'NAME', summary: 'run one stage, such as network' },
       ...rootFlag,
     },
     examples: ['muster machine apply --early', 'muster machine apply --stage reconcile'],
@@ -29,9 +29,9 @@ the boot needs: host name, users, keys, files, the stages initramfs, fs and boot
   },
   {
     path: ['machine', 'write-release'],
-    summary: 'Write the image of a roll-out beside the one that runs',
-    description: `Started by the agent, which sends it what to write. Works slowly, so that k3s is not disturbed.
-\`muster upgrade\` is the command for people.`,
+    summary: 'Write the image of a rollout to the spare slot',
+    description: `Started by the agent, which sends it the data to write. Writes are throttled so that they do not slow down k3s.
+To upgrade a machine yourself, use \`muster upgrade\`.`,
     flags: rootFlag,
     examples: ['muster machine write-release'],
     run: async (invocation) => {
@@ -42,7 +42,7 @@ the boot needs: host name, users, keys, files, the stages initramfs, fs and boot
   {
     path: ['machine', 'status'],
     subject: 'machine',
-    summary: 'Show this machine: its image, how it was started, and what failed in its configuration',
+    summary: "Show this machine's image, boot mode and configuration errors",
     flags: { ...outputFlag, ...rootFlag },
     examples: ['muster machine status', 'muster machine status -o json'],
     run: status,
@@ -50,14 +50,14 @@ the boot needs: host name, users, keys, files, the stages initramfs, fs and boot
   {
     path: ['console'],
     subject: 'machine',
-    summary: 'Show the state of this machine on its screen, and log each change on its serial console',
-    description: 'Normally run by systemd on tty1. Nothing is read from the keyboard.',
+    summary: 'Show the status screen, and log status changes to the serial console',
+    description: 'Normally run by systemd on tty1. It does not read keyboard input.',
     flags: {
-      tty: { type: 'string', value: 'PATH', summary: 'a terminal for the full screen' },
+      tty: { type: 'string', value: 'PATH', summary: 'terminal for the status screen' },
       log: {
         type: 'string',
         value: 'PATH',
-        summary: "where each change is written as one line; `serial`: the kernel's serial console, if any",
+        summary: "where to log one line per change; `serial` for the kernel's serial console, if any",
       },
       ...agentFlags,
     },
@@ -103,7 +103,7 @@ async function apply(invocation: Invocation): Promise<ExitCode> {
   const machine = await machineOf(invocation)
   if (machine.root === '') refuseForeign((await import('../../os/boot/machine.ts')).readFacts('').mode)
   const { applyEarly, applyStage } = await import('../../os/boot/apply.ts')
-  if (stage === undefined && (await restartsAtOnce(machine))) return 1
+  if (stage === undefined && (await rebootsImmediately(machine))) return 1
   const result = stage === undefined ? await applyEarly(machine) : await applyStage(machine, stage)
   const failed = result.problems.filter(({ severity }) => severity === 'error').length
   machine.say(
@@ -113,10 +113,10 @@ async function apply(invocation: Invocation): Promise<ExitCode> {
 }
 
 /**
- * Does what must come first at boot: carries out a requested reset, and judges the boot entries. Returns true if the
- * machine restarts now: then nothing else may be done. After a failure, which is printed, the boot goes on.
+ * Runs a pending reset and checks the boot entries, before anything else at boot. Returns true if the machine is now
+ * rebooting; the caller must then stop. A failure is printed, and the boot continues.
  */
-async function restartsAtOnce(machine: Machine): Promise<boolean> {
+async function rebootsImmediately(machine: Machine): Promise<boolean> {
   const { errorText } = await import('../../errors/index.ts')
   const { beginBoot } = await import('../../os/install/running.ts')
   try {
@@ -125,7 +125,7 @@ async function restartsAtOnce(machine: Machine): Promise<boolean> {
     if (restart) await machine.run(['systemctl', '--no-block', 'reboot'])
     return restart
   } catch (error) {
-    machine.say(`the beginning of the boot: ${errorText(error)}`)
+    machine.say(`early boot failed: ${errorText(error)}`)
     return false
   }
 }
@@ -148,7 +148,7 @@ async function status(invocation: Invocation): Promise<void> {
     const lines: readonly (readonly [string, string])[] = [
       ['hostname', facts.hostname],
       ['machine id', facts.machineId],
-      ['system', facts.mode === 'none' ? 'not from an image of muster' : facts.mode],
+      ['system', facts.mode === 'none' ? 'not a muster image' : facts.mode],
       ['image', [facts.imageVersion, facts.imageId.slice(0, 12)].filter(Boolean).join('  ')],
       ...missing.map((sentence) => ['disk', sentence] as const),
     ]

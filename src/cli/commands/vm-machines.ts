@@ -9,7 +9,7 @@ import { vmLabOf } from './vm.ts'
 const machine: Positional = { name: 'MACHINE' }
 
 const allFlag: Readonly<Record<'all', Flag>> = {
-  all: { type: 'boolean', summary: 'every machine of the lab' },
+  all: { type: 'boolean', summary: 'all machines in the lab' },
 }
 
 /** A command that does the same to one or several machines, or with `--all` to all. */
@@ -39,10 +39,10 @@ function machineVerb(
 /** The named machines, or all for `--all`. Checks every name. Throws ERR_USAGE, ERR_VM_UNKNOWN. */
 async function namesOf({ words, flags }: Invocation, lab: VmLab): Promise<readonly string[]> {
   if (flags.isSet('all')) {
-    if (words.length > 0) throw usage('name machines or give --all, not both')
+    if (words.length > 0) throw usage('specify machines or --all, not both')
     return lab.machines.map(({ name }) => name)
   }
-  if (words.length === 0) throw usage('name a machine, or give --all')
+  if (words.length === 0) throw usage('specify a machine, or --all')
   const { machineOf } = await import('../../lab/vm/state.ts')
   for (const name of words) machineOf(lab.state, name)
   return words
@@ -51,14 +51,14 @@ async function namesOf({ words, flags }: Invocation, lab: VmLab): Promise<readon
 export const vmMachineCommands: readonly Command[] = [
   {
     path: ['vm', 'exec'],
-    summary: 'Run a command in a machine, through its guest agent',
+    summary: 'Run a command in a machine through the QEMU guest agent',
     positionals: [machine, { name: 'COMMAND', rest: true, program: true }],
     flags: {
       timeout: {
         type: 'string',
         value: 'TIME',
         default: '5m',
-        summary: 'longest wait, in seconds or as 3m',
+        summary: 'how long to wait, such as 90s or 3m',
       },
       ...labNameFlag,
     },
@@ -74,21 +74,17 @@ export const vmMachineCommands: readonly Command[] = [
       return finished.code as ExitCode
     },
   },
-  machineVerb('cut', 'Cut the power of a machine; its disk stays as it is', 'power cut', (lab, name) =>
+  machineVerb('cut', 'Cut the power to a machine, keeping its disk', 'power cut', (lab, name) =>
     lab.cut(name),
   ),
-  machineVerb('start', 'Switch a machine on', 'switched on', (lab, name) => lab.start(name)),
-  machineVerb('restart', 'Cut the power of a machine and switch it on again', 'restarted', (lab, name) =>
-    lab.restart(name),
-  ),
-  machineVerb('wipe', 'Give a machine an empty disk and boot the ISO', 'wiped', (lab, name) =>
-    lab.wipe(name),
-  ),
-  machineVerb('pause', 'Stop the processors of a machine', 'paused', (lab, name) => lab.pause(name)),
-  machineVerb('resume', 'Let a paused machine continue', 'resumed', (lab, name) => lab.resume(name)),
+  machineVerb('start', 'Power on a machine', 'powered on', (lab, name) => lab.start(name)),
+  machineVerb('restart', 'Power-cycle a machine', 'restarted', (lab, name) => lab.restart(name)),
+  machineVerb('wipe', 'Wipe the disk of a machine and boot the ISO', 'wiped', (lab, name) => lab.wipe(name)),
+  machineVerb('pause', 'Pause the CPUs of a machine', 'paused', (lab, name) => lab.pause(name)),
+  machineVerb('resume', 'Resume a paused machine', 'resumed', (lab, name) => lab.resume(name)),
   {
     path: ['vm', 'add'],
-    summary: 'Boot one more machine from the same ISO',
+    summary: 'Add a machine that boots the same ISO',
     flags: labNameFlag,
     examples: ['muster vm add'],
     run: async (invocation) => {
@@ -98,17 +94,17 @@ export const vmMachineCommands: readonly Command[] = [
   },
   {
     path: ['vm', 'partition'],
-    summary: 'Cut or delay the network between machines, or lose a share of the packets',
-    description: `'A,B / C,D' loses everything between the two sides; 'A,B > C' loses what A and B send to C, but not what C
-sends to them. Machines that are not named keep all their links. Partitions add up until \`heal\`.`,
+    summary: 'Partition the network between machines, or add latency or packet loss',
+    description: `'A,B / C,D' drops all traffic between the two sides. 'A,B > C' drops traffic from A and B to C, but not the
+other way. Other machines are not affected. Partitions accumulate until \`muster vm heal\`.`,
     positionals: [{ name: 'MACHINES / MACHINES', rest: true }],
     flags: {
       loss: {
         type: 'string',
         value: 'PERCENT',
-        summary: 'share of the packets to lose (default 100; with --delay 0)',
+        summary: 'percentage of packets to drop (default 100, or 0 with --delay)',
       },
-      delay: { type: 'string', value: 'TIME', summary: 'delay of the other packets' },
+      delay: { type: 'string', value: 'TIME', summary: 'latency to add to the remaining packets' },
       ...labNameFlag,
     },
     examples: [
@@ -126,18 +122,18 @@ sends to them. Machines that are not named keep all their links. Partitions add 
       await (await vmLabOf(invocation)).partition(partition, loss, delayMs)
       const sign = partition.direction === 'both' ? '/' : '>'
       const sides = `${partition.left.join(', ')} ${sign} ${partition.right.join(', ')}`
-      const late = delayMs === 0 ? '' : `, the rest comes ${delayMs} ms late`
-      terminal.stderr.write(`${sides}: ${loss} % is lost${late}\n`)
+      const late = delayMs === 0 ? '' : `, ${delayMs} ms added latency`
+      terminal.stderr.write(`${sides}: ${loss}% packet loss${late}\n`)
     },
   },
   {
     path: ['vm', 'heal'],
-    summary: 'End all partitions, losses and delays',
+    summary: 'Remove all partitions, packet loss and latency',
     flags: labNameFlag,
     examples: ['muster vm heal'],
     run: async (invocation) => {
       await (await vmLabOf(invocation)).heal()
-      invocation.terminal.stderr.write('all links work again\n')
+      invocation.terminal.stderr.write('all links restored\n')
     },
   },
   {
@@ -145,7 +141,7 @@ sends to them. Machines that are not named keep all their links. Partitions add 
     summary: 'Print the serial console of a machine',
     positionals: [machine],
     flags: {
-      tail: { type: 'string', short: 'n', value: 'LINES', summary: 'the last lines only' },
+      tail: { type: 'string', short: 'n', value: 'LINES', summary: 'print only the last LINES lines' },
       ...labNameFlag,
     },
     examples: ['muster vm logs m1', 'muster vm logs --tail 20 m2'],
@@ -182,15 +178,15 @@ sends to them. Machines that are not named keep all their links. Partitions add 
   },
   {
     path: ['vm', 'capture'],
-    summary: 'Record all frames of a machine in a pcap file, until `--stop`',
+    summary: 'Capture the network traffic of a machine to a pcap file, until `--stop`',
     positionals: [machine, { name: 'FILE', optional: true }],
-    flags: { stop: { type: 'boolean', summary: 'end the recording' }, ...labNameFlag },
+    flags: { stop: { type: 'boolean', summary: 'stop the capture' }, ...labNameFlag },
     examples: ['muster vm capture m1 m1.pcap', 'muster vm capture m1 --stop'],
     run: async (invocation) => {
       const lab = await vmLabOf(invocation)
       const [name = '', file] = invocation.words
       const isOver = invocation.flags.isSet('stop')
-      if ((file === undefined) !== isOver) throw usage('give a FILE, or --stop')
+      if ((file === undefined) !== isOver) throw usage('specify either FILE or --stop')
       await lab.capture(name, file === undefined ? undefined : resolve(file))
     },
   },

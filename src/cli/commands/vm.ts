@@ -23,30 +23,34 @@ const timeoutFlag: Flag = {
   type: 'string',
   value: 'TIME',
   default: '20m',
-  summary: 'longest wait, in seconds or as 3m',
+  summary: 'how long to wait, such as 90s or 3m',
 }
 
 export const vmCommands: readonly Command[] = [
   {
     path: ['vm', 'up'],
     summary: 'Boot emulated machines from one ISO and watch them install and become a cluster',
-    description: `Each machine is a QEMU process with UEFI, a disk of its own and a port of a switch that runs in a process
-beside it: nothing leaves this machine, and no root is needed. All machines boot the same ISO. Without KVM,
-everything is emulated and takes minutes.`,
+    description: `Each machine is a QEMU process with UEFI firmware and its own disk, connected to a userspace switch. All
+machines boot the same ISO. No traffic leaves this machine, and root is not required. Without KVM, QEMU emulates
+the CPU and booting takes minutes.`,
     flags: {
-      nodes: { type: 'string', value: 'N', default: '3', summary: 'machines' },
+      nodes: { type: 'string', value: 'N', default: '3', summary: 'number of machines' },
       iso: { type: 'string', value: 'FILE', default: '.cache/image/muster.iso', summary: 'the ISO to boot' },
       config: {
         type: 'string',
         value: 'FILE',
-        summary: 'cloud-config on the ISO (default: a new network, installed at once)',
+        summary: 'cloud-config to put on the ISO (default: a new token and an unattended install)',
       },
-      expect: { type: 'string', value: 'N', summary: 'machines that found the cluster (default: all)' },
+      expect: {
+        type: 'string',
+        value: 'N',
+        summary: 'number of machines needed to bootstrap (default: all)',
+      },
       disk: {
         type: 'string',
         value: 'MiB',
         default: '8192',
-        summary: 'size of each disk; only what is written takes space',
+        summary: 'size of each disk, as a sparse file',
       },
       memory: {
         type: 'string',
@@ -58,14 +62,14 @@ everything is emulated and takes minutes.`,
         value: 'MODE',
         choices: ['dhcp', 'link-local'],
         default: 'dhcp',
-        summary: 'whether the switch gives addresses',
+        summary: 'how machines get their addresses',
       },
       wait: {
         type: 'string',
         value: 'GOAL',
         choices: [...goals, 'none'],
         default: 'chartered',
-        summary: 'what to wait for',
+        summary: 'state to wait for',
       },
       timeout: timeoutFlag,
       ...labNameFlag,
@@ -75,11 +79,11 @@ everything is emulated and takes minutes.`,
       'muster vm up --nodes 5 --iso site.iso --wait active --timeout 30m',
       'muster vm up --nodes 1 --config machine.yaml --wait installed',
     ],
-    run: raise,
+    run: up,
   },
   {
     path: ['vm', 'status'],
-    summary: 'Show the machines of a lab, their progress and what they wait for',
+    summary: 'Show the status of each emulated machine',
     flags: { ...outputFlag, ...labNameFlag },
     examples: ['muster vm status', 'muster vm status -o json'],
     run: async (invocation) => {
@@ -100,13 +104,13 @@ everything is emulated and takes minutes.`,
     examples: ['muster vm wait active --timeout 10m'],
     run: async (invocation) => {
       const lab = await vmLabOf(invocation)
-      return waitAndTell(invocation, lab, invocation.words[0] as VmGoal)
+      return waitAndReport(invocation, lab, invocation.words[0] as VmGoal)
     },
   },
   {
     path: ['vm', 'down'],
-    summary: 'End a lab of machines and remove everything of it',
-    flags: { ...labNameFlag, all: { type: 'boolean', summary: "all of this user's labs" } },
+    summary: 'Stop a VM lab and delete its files',
+    flags: { ...labNameFlag, all: { type: 'boolean', summary: 'remove all your VM labs' } },
     examples: ['muster vm down', 'muster vm down --all'],
     run: async ({ flags, terminal }) => {
       const { endVms } = await import('../../lab/vm/down.ts')
@@ -114,13 +118,13 @@ everything is emulated and takes minutes.`,
       const names = flags.isSet('all') ? vmHome.names() : [flags.text('name') ?? '']
       for (const name of names) {
         await endVms(name)
-        terminal.stderr.write(`lab ${name} is gone\n`)
+        terminal.stderr.write(`lab ${name} removed\n`)
       }
     },
   },
   {
     path: ['vm', 'switch'],
-    summary: "Run the machines' switch in the foreground (`vm up` does this by itself)",
+    summary: 'Run the network switch of a VM lab in the foreground (started by `vm up`)',
     positionals: [{ name: 'DIRECTORY' }],
     flags: {
       network: {
@@ -128,7 +132,7 @@ everything is emulated and takes minutes.`,
         value: 'MODE',
         choices: ['dhcp', 'link-local'],
         default: 'dhcp',
-        summary: 'whether the switch gives addresses',
+        summary: 'how machines get their addresses',
       },
     },
     examples: ['muster vm switch --network link-local /tmp/lab'],
@@ -139,7 +143,7 @@ everything is emulated and takes minutes.`,
   },
 ]
 
-async function raise(invocation: Invocation): Promise<ExitCode> {
+async function up(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   refuseBesideConfig(invocation, ['expect'])
   const { createVmLab } = await import('../../lab/vm/vm-lab.ts')
@@ -165,14 +169,16 @@ async function raise(invocation: Invocation): Promise<ExitCode> {
   durationMs('timeout', flags.text('timeout') ?? '')
   const lab = await createVmLab(options)
   const { directory, settings } = lab.state
-  const how = settings.accelerator === 'kvm' ? 'with KVM' : 'emulated, since KVM is not usable here'
-  terminal.stderr.write(`${nodes} machines switched on with one ISO, ${how}; state in ${directory}\n`)
+  const how = settings.accelerator === 'kvm' ? 'with KVM' : 'emulated because KVM is not available'
+  terminal.stderr.write(
+    `${nodes} ${nodes === 1 ? 'machine' : 'machines'} booting from one ISO, ${how}; state in ${directory}\n`,
+  )
   const goal = flags.text('wait') ?? 'chartered'
-  return goal === 'none' ? 0 : waitAndTell(invocation, lab, goal as VmGoal)
+  return goal === 'none' ? 0 : waitAndReport(invocation, lab, goal as VmGoal)
 }
 
-/** Waits with live progress; then says how to look at the cluster, or why there is none. */
-async function waitAndTell(invocation: Invocation, lab: VmLab, goal: VmGoal): Promise<ExitCode> {
+/** Waits with live progress; then prints the next steps, or why the goal was not reached. */
+async function waitAndReport(invocation: Invocation, lab: VmLab, goal: VmGoal): Promise<ExitCode> {
   const { terminal, flags, signal } = invocation
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
   const { ProgressView } = await import('../../lab/progress.ts')
@@ -181,7 +187,7 @@ async function waitAndTell(invocation: Invocation, lab: VmLab, goal: VmGoal): Pr
   const result = await lab.await(goal, {
     timeoutMs,
     signal,
-    onLook: (machines, elapsedMs) => view.show(machines, elapsedMs),
+    onPoll: (machines, elapsedMs) => view.show(machines, elapsedMs),
   })
   return reportOutcome(invocation, {
     ...result,
@@ -198,13 +204,13 @@ function hintsFor(name: string, result: VmAwaited): readonly (readonly [string, 
   const vm = spelledCommand('vm', name)
   const address = result.machines[1]?.status?.assignment?.address4
   return [
-    ['the machines and their roles', vm('status')],
-    ['the status of one machine', vm(`exec ${machine}`, ' -- muster status')],
-    ['its images', vm(`exec ${machine}`, ' -- muster slots')],
+    ['list the machines', vm('status')],
+    ['show the status of a node', vm(`exec ${machine}`, ' -- muster status')],
+    ['list its images', vm(`exec ${machine}`, ' -- muster slots')],
     ...(address === undefined
       ? []
-      : ([['a ping over the overlay', vm(`exec ${machine}`, ` -- ping -c3 ${address}`)]] as const)),
-    ['a power loss of all machines', `${vm('cut', ' --all')}; ${vm('start', ' --all')}`],
+      : ([['ping over the overlay', vm(`exec ${machine}`, ` -- ping -c3 ${address}`)]] as const)),
+    ['power-cycle all machines', `${vm('cut', ' --all')}; ${vm('start', ' --all')}`],
     ['remove the lab', vm('down')],
   ]
 }

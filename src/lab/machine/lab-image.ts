@@ -12,10 +12,10 @@ import { smallImage } from './small-image.ts'
 
 /** What can be wrong with an image: what a host does that starts it. */
 export const labFaults = {
-  panic: 'the kernel ends at once',
-  hang: 'nothing happens after the kernel has started',
-  'no-network': 'the driver of the network interface is missing',
-  'no-k3s': 'k3s ends at once',
+  panic: 'the kernel panics',
+  hang: 'the kernel hangs',
+  'no-network': 'the network driver is missing',
+  'no-k3s': 'k3s exits immediately',
 } as const
 
 export type LabFault = keyof typeof labFaults
@@ -87,7 +87,7 @@ export function readLabImage(directory: string): {
     labImageIn(root)
     return { manifest: parsed.manifest, root, entry: read(imageFiles.installed) }
   } catch (error) {
-    const detail = `it is no image for labs (${(error as Error).message}): \`muster lab image\` makes one`
+    const detail = `it is not a lab image (${(error as Error).message}); create one with \`muster lab image\``
     throw new MusterError('ERR_IMAGE_SOURCE', { source: directory, detail }, { cause: error })
   }
 }

@@ -35,7 +35,7 @@ function startsWithKvm(kernel: string): Promise<boolean> {
     { stdio: ['ignore', 'pipe', 'ignore'] },
   )
   return new Promise((resolve) => {
-    let said = ''
+    let output = ''
     const decide = (works: boolean): void => {
       clearTimeout(timer)
       child.kill('SIGKILL')
@@ -43,10 +43,10 @@ function startsWithKvm(kernel: string): Promise<boolean> {
     }
     const timer = setTimeout(() => decide(false), firstWordMs)
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      said += text
-      if (/Linux version \d/.test(said)) decide(true)
+      output += text
+      if (/Linux version \d/.test(output)) decide(true)
     })
     child.on('error', () => decide(false))
-    child.on('exit', () => decide(/Linux version \d/.test(said)))
+    child.on('exit', () => decide(/Linux version \d/.test(output)))
   })
 }

@@ -25,7 +25,7 @@ export class FrameReader {
     while (rest.length >= frameHeaderBytes) {
       const length = rest.readUInt32BE(0)
       if (length > frameBytesMax) {
-        throw new MusterError('ERR_VM_SWITCH', { detail: `a frame of ${length} bytes is announced` })
+        throw new MusterError('ERR_VM_SWITCH', { detail: `invalid frame length: ${length} bytes` })
       }
       const end = frameHeaderBytes + length
       if (rest.length < end) break

@@ -53,7 +53,7 @@ export async function guestExec(
     for (let pauseMs = 20; ; pauseMs = Math.min(pauseMs * 2, 500)) {
       const status = await ask<ExecStatus>(path, silenceMs, 'guest-exec-status', { pid })
       if (status.exited) return finished(status)
-      if (performance.now() > giveUpAt) throw new Error(`'${command.join(' ')}' is not done in time`)
+      if (performance.now() > giveUpAt) throw new Error(`'${command.join(' ')}' timed out`)
       await sleep(pauseMs)
     }
   } catch (error) {

@@ -20,7 +20,7 @@ export class JsonSocket {
   static connect(path: string, timeoutMs: number): Promise<JsonSocket> {
     return new Promise((resolve, reject) => {
       const socket = createConnection(path)
-      const timer = setTimeout(() => socket.destroy(new Error('nobody answered in time')), timeoutMs)
+      const timer = setTimeout(() => socket.destroy(new Error('the connection timed out')), timeoutMs)
       socket.once('error', (error) => {
         clearTimeout(timer)
         reject(error)
@@ -46,7 +46,7 @@ export class JsonSocket {
       }
       if (this.#ended !== undefined) throw this.#ended
       const leftMs = giveUpAt - performance.now()
-      if (leftMs <= 0) throw new Error('no answer in time')
+      if (leftMs <= 0) throw new Error('timed out waiting for a response')
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, leftMs)
         this.#wake = () => {

@@ -77,6 +77,6 @@ function lastWords(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim().split('\n').at(-1) ?? ''
   } catch {
-    return 'QEMU said nothing'
+    return 'QEMU printed no error'
   }
 }

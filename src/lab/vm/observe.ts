@@ -85,10 +85,9 @@ export function judgeMachines(goal: VmGoal, machines: readonly MachineObservatio
 
 /** What a machine is doing or waiting for, in one line. */
 function machineSituation(machine: MachineObservation): string {
-  if (machine.power === 'off') return 'switched off'
+  if (machine.power === 'off') return 'powered off'
   if (machine.power === 'paused') return 'paused'
-  if (machine.power === 'stopped')
-    return 'no room left for its disk: free some, then `muster vm resume` lets it go on'
+  if (machine.power === 'stopped') return 'out of disk space: free some, then run `muster vm resume`'
   if (machine.status !== undefined) return situationOfStatus(machine.status)
   return machine.console.note
 }
@@ -110,7 +109,7 @@ export const machineColumns: readonly Column<MachineObservation>[] = [
   { title: 'PLAN', of: (machine) => planText(machine.status) },
   { title: 'NODE', of: (machine) => machine.status?.nodeId ?? '', wide: true },
   { title: 'ADDRESS6', of: (machine) => machine.status?.assignment?.address6 ?? '', wide: true },
-  { title: 'NOW', of: machineSituation },
+  { title: 'STATUS', of: machineSituation },
 ]
 
 /** One machine in one line. */

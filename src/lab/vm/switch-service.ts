@@ -57,7 +57,7 @@ export async function startSwitchProcess(
     stdio: ['ignore', log, log],
   })
   closeSync(log)
-  // A program that does not exist has no process id, which is told below.
+  // A program that does not exist has no process id, which is reported below.
   child.on('error', () => undefined)
   child.unref()
   const reference = child.pid === undefined ? undefined : referenceTo(child.pid)
@@ -65,7 +65,7 @@ export async function startSwitchProcess(
   for (;;) {
     if (reference === undefined || child.exitCode !== null) {
       throw new MusterError('ERR_VM_SWITCH', {
-        detail: `it did not start; ${join(directory, 'switch.log')} says why`,
+        detail: `it did not start; see ${join(directory, 'switch.log')}`,
       })
     }
     try {

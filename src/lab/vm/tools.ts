@@ -19,7 +19,7 @@ export function findFirmware(places: readonly Firmware[] = firmwarePlaces): Firm
 }
 
 /** Something that a lab of machines needs and this host lacks, and the Debian package that contains it. */
-interface Lacking {
+interface Missing {
   readonly name: string
   readonly package: string
 }
@@ -29,16 +29,16 @@ interface Lacking {
  * ERR_LAB_TOOLS with everything that is still missing.
  */
 export async function provideVmTools(
-  say: (line: string) => void,
+  log: (line: string) => void,
   install: (packages: readonly string[]) => Promise<string> = installDebianPackages,
   places: readonly Firmware[] = firmwarePlaces,
 ): Promise<Firmware> {
-  const lacking = lackingHere(places)
-  if (lacking.length > 0) {
-    const packages = lacking.map((each) => each.package)
-    say(`getting ${packages.join(', ')} from Debian's packages`)
+  const missing = missingHere(places)
+  if (missing.length > 0) {
+    const packages = missing.map((each) => each.package)
+    log(`fetching Debian packages: ${packages.join(', ')}`)
     const refused = await install(packages)
-    const still = lackingHere(places)
+    const still = missingHere(places)
     if (still.length > 0) {
       throw new MusterError('ERR_LAB_TOOLS', {
         names: still.map(({ name }) => name).join(' and '),
@@ -52,11 +52,11 @@ export async function provideVmTools(
   return firmware
 }
 
-function lackingHere(places: readonly Firmware[]): Lacking[] {
-  const lacking: Lacking[] = missingTools(['qemu-system-x86_64'], '').map((tool) => ({
+function missingHere(places: readonly Firmware[]): Missing[] {
+  const missing: Missing[] = missingTools(['qemu-system-x86_64'], '').map((tool) => ({
     name: 'QEMU',
     package: packageOf[tool],
   }))
-  if (findFirmware(places) === undefined) lacking.push({ name: 'UEFI firmware', package: 'ovmf' })
-  return lacking
+  if (findFirmware(places) === undefined) missing.push({ name: 'UEFI firmware', package: 'ovmf' })
+  return missing
 }

@@ -68,7 +68,7 @@ export const vmDefaults: {
  * Creates the machines and switches them on; does not wait for a cluster. If it fails, it removes everything. Throws
  * ERR_VM_EXISTS, ERR_LAB_TOOLS, ERR_VM_IMAGE, ERR_VM_START, ERR_VM_SWITCH, ERR_USAGE.
  */
-export async function raiseVms(options: VmOptions): Promise<VmState> {
+export async function startVms(options: VmOptions): Promise<VmState> {
   const name = options.name ?? vmDefaults.name
   const nodes = options.nodes ?? vmDefaults.nodes
   if (nodes < 1 || nodes > machinesMax) {
@@ -83,7 +83,7 @@ export async function raiseVms(options: VmOptions): Promise<VmState> {
   const firmware = await provideVmTools(options.say ?? (() => undefined))
   if (!vmHome.create(name)) {
     refusePresent(name)
-    // After a reboot of this machine, the directory of a former lab may still exist.
+    // After a reboot of this machine, the directory of a previous lab may still exist.
     await clearVms(name)
     if (!vmHome.create(name)) throw new MusterError('ERR_VM_EXISTS', { name, count: 0 })
   }
@@ -120,9 +120,9 @@ export async function raiseVms(options: VmOptions): Promise<VmState> {
 
 /** Throws ERR_VM_EXISTS if a lab with this name runs or is being created. */
 function refusePresent(name: string): void {
-  const present = vmHome.load(name)
-  if ((present !== undefined && isAlive(present.switch)) || vmHome.isBeingMade(name))
-    throw new MusterError('ERR_VM_EXISTS', { name, count: present?.machines.length ?? 0 })
+  const existing = vmHome.load(name)
+  if ((existing !== undefined && isAlive(existing.switch)) || vmHome.isBeingMade(name))
+    throw new MusterError('ERR_VM_EXISTS', { name, count: existing?.machines.length ?? 0 })
 }
 
 /** Adds a machine to a running lab and, unless `start` is false, switches it on. Returns its name. */
@@ -267,6 +267,6 @@ function checkSocketPath(directory: string): void {
   const longest = machinePaths(join(directory, `m${machinesMax}`)).consoleSocket
   if (longest.length <= socketPathMax) return
   throw new MusterError('ERR_USAGE', {
-    detail: `${directory} is too long a path for sockets: choose another place`,
+    detail: `${directory} is too long for a socket path: use a shorter directory`,
   })
 }

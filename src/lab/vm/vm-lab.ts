@@ -22,13 +22,13 @@ import {
 } from './state.ts'
 import { StatusMemory } from './status-memory.ts'
 import { captureAt, setSwitchFaults } from './switch-service.ts'
-import { addMachine, raiseVms, startMachine, vmDefaults, type VmOptions } from './up.ts'
+import { addMachine, startVms, startMachine, vmDefaults, type VmOptions } from './up.ts'
 
 export interface VmAwaitOptions {
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
   /** Called each time the machines have been observed. */
-  readonly onLook?: (machines: readonly MachineObservation[], elapsedMs: number) => void
+  readonly onPoll?: (machines: readonly MachineObservation[], elapsedMs: number) => void
 }
 
 /** Result of waiting for a goal. */
@@ -38,11 +38,11 @@ export interface VmAwaited extends GoalReport {
 }
 
 /** Pause between two observations of the machines. Each one costs an emulated machine some work. */
-const lookIntervalMs = 2_000
+const pollIntervalMs = 2_000
 
 /** Creates the machines and switches them on. `lab.down()` ends them. */
 export async function createVmLab(options: VmOptions): Promise<VmLab> {
-  const state = await raiseVms(options)
+  const state = await startVms(options)
   return new VmLab(state.name)
 }
 
@@ -91,10 +91,10 @@ export class VmLab {
       const machines = await observeMachines(this.state, memory)
       const report = judgeMachines(goal, machines)
       const elapsedMs = performance.now() - startedAt
-      options.onLook?.(machines, elapsedMs)
+      options.onPoll?.(machines, elapsedMs)
       const isOver = elapsedMs >= (options.timeoutMs ?? 1_200_000) || options.signal?.aborted === true
       if (report.reached || report.failure !== '' || isOver) return { ...report, elapsedMs, machines }
-      await sleep(lookIntervalMs)
+      await sleep(pollIntervalMs)
     }
   }
 
@@ -103,7 +103,7 @@ export class VmLab {
     const { monitor: monitorPath, guestAgent } = this.#poweredPaths(machine)
     // Without a running guest agent, the request would only time out.
     if (!(await isPortOpen(monitorPath, guestAgentPort, 20_000)))
-      throw new MusterError('ERR_VM_GUEST', { name: machine, detail: 'its guest agent does not run' })
+      throw new MusterError('ERR_VM_GUEST', { name: machine, detail: 'the QEMU guest agent is not running' })
     return guestExec(guestAgent, machine, command, options)
   }
 
