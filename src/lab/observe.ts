@@ -88,10 +88,23 @@ export function situationOfStatus(status: StatusResource): string {
   return waiting === undefined ? status.note : `waiting for ${describeWaiting(waiting)}`
 }
 
-/** `votes 1/3 (missing h2, h4)`. */
+/** Values of `Waiting.for` that are protocol terms, as people read them. */
+const waitLabels: Readonly<Record<string, string>> = {
+  charter: 'the initial plan',
+  grant: 'the choice of servers',
+  initialiser: 'the first server',
+  'first servers': 'servers',
+  founders: 'the bootstrap voters',
+  'roll-out': 'the rollout',
+}
+
+/** `votes 1/3 (missing h2, h4)`, or `the first server (h2)` if there is only one thing to wait for. */
 function describeWaiting(waiting: Waiting): string {
-  const missing = waiting.missing.length === 0 ? '' : ` (missing ${waiting.missing.join(', ')})`
-  return `${waiting.for} ${waiting.have}/${waiting.need}${missing}`
+  const label = waitLabels[waiting.for] ?? waiting.for
+  // Voters come as `NAME (ID)`. Names in a lab are unique.
+  const missing = waiting.missing.map((name) => name.replace(/ \(\S+\)$/, '')).join(', ')
+  if (waiting.need <= 1) return missing === '' ? label : `${label} (${missing})`
+  return `${label} ${waiting.have}/${waiting.need}${missing === '' ? '' : ` (missing ${missing})`}`
 }
 
 function hasReached(goal: LabGoal, status: StatusResource | undefined): boolean {

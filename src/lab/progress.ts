@@ -1,59 +1,97 @@
 import type { StatusResource } from '../api/resources.ts'
 import { Redraw, type Screen } from '../terminal/redraw.ts'
-import { type Column, formatTable } from '../terminal/table.ts'
+import type { Column } from '../terminal/table.ts'
 import { type HostObservation, situationOf } from './observe.ts'
 
-/** Columns of the table of a lab's hosts. */
+/** Columns of `muster lab status`. */
 export const hostColumns: readonly Column<HostObservation>[] = [
   { title: 'HOST', of: (host) => host.name },
-  { title: 'AGENT', of: (host) => host.agent, fromWidth: 130 },
+  { title: 'AGENT', of: (host) => host.agent },
   { title: 'PHASE', of: (host) => host.status?.phase ?? '' },
-  { title: 'ROLE', of: (host) => host.status?.assignment?.role ?? '', fromWidth: 100 },
-  { title: 'ADDRESS', of: (host) => host.status?.assignment?.address4 ?? '', fromWidth: 120 },
-  { title: 'PLAN', of: planOf },
+  { title: 'ROLE', of: (host) => host.status?.assignment?.role ?? '' },
+  { title: 'ADDRESS', of: (host) => host.status?.assignment?.address4 ?? '' },
+  { title: 'PLAN', of: (host) => planText(host.status) },
   { title: 'NODE', of: (host) => host.status?.nodeId ?? '', wide: true },
   { title: 'ADDRESS6', of: (host) => host.status?.assignment?.address6 ?? '', wide: true },
-  { title: 'NOW', of: situationOf },
+  { title: 'STATUS', of: situationOf },
 ]
+
+/** A lab host or an emulated machine. */
+interface Observed {
+  readonly name: string
+  readonly status: StatusResource | undefined
+}
 
 /** How the hosts of one kind of lab are displayed. */
 export interface Presentation<Observation> {
-  readonly columns: readonly Column<Observation>[]
+  /** Title of the first column. */
+  readonly title: string
+  /** The STATUS cell: what the host is waiting for or doing. */
+  readonly statusOf: (host: Observation) => string
+  /** The log line for output that is not a terminal. */
   readonly lineOf: (host: Observation) => string
 }
 
-/** Displays the progress of hosts: redraws a table on a terminal, and prints only changes elsewhere. */
-export class ProgressView<Observation extends { readonly name: string }> {
+// Columns are as wide as their longest possible value from the start, so that nothing moves as the table fills in.
+const roleWidth = 'control-plane'.length
+const addressWidth = '10.144.255.255'.length
+
+/** Displays the progress of hosts: one table that fills in on a terminal, and a log of changes elsewhere. */
+export class ProgressView<Observation extends Observed> {
   readonly #out: Screen
   readonly #presentation: Presentation<Observation>
-  readonly #table: Redraw
-  #said: ReadonlyMap<string, string> = new Map()
+  readonly #screen: Redraw
+  #table: readonly string[] = []
+  #logged: ReadonlyMap<string, string> = new Map()
 
   constructor(out: Screen, presentation: Presentation<Observation>) {
     this.#out = out
     this.#presentation = presentation
-    this.#table = new Redraw(out)
+    this.#screen = new Redraw(out)
   }
 
   /** `elapsedMs`: time since the command began to wait. */
   show(hosts: readonly Observation[], elapsedMs: number): void {
-    if (this.#out.isTTY === true) this.#redraw(hosts, elapsedMs)
-    else this.#sayChanges(hosts, elapsedMs)
+    if (this.#out.isTTY !== true) return this.#logChanges(hosts, elapsedMs)
+    this.#table = this.#tableOf(hosts)
+    this.#draw([...this.#table, '', `${Math.floor(elapsedMs / 1_000)} s elapsed`])
   }
 
-  #redraw(hosts: readonly Observation[], elapsedMs: number): void {
-    const width = this.#out.columns ?? 80
-    const shown = this.#presentation.columns.filter(({ fromWidth = 0 }) => fromWidth <= width)
-    const lines = [clock(elapsedMs), ...formatTable(shown, hosts).trimEnd().split('\n')]
-    this.#table.draw(lines.map((line) => line.slice(0, width - 1)).join('\n'))
+  /** Removes the clock and leaves the table on the screen. Call it before writing anything else. */
+  end(): void {
+    if (this.#table.length > 0) this.#draw(this.#table)
   }
 
-  #sayChanges(hosts: readonly Observation[], elapsedMs: number): void {
-    const now = new Map(hosts.map((host) => [host.name, this.#presentation.lineOf(host)]))
-    for (const [name, line] of now) {
-      if (this.#said.get(name) !== line) this.#out.write(`${clock(elapsedMs)}  ${line}\n`)
+  #tableOf(hosts: readonly Observation[]): readonly string[] {
+    const { title, statusOf } = this.#presentation
+    const nameWidth = Math.max(title.length, ...hosts.map(({ name }) => name.length))
+    const row = (name: string, role: string, address: string, status: string): string =>
+      [name.padEnd(nameWidth), role.padEnd(roleWidth), address.padEnd(addressWidth), status].join('  ')
+    return [
+      '',
+      row(title, 'ROLE', 'ADDRESS', 'STATUS'),
+      ...hosts.map((host) => {
+        const { role = '-', address4 = '-' } = host.status?.assignment ?? {}
+        return row(host.name, role, address4, statusOf(host).replaceAll('\n', ' '))
+      }),
+    ]
+  }
+
+  #draw(lines: readonly string[]): void {
+    // Some terminals wrap as soon as the last column is written.
+    const width = this.#screen.columns - 1
+    this.#screen.draw(
+      lines.map((line) => (line.length > width ? `${line.slice(0, width - 1)}…` : line)).join('\n'),
+    )
+  }
+
+  #logChanges(hosts: readonly Observation[], elapsedMs: number): void {
+    const lines = new Map(hosts.map((host) => [host.name, this.#presentation.lineOf(host)]))
+    const time = `${(elapsedMs / 1_000).toFixed(1).padStart(6)} s`
+    for (const [name, line] of lines) {
+      if (this.#logged.get(name) !== line) this.#out.write(`${time}  ${line}\n`)
     }
-    this.#said = now
+    this.#logged = lines
   }
 }
 
@@ -61,10 +99,11 @@ export class ProgressView<Observation extends { readonly name: string }> {
 export function lineOf(host: HostObservation): string {
   const { status } = host
   const assignment = status?.assignment
+  const plan = planText(status)
   const parts = [
     host.name,
     status?.phase ?? `agent ${host.agent}`,
-    planOf(host) === '' ? '' : `plan ${planOf(host)}`,
+    plan === '' ? '' : `plan ${plan}`,
     assignment === null || assignment === undefined ? '' : `${assignment.role} ${assignment.address4}`,
     status === undefined ? '' : situationOf(host),
   ]
@@ -72,18 +111,14 @@ export function lineOf(host: HostObservation): string {
 }
 
 /** How the hosts of a lab of namespaces are displayed. */
-export const hostPresentation: Presentation<HostObservation> = { columns: hostColumns, lineOf }
-
-function planOf(host: HostObservation): string {
-  return planText(host.status)
+export const hostPresentation: Presentation<HostObservation> = {
+  title: 'HOST',
+  statusOf: (host) => situationOf(host) || (host.status?.phase ?? ''),
+  lineOf,
 }
 
 /** Generation and phase of the plan that an agent holds; empty if it has none. */
 export function planText(status: StatusResource | undefined): string {
   const plan = status?.plan
   return plan === null || plan === undefined ? '' : `${plan.generation} ${plan.phase}`
-}
-
-function clock(elapsedMs: number): string {
-  return `${(elapsedMs / 1_000).toFixed(1).padStart(6)} s`
 }

@@ -1,4 +1,4 @@
-/** A terminal, or what a test takes for one. */
+/** A terminal, or a test's stand-in for one. */
 export type Screen = NodeJS.WritableStream & {
   readonly isTTY?: boolean
   readonly columns?: number
@@ -6,7 +6,7 @@ export type Screen = NodeJS.WritableStream & {
 }
 
 /**
- * Shows a text that changes in the same lines of a terminal. It writes only the lines that changed, and touches nothing
+ * Redraws a text in place on a terminal. It writes only the lines that changed, and touches nothing
  * above them: what was on the screen before stays, and can be scrolled back to.
  */
 export class Redraw {
@@ -18,9 +18,15 @@ export class Redraw {
     this.#out = out
   }
 
+  /** Width of the terminal. A serial console or a container's terminal may report 0. */
+  get columns(): number {
+    return this.#out.columns || 80
+  }
+
   draw(text: string): void {
-    const { columns = 80, rows = 24 } = this.#out
-    // In a window of another size the lines are elsewhere.
+    const { columns } = this
+    const rows = this.#out.rows || 24
+    // Resizing the window moves the lines.
     if (this.#size !== `${columns}x${rows}`) this.forget()
     this.#size = `${columns}x${rows}`
     // A line that wraps or scrolls away could not be reached again.
@@ -28,7 +34,8 @@ export class Redraw {
     const drawn = this.#drawn
     const isSame = lines.length === drawn.length && lines.every((line, index) => line === drawn[index])
     if (isSame) return
-    const up = drawn.length === 0 ? '' : `\u001B[${drawn.length}A`
+    // The echo of ^C leaves the cursor in the middle of a line.
+    const up = drawn.length === 0 ? '' : `\r\u001B[${drawn.length}A`
     const body = lines.map((line, index) => (line === drawn[index] ? '\n' : `\u001B[2K${line}\n`)).join('')
     this.#out.write(`${up}${body}${lines.length < drawn.length ? '\u001B[J' : ''}`)
     this.#drawn = lines

@@ -4,8 +4,6 @@ export interface Column<Item> {
   readonly of: (item: Item) => string
   /** Shown with `-o wide` only. */
   readonly wide?: boolean
-  /** A table that is redrawn in place leaves the column out on narrower terminals: the last column needs the room. */
-  readonly fromWidth?: number
   /** The rows are in the order of this column: `h2` before `h10`. */
   readonly sorts?: boolean
 }

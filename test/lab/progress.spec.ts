@@ -89,15 +89,51 @@ describe('ProgressView', () => {
     const out = Object.assign(new Sink(), { isTTY: true, columns: 40 })
     const view = new ProgressView(out, hostPresentation)
     view.show([waiting, dead], 0)
-    expect(out.text).not.toContain('\u001B[4A')
+    expect(out.text).not.toContain('\u001B[6A')
     view.show([waiting, active], 500)
-    expect(out.text).toContain('\u001B[4A')
+    expect(out.text).toContain('\u001B[6A')
     const widest = Math.max(
       ...stripVTControlCharacters(out.text)
-        .split('\n')
+        .split(/[\r\n]/)
         .map((line) => line.length),
     )
     expect(widest).toBeLessThan(40)
+  })
+
+  it('fills in a table whose columns stay in place, and ends without the clock', () => {
+    const out = Object.assign(new Sink(), { isTTY: true, columns: 80 })
+    const view = new ProgressView(out, hostPresentation)
+    const written = (action: () => void): readonly string[] => {
+      out.text = ''
+      action()
+      return stripVTControlCharacters(out.text)
+        .split(/[\r\n]/)
+        .filter(Boolean)
+    }
+    expect(written(() => view.show([waiting, { ...dead, name: 'h2' }], 0))).toEqual([
+      'HOST  ROLE           ADDRESS         STATUS',
+      'h1    -              -               waiting for machines 2/3 (missing h3)',
+      'h2    -              -               agent stopped: see `lab logs h2`',
+      '0 s elapsed',
+    ])
+    expect(written(() => view.show([waiting, active], 500))).toEqual([
+      'h2    worker         10.144.0.7      the control plane is ready',
+    ])
+    expect(written(() => view.show([waiting, active], 1_000))).toEqual(['1 s elapsed'])
+    expect(written(() => view.end())).toEqual([])
+    expect(out.text).toMatch(/\[6A\n{4}.\[J$/)
+  })
+
+  it('shows a protocol term in plain words', () => {
+    const wait = {
+      ...waiting.status!.waiting[0]!,
+      for: 'initialiser',
+      have: 0,
+      need: 1,
+      missing: ['h2 (nJQHSk)'],
+    }
+    const host = { ...waiting, status: statusFixture({ waiting: [wait] }) }
+    expect(hostPresentation.statusOf(host)).toBe('waiting for the first server (h2)')
   })
 
   it.each([80, 100, 120])('shows what each host waits for on a terminal of %i columns', (columns) => {

@@ -13,23 +13,29 @@ class Terminal extends Writable {
   readonly lines: string[] = ['$ muster status -w']
   written = ''
   #at = 1
+  #column = 0
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     // Escape characters are easier to read, and to search for, as this sign.
     const text = chunk.toString().replaceAll('\u001B', '␛')
     this.written += text
-    for (const [part] of text.matchAll(/␛\[\d*[A-Z]|\n|[^␛\n]+/g)) this.#take(part)
+    for (const [part] of text.matchAll(/␛\[\d*[A-Z]|[\r\n]|[^␛\r\n]+/g)) this.#take(part)
     done()
   }
 
   #take(part: string): void {
     const up = /␛\[(\d+)A/.exec(part)?.[1]
     const top = Math.max(0, this.lines.length - this.rows)
+    if (part === '\r' || part === '\n') this.#column = 0
+    if (part === '\r') return
     if (up !== undefined) this.#at = Math.max(top, this.#at - Number(up))
     else if (part === '\n') this.#at += 1
     else if (part === '␛[2K') this.lines[this.#at] = ''
     else if (part === '␛[J') this.lines.length = this.#at
-    else this.lines[this.#at] = part
+    else {
+      this.lines[this.#at] = ' '.repeat(this.#column) + part
+      this.#column += part.length
+    }
     while (this.lines.length <= this.#at) this.lines.push('')
   }
 }
@@ -58,6 +64,21 @@ it('leaves alone what has scrolled away, however long and wide the text is', () 
   expect(terminal.lines[0]).toBe('$ muster status -w')
   expect(terminal.lines.slice(1, 5).every((line) => /^\d 3{18}$/.test(line))).toBe(true)
   expect(terminal.lines[5]).toBe('…')
+})
+
+it('assumes 80 by 24 on a terminal that reports no size', () => {
+  const terminal = Object.assign(new Terminal(), { columns: 0, rows: 0 })
+  new Redraw(terminal).draw('one\ntwo\nthree')
+  expect(terminal.lines.slice(1)).toEqual(['one', 'two', 'three', ''])
+})
+
+it('starts in the first column after the echo of ^C', () => {
+  const terminal = new Terminal()
+  const screen = new Redraw(terminal)
+  screen.draw('one')
+  terminal.write('^C')
+  screen.draw('two')
+  expect(terminal.lines[1]).toBe('two')
 })
 
 it('begins anew below what somebody else wrote, and in a window of another size', () => {

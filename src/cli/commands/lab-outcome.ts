@@ -35,8 +35,14 @@ export function reportOutcome({ terminal, signal, flags }: Invocation, outcome: 
   if (outcome.reached) {
     const hints = outcome.hints()
     const width = Math.max(...hints.map(([label]) => label.length))
-    const lines = hints.map(([label, command]) => `  ${label.padEnd(width)}  ${command}\n`)
-    terminal.stderr.write(`\n${outcome.goal} after ${seconds} s\n\nTry next:\n${lines.join('')}`)
+    const lines = hints.map(([label, command]) => {
+      const line = `  ${label.padEnd(width)}  ${command}`
+      return line.length > (terminal.stderr.columns || Infinity)
+        ? `  ${label}\n    ${command}\n`
+        : `${line}\n`
+    })
+    const reached = outcome.goal === 'chartered' ? 'initial plan agreed' : outcome.goal
+    terminal.stderr.write(`\n${reached} after ${seconds} s\n\nTry next:\n${lines.join('')}`)
     return 0
   }
   if (signal.aborted) {

@@ -205,6 +205,7 @@ async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): P
     signal,
     onPoll: (hosts, elapsedMs) => view.show(hosts, elapsedMs),
   })
+  view.end()
   return reportOutcome(invocation, {
     ...result,
     goal,

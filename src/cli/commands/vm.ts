@@ -182,13 +182,14 @@ async function waitAndReport(invocation: Invocation, lab: VmLab, goal: VmGoal): 
   const { terminal, flags, signal } = invocation
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
   const { ProgressView } = await import('../../lab/progress.ts')
-  const { machineColumns, machineLine } = await import('../../lab/vm/observe.ts')
-  const view = new ProgressView(terminal.stderr, { columns: machineColumns, lineOf: machineLine })
+  const { machinePresentation } = await import('../../lab/vm/observe.ts')
+  const view = new ProgressView(terminal.stderr, machinePresentation)
   const result = await lab.await(goal, {
     timeoutMs,
     signal,
     onPoll: (machines, elapsedMs) => view.show(machines, elapsedMs),
   })
+  view.end()
   return reportOutcome(invocation, {
     ...result,
     goal,

@@ -30,7 +30,7 @@ const mebibyte = 1_024 * 1_024
 /** Path of the disk below the root of its host. */
 export const diskPath = '/disk'
 
-/** Where the installer puts the cloud-config of a medium. */
+/** Where the installer puts the cloud-config from the install media. */
 const installedConfig = `${systemPaths.config}/${configPaths.cloudConfig}/20_medium.yaml`
 
 /** What a host is installed with. */

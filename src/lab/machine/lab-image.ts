@@ -45,7 +45,7 @@ export const labImageKey: string = createPublicKey(signingKey)
   .export({ type: 'spki', format: 'pem' })
   .toString()
 
-/** Enough to see the pieces travel. */
+/** Large enough to be transferred in several chunks. */
 const kernelBytesDefault = 4 * 1_024 * 1_024
 
 export function isEmptyDirectory(path: string): boolean {

@@ -6,13 +6,13 @@ import { commandLineOf, descendantsOf } from '../processes.ts'
 import type { LabHost } from '../state.ts'
 import { labEnvironment } from '../tools.ts'
 
-// A host that runs images behaves as a machine: what starts is chosen anew at each start, a start is judged by the health
+// A host that runs images behaves as a machine: the image is selected at each boot, a boot is judged by the health
 // check of every muster machine, and a restart ends everything on the host.
 
 /** After so long, the watchdog of the hardware restarts a machine on which nothing happens. */
 const watchdogSeconds = 5
 
-/** Whoever writes a line to it restarts the host. */
+/** Writing a line to it reboots the host. */
 const powerButton = '/run/power'
 
 /** Exists while all that a start begins has begun. */
@@ -79,12 +79,12 @@ export interface PowerOn {
   readonly healthSeconds: number
 }
 
-/** Starts a host as a machine. Returns at once. */
+/** Starts a host as a machine. Returns immediately. */
 export async function startMachine(enclosure: Enclosure, host: PowerOn): Promise<void> {
   const { root, log, programs, k3s, healthSeconds } = host
   const path = `PATH=${programs}:${labEnvironment(enclosure.toolRoot)['PATH'] ?? ''}`
   const machine = ['env', path, 'sh', '-c', script, 'sh', root, log, String(healthSeconds), k3s]
-  // The shell exits at once, so that the host's first process adopts the machine.
+  // The shell exits immediately, so that the host's first process adopts the machine.
   await runInside(enclosure, ['sh', '-c', 'cd /; setsid "$@" </dev/null >/dev/null 2>&1 &', 'sh', ...machine])
 }
 

@@ -16,7 +16,7 @@ export class JsonSocket {
     socket.on('close', () => this.#end(new Error('the connection was closed')))
   }
 
-  /** Connects. Throws if nobody listens. */
+  /** Connects. Throws if nothing is listening. */
   static connect(path: string, timeoutMs: number): Promise<JsonSocket> {
     return new Promise((resolve, reject) => {
       const socket = createConnection(path)

@@ -59,7 +59,7 @@ export async function switchOn(
   closeSync(log)
   child.on('error', () => undefined)
   child.unref()
-  // QEMU opens files, ports and sockets before it emulates anything, and exits at once if that fails.
+  // QEMU opens files, ports and sockets before it emulates anything, and exits immediately if that fails.
   await sleep(200)
   const started = child.pid === undefined ? undefined : referenceTo(child.pid)
   if (started === undefined || child.exitCode !== null || !isAlive(started)) {

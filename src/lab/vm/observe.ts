@@ -1,7 +1,7 @@
 import type { StatusResource } from '../../api/resources.ts'
 import type { Column } from '../../terminal/table.ts'
 import { judgeStatuses, type GoalReport, type LabGoal, situationOfStatus } from '../observe.ts'
-import { planText } from '../progress.ts'
+import { planText, type Presentation } from '../progress.ts'
 import { guestExec } from './guest-agent.ts'
 import { isPortOpen, monitor } from './monitor.ts'
 import { guestAgentPort, machinePaths } from './qemu.ts'
@@ -102,18 +102,25 @@ function machinePhase(machine: MachineObservation): string {
 /** Columns of a lab's machines. */
 export const machineColumns: readonly Column<MachineObservation>[] = [
   { title: 'MACHINE', of: (machine) => machine.name },
-  { title: 'BOOTS', of: (machine) => String(machine.console.boots), fromWidth: 130 },
+  { title: 'BOOTS', of: (machine) => String(machine.console.boots) },
   { title: 'PHASE', of: machinePhase },
-  { title: 'ROLE', of: (machine) => machine.status?.assignment?.role ?? '', fromWidth: 100 },
-  { title: 'ADDRESS', of: (machine) => machine.status?.assignment?.address4 ?? '', fromWidth: 120 },
+  { title: 'ROLE', of: (machine) => machine.status?.assignment?.role ?? '' },
+  { title: 'ADDRESS', of: (machine) => machine.status?.assignment?.address4 ?? '' },
   { title: 'PLAN', of: (machine) => planText(machine.status) },
   { title: 'NODE', of: (machine) => machine.status?.nodeId ?? '', wide: true },
   { title: 'ADDRESS6', of: (machine) => machine.status?.assignment?.address6 ?? '', wide: true },
   { title: 'STATUS', of: machineSituation },
 ]
 
+/** How emulated machines are displayed. */
+export const machinePresentation: Presentation<MachineObservation> = {
+  title: 'MACHINE',
+  statusOf: (machine) => machineSituation(machine) || machinePhase(machine),
+  lineOf: machineLine,
+}
+
 /** One machine in one line. */
-export function machineLine(machine: MachineObservation): string {
+function machineLine(machine: MachineObservation): string {
   const assignment = machine.status?.assignment
   const plan = planText(machine.status)
   const parts = [

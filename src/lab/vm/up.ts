@@ -171,7 +171,7 @@ async function provideIso(
   return iso
 }
 
-/** A cloud-config with which a machine installs itself, reboots, and founds a cluster with the others. */
+/** A cloud-config with which a machine installs itself, reboots, and bootstraps a cluster with the others. */
 function newConfig(
   directory: string,
   name: string,

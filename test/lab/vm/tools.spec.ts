@@ -58,7 +58,7 @@ describe('the tools of a lab of machines', () => {
     const found = await provideVmTools((line) => said.push(line), install, places)
     expect(found).toEqual(places[1])
     expect(asked).toEqual([['ovmf']])
-    expect(said).toEqual(["getting ovmf from Debian's packages"])
+    expect(said).toEqual(['fetching Debian packages: ovmf'])
   })
 
   it('that cannot be got are named, with the reason and what to type', async () => {
