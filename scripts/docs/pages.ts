@@ -1,3 +1,4 @@
+import { cliPage } from './cli-page.ts'
 import { configurationPage } from './configuration-page.ts'
 import { errorsPage } from './errors-page.ts'
 import { limitsPage } from './limits-page.ts'
@@ -6,6 +7,7 @@ import { scenarioJsonSchema } from '../../simulations/scenarios/schema.ts'
 
 /** Every generated page: its path from the top of the repository, and the function that creates its text. */
 export const generatedPages: ReadonlyMap<string, () => string> = new Map([
+  ['docs/cli.md', cliPage],
   ['docs/configuration.md', configurationPage],
   ['docs/errors.md', errorsPage],
   ['docs/limits.md', limitsPage],

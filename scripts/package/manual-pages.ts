@@ -2,6 +2,7 @@ import { flagsOf } from '../../src/cli/arguments.ts'
 import type { Command } from '../../src/cli/command.ts'
 import type { Section } from '../../src/cli/commands.ts'
 import { callOf, describe, spell } from '../../src/cli/help.ts'
+import { aliasesOf, exitCodes, usageOf, visibleSections } from '../docs/reference.ts'
 
 /** Manual pages, by name without the section: `muster` lists the commands, and each has a page such as `muster-spec-set`. */
 export function manualPages(sections: readonly Section[], version: string): ReadonlyMap<string, string> {
@@ -13,32 +14,31 @@ export function manualPages(sections: readonly Section[], version: string): Read
 }
 
 function overviewPage(sections: readonly Section[], version: string): string {
-  const lists = sections.flatMap(({ title, commands }) => [
+  const lists = visibleSections(sections).flatMap(({ title, commands }) => [
     `.SS ${escaped(title)}`,
     ...commands.flatMap((command) => entry(`muster ${callOf(command)}`, command.summary)),
   ])
-  return page('muster', 'identical machines become one k3s cluster', version, [
+  return page('muster', 'turn machines that share one token into one k3s cluster', version, [
     '.SH SYNOPSIS',
     `.B muster\n.I COMMAND\n${escaped('[FLAGS]')}`,
     '.SH COMMANDS',
-    'Each has a page of its own, for example',
+    'Each command has its own page, such as',
     '.BR muster\\-status (1).',
     ...lists,
     '.SH FILES',
     ...entry('/etc/muster/*.yaml', 'The configuration of the agent.'),
     ...entry('/usr/share/doc/muster', 'The manual: install.md, operating.md, configuration.md and others.'),
     '.SH EXIT STATUS',
-    '0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration.',
+    ...Object.entries(exitCodes).flatMap(([code, meaning]) => entry(code, meaning)),
   ])
 }
 
 function commandPage(command: Command, version: string): string {
-  const aliases = (command.aliases ?? []).map((path) => `muster ${path.join(' ')}`).join(', ')
+  const aliases = aliasesOf(command).join(', ')
   return page(nameOf(command), command.summary, version, [
     '.SH SYNOPSIS',
-    `.B ${escaped(`muster ${command.path.join(' ')}`)}`,
-    escaped(`[FLAGS] ${callOf(command).split(' ').slice(command.path.length).join(' ')}`.trim()),
-    ...(aliases === '' ? [] : ['.PP', escaped(`Also: ${aliases}`)]),
+    `.B ${escaped(usageOf(command))}`,
+    ...(aliases === '' ? [] : ['.PP', escaped(`Alias: ${aliases}`)]),
     ...(command.description === undefined ? [] : ['.SH DESCRIPTION', escaped(command.description)]),
     '.SH OPTIONS',
     ...Object.entries(flagsOf(command)).flatMap(([name, flag]) =>

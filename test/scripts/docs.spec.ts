@@ -3,6 +3,8 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { parseDocComments } from '../../scripts/docs/doc-comments.ts'
 import { generatedPages } from '../../scripts/docs/pages.ts'
+import { flagsOf } from '../../src/cli/arguments.ts'
+import { commands } from '../../src/cli/commands.ts'
 import { configSchema, declaredKeys } from '../../src/config/json-schema.ts'
 import { kairosKeys } from '../../src/config/kairos.ts'
 import { errorCatalogue } from '../../src/errors/index.ts'
@@ -16,6 +18,19 @@ describe('generated pages', () => {
   it('tell every code of the catalogue', () => {
     const page = generatedPages.get('docs/errors.md')?.() ?? ''
     for (const code of Object.keys(errorCatalogue)) expect(page).toContain(`## ${code}\n`)
+  })
+
+  it('describe every command that is not hidden, with all its flags and examples', () => {
+    const parts = (generatedPages.get('docs/cli.md')?.() ?? '').split('\n### ')
+    for (const command of commands) {
+      const name = `muster ${command.path.join(' ')}`
+      const part = parts.find((each) => each.startsWith(`${name}\n`))
+      expect(part === undefined, name).toBe(command.hidden === true)
+      if (part === undefined) continue
+      const flags = Object.keys(flagsOf(command)).filter((flag) => flag !== 'help')
+      for (const text of [...flags.map((flag) => `--${flag}`), ...command.examples])
+        expect(part).toContain(text)
+    }
   })
 
   it('tell every own key', () => {

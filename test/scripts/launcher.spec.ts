@@ -63,8 +63,8 @@ it('takes the Node of the PATH if it is new enough', () => {
 })
 
 it.each([
-  ['an old Node', old, 'there is v20.19.2'],
-  ['no Node', '', 'there is none'],
+  ['an old Node', old, 'found: v20.19.2'],
+  ['no Node', '', 'found: none'],
 ])('says in one line what is missing with %s', (_, node, found) => {
   const { status, stdout, stderr } = run(node)
   expect([status, stdout]).toEqual([1, ''])

@@ -15,11 +15,11 @@ function plain(page: string): string {
 }
 
 describe('manual pages', () => {
-  it('list every command', () => {
+  it('list every command that is not hidden', () => {
     const overview = plain(pages.get('muster') ?? '')
-    for (const { path, summary } of commands) {
-      expect(overview).toContain(`muster ${path.join(' ')}`)
-      expect(overview).toContain(summary)
+    for (const { path, summary, hidden = false } of commands) {
+      expect(overview.includes(`muster ${path.join(' ')}`), summary).toBe(!hidden)
+      expect(overview.includes(summary), summary).toBe(!hidden)
     }
   })
 
