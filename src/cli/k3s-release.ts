@@ -58,7 +58,7 @@ export async function k3sFile(
       .map((line) => line.trim().split(/\s+\*?/))
       .find(([, of]) => of === name)?.[0]
     if (sum === undefined) throw new Error(`the release has no checksum for ${name}`)
-    stderr.write(`downloading ${name} from k3s ${tag}\n`)
+    stderr.write(`downloading ${name} from release ${tag}\n`)
     mkdirSync(directory, { recursive: true })
     const found = await download(await open(`${from}/${name}`, signal), part, signal, (line) =>
       stderr.write(`${name}: ${line}\n`),

@@ -51,7 +51,7 @@ it.each(['v1.36.3', 'v1.36.3+k3s1'])('downloads %s once', async (version) => {
   const first = await get(version)
   expect(readFileSync(first.path)).toEqual(program)
   expect(statSync(first.path).mode & 0o111).toBe(0o111)
-  expect(first.said).toContain('getting k3s of k3s v1.36.3+k3s1')
+  expect(first.said).toContain('downloading k3s from release v1.36.3+k3s1')
   const count = asked.length
   expect((await get(version)).path).toBe(first.path)
   expect(asked).toHaveLength(count)
@@ -64,12 +64,12 @@ it('leaves a path as it is', async () => {
 
 it.each([
   ['a wrong checksum', 'v1.36.3', { '/v1.36.3%2Bk3s1/k3s': 'other' }, 'the checksum of k3s is'],
-  ['a release that does not exist', 'v1.99.0', {}, 'answers 404'],
+  ['a release that does not exist', 'v1.99.0', {}, 'returned HTTP 404'],
   [
     'a release without the checksum',
     'v1.36.3',
     { '/v1.36.3%2Bk3s1/sha256sum-amd64.txt': '' },
-    'no checksum of k3s',
+    'no checksum for k3s',
   ],
 ])('refuses %s, and keeps nothing', async (_, version, change, reason) => {
   Object.assign(files, change)

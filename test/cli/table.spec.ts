@@ -29,7 +29,7 @@ describe('the table', () => {
         'status',
         'why',
       ],
-      ...['get members', 'get plan', 'get peers', 'get conditions', 'get addresses', 'plan explain', 'wait'],
+      ...['get nodes', 'get plan', 'get peers', 'get conditions', 'get addresses', 'plan explain', 'wait'],
       ...[
         'kubeconfig',
         'spec show',
@@ -77,7 +77,7 @@ describe('the table', () => {
       const help = commandHelp(command)
       for (const flag of Object.keys(flagsOf(command))) expect(help).toContain(`--${flag}`)
       expect(Math.max(...help.split('\n').map((line) => line.length))).toBeLessThanOrEqual(120)
-      expect(overview(sections)).toContain(`  ${name}`)
+      expect(overview(sections, command.path.slice(0, 1)).includes(`  ${name}`)).toBe(!command.hidden)
     },
   )
 })
@@ -100,12 +100,12 @@ describe('calling it wrongly', () => {
 
   it.each([
     [['statsu'], "'statsu' is not a command; did you mean 'status'?"],
-    [['nodes'], "'nodes' is not a command: `muster get members` lists the machines"],
+    [['nodes'], "'nodes' is not a command: `muster get nodes` lists the nodes"],
     [['get', 'membrs'], "'get membrs' is not a command; did you mean 'get members'?"],
     [['lab', 'upp'], "'lab upp' is not a command; did you mean 'lab up'?"],
     [
-      ['get', 'nodes'],
-      "'get nodes' is not a command. `muster get` takes: members, plan, peers, conditions, addresses",
+      ['get', 'services'],
+      "'get services' is not a command. `muster get` takes: nodes, plan, peers, conditions, addresses",
     ],
     [['status', '--wathc'], "--wathc is not a flag of `muster status`; did you mean '--watch'?"],
     [['status', '-o', 'jsn'], "-o must be one of table, wide, json, yaml, not 'jsn'; did you mean 'json'?"],
@@ -207,7 +207,7 @@ describe('completion', () => {
 
   const answers: readonly (readonly [line: string, expected: readonly string[]])[] = [
     ['muster st', ['start', 'status']],
-    ['muster get ', ['addresses', 'conditions', 'members', 'peers', 'plan']],
+    ['muster get ', ['addresses', 'conditions', 'members', 'nodes', 'peers', 'plan']],
     ['muster status --w', ['--watch']],
     ['muster lab up --network ', ['default-route', 'ipv6-only', 'no-route']],
     ['muster completion ', ['bash', 'fish', 'zsh']],
@@ -237,7 +237,7 @@ COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get m); COMP_CWORD=8; _muster; 
   const directory = mkdtempSync(join(tmpdir(), 'muster-completion-'))
   const members = 'NAME    STATE\nedge-3  alive\nedge-12 alive\nh1*     alive'
   const program = `#!/bin/sh
-case "$*" in 'get members') echo '${members}' ;; 'lab status') printf 'HOST AGENT\\nh1   running\\nh2   off\\n' ;; esac`
+case "$*" in 'get nodes') echo '${members}' ;; 'lab status') printf 'HOST AGENT\\nh1   running\\nh2   off\\n' ;; esac`
   writeFileSync(join(directory, 'muster'), program, { mode: 0o755 })
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   afterAll(() => rmSync(directory, { recursive: true }))

@@ -43,7 +43,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
       type: 'string',
       value: 'KEY',
       multiple: true,
-      summary: 'SSH key for the admin user (`iso` only): a public key, a file, or github:NAME',
+      summary: 'SSH key for admin (`iso` only): a public key, a file, or github:NAME',
     },
     key: {
       type: 'string',

@@ -111,7 +111,7 @@ server is down and etcd would lose quorum.`,
       ...drainFlags,
       key: {
         ...keyFlag.key,
-        summary: 'with --site, the operator key; otherwise a public key to verify the image with',
+        summary: 'operator key (with --site), or a public key to verify the image with',
       },
       ...passphraseFlag,
       ...agentFlags,

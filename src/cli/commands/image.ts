@@ -44,7 +44,7 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
         value: 'FLAVOUR',
         choices: kernelFlavours,
         default: 'generic',
-        summary: 'drivers to include (common hardware, all, or VMs only)',
+        summary: 'kernel drivers (common, all, or VMs only)',
       },
       'kernel-arguments': {
         type: 'string',

@@ -30,7 +30,7 @@ const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
     value: 'GOAL',
     choices: ['chartered', 'active', 'ready', 'none'],
     default: 'active',
-    summary: 'wait for the initial plan, a running cluster, or k3s on every host',
+    summary: 'state to wait for',
   },
   timeout: { type: 'string', value: 'TIME', default: '180', summary: 'how long to wait, such as 90s or 3m' },
 }
@@ -118,6 +118,8 @@ registry, so put the container images in an \`images\` directory next to the k3s
   {
     path: ['lab', 'wait'],
     summary: 'Wait until every host has reached a goal',
+    description: `Goals: \`chartered\` (every host has the initial plan), \`active\` (the initial servers are running),
+\`ready\` (k3s is ready on every host).`,
     positionals: [{ name: 'GOAL', choices: ['chartered', 'active', 'ready'] }],
     flags: { timeout: waitFlags.timeout, ...labNameFlag },
     examples: ['muster lab wait active --timeout 3m'],

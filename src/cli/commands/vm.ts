@@ -99,6 +99,8 @@ the CPU and booting takes minutes.`,
   {
     path: ['vm', 'wait'],
     summary: 'Wait until every machine has reached a goal',
+    description: `Goals: \`installed\` (every machine has booted from its disk), \`chartered\` (every machine has the initial plan),
+\`active\` (the initial servers are running), \`ready\` (k3s is ready on every machine).`,
     positionals: [{ name: 'GOAL', choices: goals }],
     flags: { timeout: timeoutFlag, ...labNameFlag },
     examples: ['muster vm wait active --timeout 10m'],
