@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
 import { bundleDouble } from '../simulations/k3s-contract/bundle.ts'
 import { bundleCommand } from './bundle-command.ts'
+import { embedTexts } from './embed-texts.ts'
 
 const top = fileURLToPath(new URL('..', import.meta.url)).replace(/\/$/, '')
 const manifest = JSON.parse(readFileSync(`${top}/package.json`, 'utf8')) as {
@@ -31,6 +32,7 @@ async function buildLibrary(output: string): Promise<void> {
     input: `${top}/src/index.ts`,
     platform: 'node',
     external: dependencies,
+    plugins: [embedTexts()],
     output: { file: `${top}/${output}`, format: 'esm', codeSplitting: false, comments: { legal: true } },
   })
   tellSize(output)

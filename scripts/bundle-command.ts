@@ -1,6 +1,7 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { embedTexts } from './embed-texts.ts'
 import { asciiOnly, leanStart } from './lean-bundle.ts'
 
 const entry = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
@@ -10,7 +11,7 @@ export async function bundleCommand(file: string): Promise<void> {
   await build({
     input: entry,
     platform: 'node',
-    plugins: [leanStart()],
+    plugins: [embedTexts(), leanStart()],
     output: { file, format: 'esm', minify: true, codeSplitting: false, comments: { legal: true } },
   })
   writeFileSync(file, asciiOnly(readFileSync(file, 'utf8')))

@@ -1,3 +1,5 @@
+import { embeddedText } from '../../system/embedded-text.ts'
+
 // Parts of the system start before the configuration is applied. These commands make them read its files.
 
 function restart(service: string): readonly string[] {
@@ -11,33 +13,7 @@ const k3sServer = '/var/lib/rancher/k3s/server'
 
 const reloadUnits: readonly string[] = ['systemctl', 'daemon-reload']
 
-/**
- * Starts the mount and swap units that systemd has generated from /etc/fstab, and waits for them. It does not start
- * local-fs.target: one line that fails would stop the whole boot. Network file systems come with remote-fs.target.
- *
- * Of a path that persists, such as /var/lib/longhorn, systemd thinks that it is mounted already. The line is mounted over
- * it.
- */
-const mountLocal = `names() { ls "/run/systemd/generator/$1" 2>/dev/null; }
-begin() { limit=$1; shift; [ $# = 0 ] || timeout "$limit" /usr/bin/systemctl start "$@"; }
-# Lines with nofail, whose disks may be absent: systemd goes on waiting for them, the boot does not.
-begin 15 $(names local-fs.target.wants) || true
-begin 90 $(names local-fs.target.requires) $(names swap.target.requires) || failed=1
-persist=$(findmnt -no SOURCE /persist)
-top() { findmnt -no SOURCE --mountpoint "$1" | tail -n 1; }
-for path in $(findmnt --fstab -no TARGET -O no_netdev,nonoauto -t nonfs,nonfs4,nocifs); do
-  bound=$(top "$path")
-  case "$bound" in "$persist[$path]"|"$persist[/binds$path]") ;; *) continue ;; esac
-  # With nofail, mount says nothing of a disk that is not there yet.
-  for second in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do
-    mount "$path"
-    [ "$(top "$path")" = "$bound" ] || continue 2
-    sleep 1
-  done
-  echo "$path: the disk that /etc/fstab names for it is missing" >&2
-  findmnt --fstab -no OPTIONS "$path" | grep -qw nofail || failed=1
-done
-[ -z "$failed" ]`
+const mountLocal = embeddedText(new URL('mount-local.sh', import.meta.url))
 
 /** Commands that follow when files have changed, because their readers have already read the old ones. */
 export const followUps: readonly { readonly below: string; readonly argv: readonly string[] }[] = [

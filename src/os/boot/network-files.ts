@@ -1,11 +1,7 @@
+import { embeddedText } from '../../system/embedded-text.ts'
+
 // The image's own settings for systemd-networkd. For each link, networkd takes the first file in alphabetical order
 // whose [Match] fits, whichever directory it is in: the names decide who wins.
-
-/**
- * Comes first, before all names that begin with a digit or a letter: a site's file for every link must not take those
- * of k3s and of the overlay.
- */
-export const leaveAloneName = '+muster-leave-alone.network'
 
 /** Comes last, behind all names in ASCII: a link for which a site has a file gets that file. */
 export const defaultNetworkName = '~muster.network'
@@ -15,47 +11,10 @@ export const formerDefaultName = '80-muster.network'
 
 /** Metric of default routes that networkd uses where a file says nothing: those of a site's own files come first. */
 const usualMetric = 1_024
-/** A card that appears while the machine runs comes behind those that it started with. */
-const lateMetric = 2 * usualMetric
 
-export const leaveAloneNetwork = `# Links of k3s and the overlay: networkd keeps its hands off them.
-[Match]
-Name=muster0 cni* flannel* veth* kube-*
-
-[Link]
-Unmanaged=yes
-`
-
-export const defaultNetwork = `# Every ethernet link for which there is no other file.
-[Match]
-Type=ether
-# Physical links only: k3s makes its own, and the overlay is muster's.
-Kind=!*
-
-[Network]
-DHCP=yes
-# IPv6 link-local at once; IPv4 link-local when no DHCP server answers. Neither ends the search for one.
-LinkLocalAddressing=yes
-IPv6AcceptRA=yes
-LLMNR=no
-MulticastDNS=no
-
-[DHCPv4]
-ClientIdentifier=mac
-# k3s hands the search domains of the machine to every pod. Where one of them answers for all names, as a wildcard
-# does, pods reach the wrong host by any name outside the cluster.
-UseDomains=no
-# Larger packets would vanish on a network whose links carry less than Ethernet's.
-UseMTU=yes
-RouteMetric=${lateMetric}
-
-[DHCPv6]
-UseDomains=no
-
-[IPv6AcceptRA]
-UseDomains=no
-RouteMetric=${lateMetric}
-`
+const defaultNetwork = embeddedText(
+  new URL('../rootfs/usr/lib/systemd/network/~muster.network', import.meta.url),
+)
 
 /** What a site has in /etc/systemd/network under the names of the default. */
 export interface SiteNetwork {

@@ -4,13 +4,14 @@ import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
+import { embeddedText } from '../../system/embedded-text.ts'
 import { runProgram } from './run.ts'
 import type { NewEntry } from './tar.ts'
 
 /** Root directory of the repository that contains this file. */
 export const repository: string = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '')
 
-/** Path of the program in an image. */
+/** Path of the program in an image. `launcher.sh` runs it. */
 const program = '/usr/lib/muster/muster.js'
 
 /**
@@ -24,9 +25,7 @@ export async function agentFiles(cache: string, work: string): Promise<readonly 
   if (lacking !== undefined) throw new MusterError('ERR_IMAGE_CHECKOUT', { path: lacking })
   const bundle = join(work, 'muster.js')
   await runProgram([process.execPath, bundler, bundle])
-  const command = `#!/bin/sh
-NODE_COMPILE_CACHE=${systemPaths.compiled} exec /usr/bin/node ${program} "$@"
-`
+  const command = embeddedText(new URL('launcher.sh', import.meta.url))
   return [
     file('usr/bin/node', await strippedNode(cache, node), 0o755),
     file(program.slice(1), bundle),

@@ -1,5 +1,5 @@
 import type { Readable } from 'node:stream'
-import { maskedUnits } from '../boot/units.ts'
+import { maskedUnits } from './rootfs.ts'
 import { type NewEntry, readTar } from './tar.ts'
 
 /** A file or a link where systemd looks for units. */

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { persistentPaths, systemPaths } from '../model/layout.ts'
 import { keysDirectory } from '../boot/plan-keys.ts'
-import { maskedUnits, unitFiles } from '../boot/units.ts'
+import { maskedUnits, rootfsFiles } from './rootfs.ts'
 import type { NewEntry } from './tar.ts'
 
 /** What the system files of an image depend on. */
@@ -32,10 +32,10 @@ const maskedGenerators: readonly string[] = [
 
 /** The files that turn a Debian root into a muster machine: units, settings, names, keys, mount points. */
 export function systemEntries(content: SystemContent): readonly NewEntry[] {
-  const units = unitFiles()
+  const units = rootfsFiles()
   return [
     ...units.map((unit) => ({ ...text(unit.path, unit.text), mode: unit.mode })),
-    ...units.filter(({ enable }) => enable).flatMap((unit) => enabling(unit.path, unit.text)),
+    ...units.flatMap((unit) => enabling(unit.path, unit.text)),
     ...maskedUnits.map((name) => link(`etc/systemd/system/${name}`, '/dev/null')),
     ...maskedGenerators.map((name) => link(`etc/systemd/system-generators/${name}`, '/dev/null')),
     ...enabledUnits.flatMap(([wants, unit]) => [

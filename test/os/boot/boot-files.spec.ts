@@ -4,7 +4,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { applyEarly } from '../../../src/os/boot/apply.ts'
-import { systemFiles } from '../../../src/os/boot/system-files.ts'
+import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
 import { imageAccounts } from '../../../src/os/image/image-accounts.ts'
 import { DirectoryMachine } from './directory-machine.ts'
 
@@ -88,7 +88,10 @@ it('writes a file below a mount point after the mount, and others before it', as
 `)
   const present = (): boolean[] => ['data/a', 'database'].map((path) => existsSync(join(machine.root, path)))
   let atMount: boolean[] = []
-  machine.programs.set('/bin/sh -c names()', () => void (atMount = present()))
+  machine.programs.set(
+    '/bin/sh -c #!/bin/sh\n# Starts the mount and swap units',
+    () => void (atMount = present()),
+  )
   await applyEarly(machine)
   expect([atMount, present()]).toEqual([
     [false, true],
@@ -126,7 +129,7 @@ write_files:
 })
 
 it('the image has the kernel parameters that protect-kernel-defaults demands', () => {
-  const { text = '' } = systemFiles.find(({ path }) => path.includes('sysctl.d')) ?? {}
+  const { text = '' } = rootfsFiles().find(({ path }) => path.includes('sysctl.d')) ?? {}
   const demanded = ['kernel.panic = 10', 'kernel.panic_on_oops = 1', 'vm.overcommit_memory = 1']
   expect(text.split('\n')).toEqual(expect.arrayContaining(demanded))
 })
@@ -135,7 +138,7 @@ it.skipIf(!existsSync('/usr/bin/systemd-tmpfiles') || process.getuid?.() !== 0)(
   'systemd-tmpfiles leaves what the configuration wrote to /tmp (skipped without it, or without root)',
   () => {
     machine.file('/usr/lib/tmpfiles.d/tmp.conf', 'D /tmp 1777 root root -\n')
-    for (const { path, text } of systemFiles) machine.file(path, text)
+    for (const { path, text } of rootfsFiles()) machine.file(path, text)
     machine.file('/tmp/setup.sh', 'true')
     execFileSync('systemd-tmpfiles', [`--root=${machine.root}`, '--remove', '--boot'])
     expect(machine.read('/tmp/setup.sh')).toBe('true')

@@ -2,9 +2,11 @@
 // and the image's default last. What a site has changed in the default of an older image still holds.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { applyEarly } from '../../../src/os/boot/apply.ts'
-import { defaultNetworkName, leaveAloneName } from '../../../src/os/boot/network-files.ts'
-import { systemFiles } from '../../../src/os/boot/system-files.ts'
+import { defaultNetworkName } from '../../../src/os/boot/network-files.ts'
+import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
 import { DirectoryMachine } from './directory-machine.ts'
+
+const leaveAloneName = '+muster-leave-alone.network'
 
 const own = '/etc/systemd/network'
 const made = '/run/systemd/network'
@@ -41,7 +43,7 @@ describe('the names of the files', () => {
     ]
     const sorted = [...names.map((name) => `${name}.network`), defaultNetworkName, leaveAloneName].toSorted()
     expect([sorted[0], sorted.at(-1)]).toEqual([leaveAloneName, defaultNetworkName])
-    const inImage = systemFiles.filter(({ path }) => path.startsWith('/usr/lib/systemd/network/'))
+    const inImage = rootfsFiles().filter(({ path }) => path.startsWith('/usr/lib/systemd/network/'))
     expect(inImage.map(({ path }) => path.split('/').at(-1))).toEqual([leaveAloneName, defaultNetworkName])
   })
 })

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { applyEarly } from '../../../src/os/boot/apply.ts'
-import { systemFiles } from '../../../src/os/boot/system-files.ts'
+import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
 import { canNetns, timeFactor } from '../../support/netns.ts'
 import { skipNote } from '../../support/skip-note.ts'
 import { DirectoryMachine } from './directory-machine.ts'
@@ -94,7 +94,7 @@ SendOption=15:string:wildcard.example
 `,
         )
       }
-      for (const { path, text } of systemFiles) if (path.includes('/network/')) machine.file(path, text)
+      for (const { path, text } of rootfsFiles()) if (path.includes('/network/')) machine.file(path, text)
       machine.file('/config/cloud-config/20.yaml', site)
       await applyEarly(machine)
       // Every link of a test has a kind, and the default is for physical ones.

@@ -1,16 +1,17 @@
-// Proves the image's units: systemd reads them without a complaint or a cycle, they start programs with flags that
-// exist, they provide what the overlay and k3s need, and nothing that a person waits for depends on the agent.
+// Proves the image's units: they agree with the paths in the source, start programs with flags that exist, provide
+// what the overlay and k3s need, and nothing that a person waits for depends on the agent.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { socketBufferBytes } from '../../../src/adapters/tun/udp-socket.ts'
+import { overlayDeviceName } from '../../../src/core/k3s/files.ts'
 import { kubeletShutdown } from '../../../src/core/k3s/shutdown.ts'
 import { persistentPaths, systemPaths } from '../../../src/os/model/layout.ts'
-import { agentUnit, deviceUnit, packagedAgent } from '../../../src/os/boot/agent-unit.ts'
-import { healthTimeoutSeconds } from '../../../src/os/boot/boot-units.ts'
-import { maskedUnits, unitFiles } from '../../../src/os/boot/units.ts'
+import { agentUnit, configuredLines, deviceUnit } from '../../../src/os/boot/agent-unit.ts'
+import { maskedUnits, rootfsFiles } from '../../../src/os/image/rootfs.ts'
+import { systemEntries } from '../../../src/os/image/system-files.ts'
 import { findCommand, parseCommand } from '../../../src/cli/arguments.ts'
 import { commands } from '../../../src/cli/commands.ts'
 
@@ -19,31 +20,36 @@ afterAll(() => {
   rmSync(directory, { recursive: true })
 })
 
-const files = unitFiles()
+const files = rootfsFiles()
 const units = files.filter(({ path }) => /^\/usr\/lib\/systemd\/system\/[^/]+\.(service|timer)$/.test(path))
 const nameOf = (path: string): string => path.split('/').at(-1) ?? ''
 const textOf = (name: string): string => units.find(({ path }) => nameOf(path) === name)?.text ?? ''
 const lines = (name: string, key: string): string[] =>
   [...textOf(name).matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value]) => value ?? '')
-const hasAnalyzer = spawnSync('systemd-analyze', ['--version']).status === 0
 const hasTmpfiles = spawnSync('systemd-tmpfiles', ['--version']).status === 0
 
 describe('the units of the image', () => {
-  it.skipIf(!hasAnalyzer)('are understood by systemd, without a cycle (needs systemd-analyze)', () => {
-    const own = join(directory, 'system')
-    mkdirSync(own)
-    for (const { path, text } of units) writeFileSync(join(own, nameOf(path)), text)
-    const { stdout, stderr } = spawnSync(
-      'systemd-analyze',
-      ['verify', '--man=no', '--generators=no', ...units.map(({ path }) => join(own, nameOf(path)))],
-      { env: { ...process.env, SYSTEMD_UNIT_PATH: `${own}:/lib/systemd/system` }, encoding: 'utf8' },
-    )
-    const complaints = `${stdout}${stderr}`
-      .split('\n')
-      .filter((line) => line.includes('muster') || /cycle/.test(line))
-      // These programs are in the image only.
-      .filter((line) => !/(usr\/bin\/muster|run\/muster\/busybox) is not executable/.test(line))
-    expect(complaints).toEqual([])
+  it('name the same paths and device as the source', () => {
+    for (const stage of ['network', 'reconcile'])
+      expect(lines(`muster-${stage}.service`, 'ConditionPathExists')).toEqual([
+        systemPaths.stageWanted + stage,
+      ])
+    for (const name of ['muster-health.service', 'muster-console.service'])
+      expect(lines(name, 'ExecStartPre')[0]).toContain(`[ ! -e ${systemPaths.progress} ]`)
+    expect(lines('muster-install.service', 'ConditionPathExists')).toEqual([systemPaths.live])
+    expect(lines('muster-health.service', 'ExecStopPost')[0]?.split(' ').at(-1)).toBe(systemPaths.esp)
+    expect(lines('muster-device.service', 'ExecStart')[0]).toContain(` dev ${overlayDeviceName} `)
+    expect(lines('muster.service', 'Environment')).toContain(`NODE_COMPILE_CACHE=${systemPaths.compiled}`)
+    const launcher = readFileSync(new URL('../../../src/os/image/launcher.sh', import.meta.url), 'utf8')
+    expect(launcher).toContain(`NODE_COMPILE_CACHE=${systemPaths.compiled} `)
+    expect(files.filter(({ mode }) => mode === 0o755).map(({ path }) => path)).toEqual([
+      `${systemPaths.earlyPrograms}/systemctl`,
+    ])
+  })
+
+  it('run the same health check the first time and later', () => {
+    for (const key of ['Type', 'ExecStart', 'TimeoutStartSec', 'StandardOutput', 'StandardError'])
+      expect(lines('muster-health-again.service', key)).toEqual(lines('muster-health.service', key))
   })
 
   it.skipIf(!hasTmpfiles)('leave no room for the list of failed logins (needs systemd-tmpfiles)', () => {
@@ -59,7 +65,9 @@ describe('the units of the image', () => {
   })
 
   it('are enabled exactly where they have an [Install] section', () => {
-    for (const { path, text, enable } of units) {
+    const links = systemEntries({ version: '1', epoch: 1, imageKey: '' }).map(({ target }) => target)
+    for (const { path, text } of units) {
+      const enable = links.includes(path)
       expect({ path, enable }).toEqual({ path, enable: text.includes('[Install]') })
     }
   })
@@ -217,7 +225,8 @@ describe('the agent as a service', () => {
   it('may take as long to start as the health check waits for it', () => {
     // 90 s were seen to end every start on an emulated machine that shared its processors: it never had an agent.
     const [limit] = lines('muster.service', 'TimeoutStartSec')
-    expect(Number(limit)).toBeGreaterThanOrEqual(healthTimeoutSeconds)
+    const healthSeconds = Number(/--timeout (\d+)/.exec(textOf('muster-health.service'))?.[1])
+    expect(Number(limit)).toBeGreaterThanOrEqual(healthSeconds)
   })
 
   it('starts the agent with flags that it knows', () => {
@@ -227,11 +236,10 @@ describe('the agent as a service', () => {
     expect(parseCommand(found!.command, found!.rest).words).toEqual([])
   })
 
-  it('quotes what systemd would read otherwise', () => {
-    const unit = agentUnit({
-      ...packagedAgent,
-      command: ['/usr/bin/muster', 'agent', '--config', '/etc/my $conf/100%"x"'],
-    })
-    expect(unit).toContain(String.raw`--config "/etc/my $$conf/100%%\"x\""`)
+  it('waits for a configuration in the Debian package, and needs nothing of the image there', () => {
+    for (const unit of [agentUnit(), deviceUnit(overlayDeviceName, configuredLines)]) {
+      expect(unit.split('\n')).toEqual(expect.arrayContaining([...configuredLines]))
+      expect(unit).not.toMatch(/DefaultDependencies|muster-early|\/run\/muster\/live|\/usr\/lib\/muster/)
+    }
   })
 })

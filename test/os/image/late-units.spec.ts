@@ -7,7 +7,7 @@ import { Readable } from 'node:stream'
 import { expect, it } from 'vitest'
 import { lateUnits, readUnits, unitsAmong } from '../../../src/os/image/late-units.ts'
 import { type NewEntry, tarBytes, tarEnd } from '../../../src/os/image/tar.ts'
-import { unitFiles } from '../../../src/os/boot/units.ts'
+import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
 
 const lib = 'usr/lib/systemd/system'
 const unit = (name: string, text = '[Service]\nExecStart=true\n', directory = lib): NewEntry => ({
@@ -56,7 +56,7 @@ it.skipIf(!hasAnalyzer)('wait without a cycle (needs systemd-analyze)', () => {
   const root = mkdtempSync(join(tmpdir(), 'muster-late-'))
   try {
     const web = unit('web.service', '[Unit]\nWants=muster-early.service\n[Service]\nExecStart=true\n')
-    const own = unitFiles().map(({ path, text }) => unit(path.slice(lib.length + 2), text))
+    const own = rootfsFiles().map(({ path, text }) => unit(path.slice(lib.length + 2), text))
     for (const { path, content } of [...own, web, ...lateUnits(unitsAmong([web, enabled('web.service')]))]) {
       mkdirSync(dirname(join(root, path)), { recursive: true })
       writeFileSync(join(root, path), content ?? '')

@@ -11,6 +11,7 @@
 # systemd sets this in muster-health.service. After a success there is nothing to do.
 [ "$SERVICE_RESULT" != success ] || exit 0
 
+# shellcheck disable=SC2013 # The command line is a list of words.
 for word in $(cat /proc/cmdline); do
   case $word in muster.root=*) root=${word#*=} ;; esac
 done

@@ -17,7 +17,7 @@ overwrite() {
   failed=1
 }
 
-data= config= images=
+data='' config='' images=''
 for path in /sys/class/block/"$disk"/"$disk"*; do
   [ -e "$path/partition" ] || continue
   case $(sed -n 's/^PARTNAME=//p' "$path/uevent") in
@@ -32,6 +32,6 @@ for part in $data $config $images; do overwrite "$part"; done
 # Both copies of the partition table, each within a mebibyte. The kernel counts in units of 512 bytes.
 end=$(($(cat "/sys/class/block/$disk/size") - 2048))
 for begin in 0 $end; do
-  dd if=/dev/zero of="/dev/$disk" bs=512 seek=$begin count=2048 conv=notrunc,fsync 2>/dev/null || failed=1
+  dd if=/dev/zero of="/dev/$disk" bs=512 seek="$begin" count=2048 conv=notrunc,fsync 2>/dev/null || failed=1
 done
 [ -z "$failed" ]

@@ -7,6 +7,9 @@
 #   recovery   as installed, from the slot muster-recovery alone; of the disk /config and /efi, so that an image can be put in place
 #
 # If anything fails, all consoles show the reason and the machine restarts. This uses up the tries of a bad image.
+# shellcheck disable=SC2013,SC2044,SC2046 # Lists of modules, devices and paths have no spaces, and are split on purpose.
+# shellcheck disable=SC2015 # In `A && B || C`, C handles the failure of either.
+# shellcheck disable=SC2174 # The parents of these directories exist.
 export PATH=/bin:/sbin
 top=/sysroot
 state=/run/muster
@@ -41,7 +44,7 @@ mount -t tmpfs -o mode=0755,nosuid,nodev run /run
 mkdir -p -m 0755 $state $top
 tell "initrd started"
 
-mode= root= blocks= salt=
+mode='' root='' blocks='' salt=''
 for word in $(cat /proc/cmdline); do
   case $word in
     muster.mode=*) mode=${word#*=} ;;
@@ -69,6 +72,7 @@ load_drivers() {
     known="$known|$alias|"
     new="$new $alias"
   done
+  # shellcheck disable=SC2086 # One argument per alias.
   [ -z "$new" ] || modprobe -b -a $new 2>/dev/null
 }
 
@@ -211,13 +215,13 @@ open_installed() {
   return 1
 }
 
-disk= slot= medium= bootedFrom=
-if [ $mode = live ]; then
+disk='' slot='' medium='' bootedFrom=''
+if [ "$mode" = live ]; then
   within_time open_live || fail "no medium with image $root was found: write the ISO to it as it is, or attach it as a virtual CD"
   tell "medium /dev/$medium verified"
 else
   slots="muster-a muster-b"
-  [ $mode = installed ] || slots=muster-recovery
+  [ "$mode" = installed ] || slots=muster-recovery
   bootedFrom=$(booted_from)
   if ! within_time open_installed; then
     [ -n "$disk" ] || fail "the disk that was booted from${bootedFrom:+ ($bootedFrom)} was not found"
@@ -330,7 +334,7 @@ case $mode in
 esac
 # Where no disk keeps the journal, it belongs in /run, which limits its memory. A directory that is bound stays.
 rmdir $top/var/log/journal 2>/dev/null
-if [ $mode != live ]; then
+if [ "$mode" != live ]; then
   # `dirsync` writes names to the disk at once. `sync` would cost 14000 writes of the allocation table for a kernel.
   part=$(partition_of "$disk" muster-esp) &&
     mount -t vfat -o nosuid,nodev,noexec,noatime,dirsync,umask=0077 "/dev/$part" $top/efi ||
@@ -353,13 +357,13 @@ else
 fi
 
 # If these files are damaged, nothing in the image could report it.
-[ $mode != installed ] || cat $state/root/usr/lib/systemd/systemd $state/root/usr/lib/*/systemd/libsystemd-*.so \
+[ "$mode" != installed ] || cat $state/root/usr/lib/systemd/systemd $state/root/usr/lib/*/systemd/libsystemd-*.so \
   $state/root/usr/lib/systemd/system/muster-health.service >/dev/null || fail "the image cannot be read"
 # muster-health.service runs these if the image itself cannot be read.
-[ $mode != installed ] || cp /bin/busybox /etc/muster/distrust.sh $state/
-[ $mode = installed ] || : >$state/live
+[ "$mode" != installed ] || cp /bin/busybox /etc/muster/distrust.sh $state/
+[ "$mode" = installed ] || : >$state/live
 # The installer skips disks that need a driver which this initrd lacks: the installed system has the same initrd.
-[ $mode != live ] || find /lib/modules -name '*.ko' | sed 's/.*\///; s/\.ko$//; s/-/_/g' >$state/initrd-modules
+[ "$mode" != live ] || find /lib/modules -name '*.ko' | sed 's/.*\///; s/\.ko$//; s/-/_/g' >$state/initrd-modules
 echo "{\"mode\":\"$mode\",\"imageId\":\"$root\",\"disk\":\"${disk:+/dev/$disk}${medium:+/dev/$medium}\",\"partition\":\"$slot\"}" >$state/boot.json
 for each in dev proc sys run; do mount --move /$each $top/$each; done
 echo "<5>muster: handing over to the image" >$top/dev/kmsg
