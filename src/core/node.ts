@@ -236,7 +236,7 @@ export class ClusterNode {
         return this.#outbox.push({ kind: 'answer', requestId: input.requestId, answer })
       }
       case 'identity-kept':
-        this.#outbox.event('info', 'IdentityKept', 'this machine is the node: it votes again')
+        this.#outbox.event('info', 'IdentityKept', 'identity confirmed: this node votes again')
         return this.#quarantine.lift()
       case 'system-reported':
         return this.#releases.reported(input.report)
@@ -246,7 +246,7 @@ export class ClusterNode {
         return this.#moment.setClock(input.seconds)
       case 'stopping':
         this.#isGoingDown = true
-        return this.#membership.update({ note: 'the agent is going down' }, now)
+        return this.#membership.update({ note: 'the agent is shutting down' }, now)
       default:
         return this.#takeNetworkEvent(input)
     }
@@ -432,7 +432,7 @@ export class ClusterNode {
           else if (this.#quarantine.isActive) this.#quarantine.hearOriginal()
           else if (!this.#execution.givesWay(answers > 1 && this.#decisions.hasOldDisk))
             this.#membership.outbid(incarnation)
-          this.#outbox.event('error', 'Clone', `${shortId(peer)} lives twice: ${detail}`)
+          this.#outbox.event('error', 'Clone', `${shortId(peer)} is running on two machines: ${detail}`)
           break
         }
       }
@@ -466,7 +466,10 @@ export class ClusterNode {
     if (this.#isGoingDown) return
     // The original may be alive, and its etcd member must not run twice.
     if (this.#quarantine.isActive) {
-      return this.#membership.update({ phase: 'stopped', note: 'the identity is in doubt' }, this.#moment.now)
+      return this.#membership.update(
+        { phase: 'stopped', note: 'quarantined until its identity is confirmed' },
+        this.#moment.now,
+      )
     }
     const { effects, decision } = this.#execution.decide(
       {

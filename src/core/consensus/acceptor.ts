@@ -137,14 +137,17 @@ function barredFrom(
 
   if (ballot.proposer !== from) return no('NotTheProposer', 'the ballot names another proposer')
   if (at.generation !== electorate.generation || at.parentHash !== electorate.parentHash) {
-    return no('OtherParent', `decides generation ${electorate.generation} on another parent`)
+    return no(
+      'OtherParent',
+      `this voter is deciding generation ${electorate.generation} on a different parent`,
+    )
   }
   if ((terms === null) !== electorate.generation > 0)
-    return no('BadTerms', 'terms belong to the charter alone')
+    return no('BadTerms', 'only the initial plan has bootstrap terms')
   const flaw = terms === null ? undefined : termsViolation(terms)
   if (flaw !== undefined) return no('BadTerms', flaw)
-  if (!countsAsVoter(electorate, terms, self)) return no('NotAVoter', 'this node has no vote here')
-  if (!countsAsVoter(electorate, terms, from)) return no('NotAVoter', 'the proposer has no vote here')
+  if (!countsAsVoter(electorate, terms, self)) return no('NotAVoter', 'this node is not a voter')
+  if (!countsAsVoter(electorate, terms, from)) return no('NotAVoter', 'the proposer is not a voter')
   if (register.promised !== null && compareBallots(ballot, register.promised) < 0) {
     return no('HigherPromise', 'a higher ballot was promised')
   }

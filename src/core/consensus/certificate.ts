@@ -70,7 +70,7 @@ function flawOf(
   if (header.epoch !== electorate.epoch) return 'another epoch'
   if (header.generation !== electorate.generation) return 'another generation'
   if (header.parentHash !== electorate.parentHash) return 'another parent'
-  if ((terms === null) !== header.generation > 0) return 'terms belong to the charter alone'
+  if ((terms === null) !== header.generation > 0) return 'only the initial plan has bootstrap terms'
   const flaw = terms === null ? undefined : termsViolation(terms)
   if (flaw !== undefined) return flaw
 
@@ -79,7 +79,7 @@ function flawOf(
   for (const vote of votes) {
     if (voters.has(vote.voter)) return 'a voter counted twice'
     voters.add(vote.voter)
-    if (!countsAsVoter(electorate, terms, vote.voter)) return 'a vote of a node without a vote'
+    if (!countsAsVoter(electorate, terms, vote.voter)) return 'a vote from a node that is not a voter'
     if (!voteIsGenuine(claim, vote, crypto)) return 'a forged vote'
   }
   return voters.size < quorumOf(electorate, terms) ? 'fewer votes than a quorum' : undefined

@@ -297,7 +297,7 @@ export class Consensus {
       reason: this.#voteCheck.rolledBack ? 'RolledBackDisk' : 'VoteCheckPending',
       message: this.#voteCheck.rolledBack
         ? 'this voter runs on an older copy of its disk'
-        : 'this voter restarted and is asking the others what they remember of it',
+        : 'this voter has restarted and is checking its votes with the others',
       promised: null,
       view: [],
     }

@@ -40,8 +40,8 @@ export function decideIdentity(
       ? `the disk is in another machine: ${differing} changed`
       : `the disk was cloned or the machine was migrated: ${differing} changed`
   return chartered
-    ? { kind: 'quarantine', reason: `${what}, and this node is a member already` }
-    : { kind: 're-key', reason: `${what}, and no charter names this key yet` }
+    ? { kind: 'quarantine', reason: `${what}, and this node is already in a cluster` }
+    : { kind: 're-key', reason: `${what}, and this node is not in a cluster yet` }
 }
 
 /** What is known about the original while a node is in quarantine. */
@@ -57,7 +57,7 @@ export interface QuarantineEvidence {
 
 /** How a quarantine ends, or what it waits for. A live original overrules voters and operator. */
 export function resolveQuarantine(evidence: QuarantineEvidence): IdentityDecision {
-  if (evidence.originalHeard) return { kind: 're-key', reason: 'the original is alive' }
+  if (evidence.originalHeard) return { kind: 're-key', reason: 'the original machine is online' }
   if (evidence.operatorConfirmed) {
     return { kind: 'keep', rewriteBirth: true, reason: 'the operator confirmed this machine' }
   }
@@ -66,11 +66,11 @@ export function resolveQuarantine(evidence: QuarantineEvidence): IdentityDecisio
     return {
       kind: 'keep',
       rewriteBirth: true,
-      reason: `${evidence.silenceAttested} of ${evidence.voters} voters hear nothing of the original`,
+      reason: `${evidence.silenceAttested} of ${evidence.voters} voters confirm that the original machine is offline`,
     }
   }
   return {
     kind: 'quarantine',
-    reason: `${evidence.silenceAttested} of the ${needed} voters needed said that the original is silent`,
+    reason: `${evidence.silenceAttested} of the ${needed} required voters confirm that the original machine is offline`,
   }
 }

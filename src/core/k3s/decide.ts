@@ -56,7 +56,7 @@ function refuseStart(input: K3sInput, decision: K3sDecision): K3sDecision {
   const { record } = acceptSecrets(input)
   return unitAlive(observation)
     ? { ...decision, record, steps: [] }
-    : halt(record, 'ForeignConfiguration', `k3s does not start with ${conflict}`)
+    : halt(record, 'ForeignConfiguration', `k3s cannot start with ${conflict}`)
 }
 
 /**
@@ -77,7 +77,7 @@ function withdraw(input: K3sInput, decision: K3sDecision): K3sDecision {
   const cannotJoin = { generation }
   if (isHalt(decision)) return runsServer ? decision : { ...decision, say: { ...decision.say, cannotJoin } }
   if (!isHopeless) return decision
-  const note = 'this node cannot join the control plane: another one takes its place'
+  const note = 'this node cannot join the control plane: another node replaces it'
   return runsServer
     ? progress(record, 'stopped', note, { steps: [{ kind: 'stop' }] })
     : progress(record, 'stopped', note, { say: { cannotJoin } })
@@ -87,17 +87,17 @@ function decideIdle(input: K3sInput): K3sDecision {
   const { observation, record } = input
   const { header } = input.plan
   if (observation === undefined) {
-    return wait(record, 'chartered', 'looking at what is on this machine')
+    return wait(record, 'chartered', 'checking the state of k3s on this machine')
   }
   if (observation.off !== undefined) return standOff(record, observation, observation.off)
   if (!observation.installed) return halt(record, 'K3sMissing', 'this machine has no working k3s binary')
   if (input.replaced) return yieldToTwin(record, observation)
   if (header.grant === null) {
-    return wait(record, 'chartered', 'waiting for the voters to name the first servers')
+    return wait(record, 'chartered', 'waiting for the voters to choose the initial servers')
   }
   if (record === undefined) {
     if (isDirty(observation)) {
-      return halt(record, 'ForeignData', 'this machine already has a k3s that is not from this cluster')
+      return halt(record, 'ForeignData', 'this machine has k3s data that is not from this cluster')
     }
     return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
   }
@@ -123,7 +123,7 @@ function standOff(record: K3sRecord | undefined, observation: K3sObservation, of
 
 /** One etcd member or kubelet must not run on two machines: this one has the older disk, and gives way. */
 function yieldToTwin(record: K3sRecord | undefined, observation: K3sObservation): K3sDecision {
-  const message = 'this node now runs on another machine, whose disk is newer than this one'
+  const message = 'this node also runs on another machine, which has a newer disk'
   const halted = halt(record, 'Replaced', message)
   return unitAlive(observation) ? { ...halted, steps: [{ kind: 'stop' }] } : halted
 }
@@ -141,12 +141,12 @@ function supersede(
   grant: number,
 ): K3sDecision {
   if (record.grant > grant || input.activeGrants.includes(record.grant)) {
-    const message = `the k3s data belongs to grant ${record.grant}, the plan to grant ${grant}`
+    const message = `the k3s data belongs to another bootstrap attempt (generation ${record.grant}; the plan has ${grant})`
     return halt(record, 'ForeignData', message)
   }
   if (!isClean(input, observation)) {
-    const reason = `grant ${record.grant} was revoked`
-    return progress(record, 'k3s-starting', `${reason}: moving its data into a backup`, {
+    const reason = `the bootstrap attempt of generation ${record.grant} was cancelled`
+    return progress(record, 'k3s-starting', `${reason}: moving its data to a backup`, {
       steps: [{ kind: 'clear', reason, byPlan: false }],
     })
   }

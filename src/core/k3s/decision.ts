@@ -119,19 +119,18 @@ export type HaltReason =
 
 const hints: Readonly<Record<HaltReason, string>> = {
   K3sMissing:
-    'Put `k3s` of https://github.com/k3s-io/k3s/releases into /usr/local/bin, executable, or name its path (`muster.k3s.path`).',
+    'Install `k3s` from https://github.com/k3s-io/k3s/releases as /usr/local/bin/k3s and make it executable, or set `muster.k3s.path`.',
   K3sOff: offTexts.K3sOff.hint,
   DataUnreachable: offTexts.DataUnreachable.hint,
-  ForeignData: 'Save what you need from /var/lib/rancher/k3s, and move the directory away.',
+  ForeignData: 'Back up what you need from /var/lib/rancher/k3s, then move the directory away.',
   ForeignConfiguration:
-    'Remove the key from that file: k3s reads it besides what muster writes. Then muster starts k3s by itself.',
+    "Remove the key from that file: k3s reads it in addition to muster's configuration. muster then starts k3s automatically.",
   CaMismatch:
-    'Another cluster answers or has left files here: run `muster status` on the servers. Or somebody has run `k3s certificate rotate-ca`, which muster cannot follow.',
-  InitialiserLostData: 'No action is needed: the voters choose another team by themselves.',
-  EtcdDataLost:
-    'If etcd has a quorum, the servers remove the old member by themselves; then this node joins again.',
+    'Another cluster is responding or has left files here: run `muster status` on the servers. `k3s certificate rotate-ca` also causes this; muster does not support it.',
+  InitialiserLostData: 'No action is needed: the voters choose another first server automatically.',
+  EtcdDataLost: 'If etcd has quorum, the servers remove the old member automatically, and this node rejoins.',
   Replaced:
-    'To let this machine join as a new one: `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',
+    'To join this machine as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',
 }
 
 /** The optional parts of a decision. */

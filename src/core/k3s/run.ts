@@ -16,7 +16,7 @@ export function runAssignment(input: SeenInput): K3sDecision {
   const foreign = [record.secrets?.caHash ?? '', observation.caHash].some(
     (hash) => hash !== '' && hash !== caHash,
   )
-  if (foreign) return halt(record, 'CaMismatch', 'the CA on this machine is not the one of the plan')
+  if (foreign) return halt(record, 'CaMismatch', "the CA on this machine does not match the cluster's")
   const assignment = assignmentOf(plan.body, input.self)
   const isAtWork = observation.hasEtcdData || unitAlive(observation)
   if (record.initialised && !record.ready && isAtWork && !observation.tombstone)
@@ -33,7 +33,7 @@ function serve(input: SeenInput, record: K3sRecord): K3sDecision {
   const { observation } = input
   const peers = alivePeers(input)
   if (record.secrets === null || record.secrets.serverPassword === '') {
-    const message = 'asking the servers for the join secrets'
+    const message = 'requesting the k3s server token from the servers'
     return wait(record, 'k3s-starting', message, { needSecretsFrom: peers })
   }
   if (observation.tombstone) return afterRemoval(input, record)
@@ -69,7 +69,7 @@ function serve(input: SeenInput, record: K3sRecord): K3sDecision {
  * the node states that this member is lost.
  */
 function leaveOwnCluster(input: SeenInput, record: K3sRecord): K3sDecision {
-  const text = 'this disk has a cluster that never became ready: another one is active'
+  const text = 'this disk has data from a failed bootstrap attempt: another cluster is active'
   if (unitAlive(input.observation)) return progress(record, 'stopped', text, { steps: [{ kind: 'stop' }] })
   const halted = halt(record, 'ForeignData', text)
   const { plan } = input
@@ -107,12 +107,12 @@ function mayJoin(
   const learner = lists.find((member) => member.learner && member.address !== own)
   const other = openChange !== null && openChange.node !== input.self ? openChange.node : learner?.address
   if (other !== undefined) {
-    const message = 'waiting for the change of the control plane that is under way'
+    const message = 'waiting for another control plane change to finish'
     return { record, blocked: wait(record, 'overlay', message) }
   }
   // An older disk may not remember that it joined: only a list proves that it did not.
   if (member === 'unknown')
-    return { record, blocked: wait(record, 'k3s-joining', 'waiting for the newest list of a server') }
+    return { record, blocked: wait(record, 'k3s-joining', 'waiting for a current etcd member list') }
   const joined = record.memberId === '' && !record.stated && !record.initialised
   return { record: joined ? record : { ...record, memberId: '', stated: false, initialised: false } }
 }
@@ -134,11 +134,11 @@ function afterRemoval(input: SeenInput, record: K3sRecord): K3sDecision {
   }
   const isServer = assignmentOf(input.plan.body, input.self)?.role === 'control-plane'
   if (isServer && !input.mayJoinAgain) {
-    const note = `${removedText}: joining again a minute later, when another server has finished the removal`
+    const note = `${removedText}: rejoining in a minute, after another server has finished the removal`
     return wait(record, 'k3s-joining', note)
   }
   if (absence(input, record) === 'absent') return putAway(input, forget(input, record), removedText)
-  return wait(record, 'k3s-joining', `${removedText}: waiting for the newest list of a server`)
+  return wait(record, 'k3s-joining', `${removedText}: waiting for a current etcd member list`)
 }
 
 /**
@@ -176,7 +176,7 @@ function leave(input: SeenInput, record: K3sRecord): K3sDecision {
   if (isRemoved(input, record)) return putAway(input, forget(input, record), removedText)
   const assigned = assignmentOf(input.plan.body, input.self) !== undefined
   if (!assigned && absence(input, record) === 'absent') return putAway(input, record, reason)
-  const note = 'no longer a server by the plan: serving until etcd has removed this member'
+  const note = 'no longer a server in the plan: running until etcd has removed this member'
   const keep = assigned && record.secrets !== null
   if (keep && (input.overlayUp || unitAlive(observation))) {
     const change = toRole(input, record, 'server', chooseServer(input, record, true))
@@ -193,7 +193,7 @@ function putAway(input: SeenInput, record: K3sRecord, reason: string): K3sDecisi
   const change = plan.header.openChange
   const isLeaving =
     change?.kind === 'remove' && change.node === self && change.etcdMemberId === memberId && memberId !== ''
-  return progress(record, 'k3s-starting', `${reason}: moving its data into a backup`, {
+  return progress(record, 'k3s-starting', `${reason}: moving its data to a backup`, {
     steps: [{ kind: 'clear', reason, byPlan: isLeaving || removed.has(memberId) }],
   })
 }
@@ -213,7 +213,7 @@ function work(input: SeenInput, record: K3sRecord): K3sDecision {
   const { observation } = input
   const peers = alivePeers(input)
   if (record.secrets === null) {
-    const message = 'asking the servers for the join secret of workers'
+    const message = 'requesting the k3s agent token from the servers'
     return wait(record, 'k3s-starting', message, { needSecretsFrom: peers })
   }
   const worker: K3sRecord =
@@ -243,16 +243,14 @@ function outdated(input: SeenInput, change: UnitChange, outcome: Outcome): K3sDe
   const more = missing.length > namedMax ? ` and ${missing.length - namedMax} more` : ''
   const until = missing.length === 0 ? '' : ` after ${missing.slice(0, namedMax).join(', ')}${more}`
   const what =
-    input.observation.certificatesEnd !== 'later'
-      ? 'certificates that expire soon'
-      : 'the flags of an older spec'
+    input.observation.certificatesEnd !== 'later' ? 'certificates that expire soon' : 'outdated flags'
   return wait(change.record, 'k3s-outdated', `ready with ${what}: restarts${until}`, outcome)
 }
 
 /** This node has no place in the plan: k3s stops, and nothing stays with which it could join again by itself. */
 function retire(input: SeenInput, record: K3sRecord): K3sDecision {
   const { observation } = input
-  const reason = 'this node has no place in the plan'
+  const reason = 'this node is not in the plan'
   // Also for the record alone: the end of this step shows that the disk has the record without secrets.
   const hasSecrets = observation.configured !== '' || observation.caHash !== '' || record.secrets !== null
   const steps: K3sDecision['steps'] =
@@ -317,7 +315,7 @@ function alivePeers(input: SeenInput): readonly string[] {
 }
 
 function waitForServers(record: K3sRecord): K3sDecision {
-  return wait(record, 'overlay', 'waiting for a server that answers')
+  return wait(record, 'overlay', 'waiting for a reachable server')
 }
 
 /** The statement of what etcd lists here, under the present plan. */
@@ -327,7 +325,8 @@ function listOf({ observation, plan }: SeenInput): K3sDecision['say'] {
 }
 
 function describe({ observation }: SeenInput): string {
-  if (!unitAlive(observation)) return observation.unit === 'failed' ? 'starting k3s again' : 'starting k3s'
+  if (!unitAlive(observation))
+    return observation.unit === 'failed' ? 'restarting k3s after a failure' : 'starting k3s'
   if (!observation.apiAnswers) return `k3s is ${observation.unit}: waiting for its API`
   return 'waiting for the control plane'
 }

@@ -14,12 +14,12 @@ export function bootstrapTeam(input: SeenInput): K3sDecision {
   invariant(record !== undefined && grant !== null, 'a team has a grant and a record')
   const place = grant.team.indexOf(input.self)
   if (place === -1) {
-    return wait(record, 'overlay', 'waiting until the first servers have created the cluster')
+    return wait(record, 'overlay', 'waiting for the initial servers to create the cluster')
   }
   if (assignmentOf(input.plan.body, input.self) === undefined) {
     return wait(record, 'chartered', 'waiting for an overlay address')
   }
-  if (observation.tombstone) return halt(record, 'EtcdDataLost', 'this member was removed from etcd by hand')
+  if (observation.tombstone) return halt(record, 'EtcdDataLost', 'this member was removed from etcd manually')
   const seen = noteMembership(input, record)
   return place === 0 ? initialise(input, seen) : join(input, seen, place)
 }
@@ -32,7 +32,7 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
     return halt(
       record,
       'InitialiserLostData',
-      `the cluster of grant ${record.grant} was announced, but its data is gone: others may have joined, so it is not created again`,
+      'this node created the cluster, but its data is gone: other servers may have joined, so it is not created again',
     )
   }
   const unsure = observation.hasEtcdData || unitAlive(observation) ? undefined : askWhetherMade(input, record)
@@ -43,7 +43,7 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
     })
   }
   if (observation.caHash !== record.secrets.caHash) {
-    return halt(record, 'CaMismatch', `the CA on this disk is not the one of grant ${record.grant}`)
+    return halt(record, 'CaMismatch', 'the CA on this disk is not the one of this bootstrap attempt')
   }
   if (!input.overlayUp && !unitAlive(observation)) return waitForOverlay(record)
   const role = observation.hasEtcdData ? 'server' : 'server-init'
@@ -64,7 +64,8 @@ function askWhetherMade({ joined, plan, self }: SeenInput, record: K3sRecord): K
   const { voters } = plan.header
   const others = (team.length > 1 ? team : voters).filter((node) => node !== self)
   if (others.some((node) => joined.get(node) === true)) {
-    const message = `others have joined the cluster of grant ${record.grant}, which this disk does not remember: it is not created again`
+    const message =
+      'other servers have joined a cluster that this disk has no record of: it is not created again'
     return halt(record, 'InitialiserLostData', message)
   }
   const missing = others.filter((node) => !joined.has(node))
@@ -84,14 +85,14 @@ function join(input: SeenInput, record: K3sRecord, place: number): K3sDecision {
     return wait(record, 'k3s-starting', message)
   }
   if (record.secrets === null) {
-    const message = 'asking the first server for the join secrets'
+    const message = 'requesting the k3s server token from the first server'
     return wait(record, 'k3s-starting', message, { needSecretsFrom: [first] })
   }
   if (
     record.secrets.caHash !== initialised.caHash ||
     (observation.caHash !== '' && observation.caHash !== initialised.caHash)
   ) {
-    return halt(record, 'CaMismatch', 'the CA here is not the one that the first server announced')
+    return halt(record, 'CaMismatch', "the CA on this machine does not match the first server's")
   }
   if (!observation.hasEtcdData && !unitAlive(observation)) {
     // An older disk does not remember that it joined: etcd does.
@@ -129,7 +130,7 @@ function waitForTurn(
     .filter((address) => !voters.some((member) => member.address === address))
   const strangers = listed.filter((member) => member.learner && member.address !== own)
   if (missing.length === 0 && strangers.length === 0) return undefined
-  return wait(record, 'k3s-starting', 'waiting for the servers before this one to become voters of etcd')
+  return wait(record, 'k3s-starting', 'waiting for the preceding servers to become voting members of etcd')
 }
 
 /** What a team member states: `initialised` once it is bound to the CA, and `ready` when etcd is exactly the team. */
@@ -147,7 +148,7 @@ function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps
   const voters = (observation.members ?? []).filter((member) => !member.learner).length
   const note = describe(input, voters, addresses.length)
   if (ready) {
-    const message = 'the first servers are ready: waiting for the voters to certify it'
+    const message = 'the initial servers are ready: waiting for the voters to confirm it'
     return wait(after, 'k3s-joining', message, { say, steps })
   }
   const phase = observation.hasEtcdData && observation.apiAnswers ? 'k3s-joining' : 'k3s-starting'
@@ -158,8 +159,10 @@ function describe({ observation }: SeenInput, voters: number, need: number): str
   if (!unitAlive(observation)) return 'starting k3s'
   if (!observation.apiAnswers) return `k3s is ${observation.unit}: waiting for its API`
   if (voters === 0) return 'waiting for etcd'
-  if (voters < need) return `etcd has ${voters} of ${need} voters`
-  return observation.ready ? 'etcd lists other members than the team' : 'waiting for the control plane'
+  if (voters < need) return `etcd has ${voters} of ${need} voting members`
+  return observation.ready
+    ? "etcd's members differ from the initial servers"
+    : 'waiting for the control plane'
 }
 
 /** k3s starts only when the overlay is up. */

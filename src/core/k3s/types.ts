@@ -101,12 +101,12 @@ export type OffReason = 'K3sOff' | 'DataUnreachable'
 /** The reasons as text, and what people can do. */
 export const offTexts: Readonly<Record<OffReason, { readonly message: string; readonly hint: string }>> = {
   K3sOff: {
-    message: 'k3s is switched off in the configuration (muster.k3s.enabled)',
+    message: 'k3s is disabled in the configuration (muster.k3s.enabled)',
     hint: 'Remove the key to let this machine run k3s.',
   },
   DataUnreachable: {
     message: '/persist could not be mounted at boot: k3s stays off until it is mounted',
-    hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`), and restart the machine; `journalctl -k -g muster` says what is wrong.',
+    hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`) and reboot. For details, see `journalctl -k -g muster`.',
   },
 }
 

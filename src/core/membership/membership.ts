@@ -148,7 +148,7 @@ export class Membership {
     this.#now = now
     if (from === this.#self) return
     if (!this.#allowances.spend(from, message, this.#table.ids.length, now)) {
-      this.#misconduct(from, 'Flood', `more ${message.kind} messages than an honest peer sends`)
+      this.#misconduct(from, 'Flood', `too many ${message.kind} messages`)
       return
     }
     this.#table.touch(from, now)
@@ -348,7 +348,7 @@ export class Membership {
     if (contentDigest(signed, this.#crypto) === contentDigest(this.#own, this.#crypto)) return true
     const answers = this.#twin.heard(bootNonce, this.#now)
     if (answers === undefined) return true
-    const detail = `our key signed version ${incarnation}.${sequence} with boot nonce ${bootNonce}, not we`
+    const detail = `another machine signed version ${incarnation}.${sequence} with this node's key (boot nonce ${bootNonce})`
     this.#outputs.push({ kind: 'clone', answers, id: this.#self, incarnation, detail })
     return true
   }

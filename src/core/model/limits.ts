@@ -2,76 +2,84 @@
  * Every bound of the protocol, with its reason. Printed in docs/limits.md.
  */
 
-/** Identities that one network may hold; beyond that, new ones are refused. The design's goal is 1000 nodes. */
+/** Node identities in one network. Further ones are refused. muster is designed for 1000 nodes. */
 export const membersMax = 4_096
 
-/** One message on the wire. A plan for 1000 nodes with evidence is about 300 KiB. */
+/** Size of one protocol message. A plan for 1000 nodes with its evidence is about 300 KiB. */
 export const messageBytesMax: number = 2 * 1_024 * 1_024
 
 /**
- * One piece of a release. Pieces of files are much smaller; a list of pieces this long names those of an image of several
+ * Size of one chunk of a rollout. File chunks are much smaller; a chunk list of this size covers an image of several
  * gigabytes.
  */
 export const chunkBytesMax: number = 2 * 1_024 * 1_024
 
-/** Voters of one generation: more adds latency, not safety. */
+/** Voters per plan generation. More would add latency, not safety. */
 export const votersMax = 7
 
-/** Identities listed in a charter by `auto` or `voters`. */
+/** Nodes listed in the initial plan when bootstrap is `auto` or `voters`. */
 export const charterListMax = 128
 
 /**
- * How far a ballot's number may be above the last one that a voter promised. At one attempt a second, this takes two
- * years. A liar needs 100 million messages to use up all numbers.
+ * How far a ballot number may exceed the last one that a voter promised. At one attempt per second, this takes two
+ * years. A malicious node needs 100 million messages to exhaust all numbers.
  */
 export const ballotLeapMax = 2 ** 26
 
-/** Multiaddrs in one record: a machine has few links. */
+/** Addresses (multiaddrs) that one node advertises. A machine has few network links. */
 export const endpointsMax = 16
 
-/** Longest text (note, reason, message, flag of k3s) in a message, in UTF-16 units. */
+/** Length of any text in a message (note, reason, k3s flag), in UTF-16 code units. */
 export const textBytesMax = 1_024
 
-/** Networks of a machine's own links in its facts. */
+/** Local networks that one node reports. */
 export const localNetworksMax = 32
 
-/** SWIM claims in one message: piggybacked, so small. */
+/** SWIM claims per message. They are piggybacked, so the limit is small. */
 export const claimsPerMessageMax = 32
 
-/** Records in one gossip message. */
+/** Node records per gossip message. */
 export const recordsPerMessageMax = 64
 
 /**
- * One record, written as JSON: `recordsPerMessageMax` of them fit into one message. An honest one has 3 KiB, or 10 KiB
- * if it lists 128 voters.
+ * Size of one node record as JSON, so that `recordsPerMessageMax` of them fit into one message. A typical record is 3
+ * KiB, or 10 KiB if it lists 128 voters.
  */
 export const recordBytesMax: number = 31 * 1_024
 
-/** Certified headers in one message; a node asks for a longer chain in parts. */
+/** Plan headers per message. A longer history is requested in parts. */
 export const headersPerMessageMax = 64
 
-/** Headers kept of one peer's unfinished chain: one change of the cluster an hour for three years. */
+/** Plan headers buffered per peer while catching up: one cluster change per hour for three years. */
 export const headersPendingMax = 32_768
 
-/** Assignments of one plan: every member has one. */
+/** Node assignments per plan: one for each node. */
 export const assignmentsMax: number = membersMax
 
-/** Statements kept of each voter, team member and operator: at most one death and one silence of each node. */
+/**
+ * Signed statements stored per voter, initial server and operator: at most one `dead` and one `silent` for each node.
+ */
 export const statementsPerSignerMax: number = 2 * assignmentsMax
 
-/** Statements kept of all others together: machines whose key moved, and voters of a plan that is not here yet. */
+/**
+ * Signed statements stored for all other signers together: nodes whose disk was moved, and voters of a plan that has
+ * not arrived yet.
+ */
 export const statementsOfOthersMax = 512
 
-/** Retired nodes kept in a plan's body; beyond that, the oldest are dropped. */
+/** Removed nodes that a plan remembers. The oldest are dropped first. */
 export const retiredMax = 1_024
 
-/** Statements in a plan's evidence: what a majority of the voters attests, and a member list of each. */
+/**
+ * Signed statements that one plan carries as evidence: those of a majority of the voters, and an etcd member list from
+ * each.
+ */
 export const evidenceMax = 64
 
-/** Keys that may sign orders: the operator's, and those of people who stand in. */
+/** Operator keys: the main one and those of deputies. */
 export const operatorsMax = 8
 
-/** Vouchers by which machines came in: a site uses one for each delivery of machines. */
+/** Vouchers that nodes have joined with. A site typically uses one per batch of machines. */
 export const vouchersMax = 1_024
 
 /**
@@ -80,17 +88,17 @@ export const vouchersMax = 1_024
  */
 export const provenRequestsMax = 2_048
 
-/** Earlier settings that a request may replace: those in force, and those of the requests that are still pending. */
+/** Previous settings that one signed request may replace: the current ones, and those of pending requests. */
 export const basesMax = 16
 
-/** Nodes that one order bans. */
+/** Nodes per ban request. */
 export const bannedAtOnceMax = 64
 
-/** etcd members in a list: 7 servers and a change under way. */
+/** Members in one etcd member list: 7 servers, plus room for a change in progress. */
 export const etcdMembersMax = 16
 
-/** Messages waiting to be sent to one peer; beyond that, the oldest is dropped (all are repeated by design). */
+/** Outgoing messages queued per peer. The oldest is dropped first, which is safe because all messages are retried. */
 export const sendQueueMax = 256
 
-/** Inputs waiting for the core; beyond that, network messages are dropped, never local results. */
+/** Inputs queued for the core. When the queue is full, network messages are dropped, never local results. */
 export const inputQueueMax = 8_192

@@ -25,20 +25,20 @@ export function refuseAccessRequest(
   if (plan === undefined)
     return statement.kind === 'admit'
       ? undefined
-      : { reason: 'NoPlan', message: 'there is no cluster yet: change the files of the machines instead' }
+      : { reason: 'NoPlan', message: "there is no cluster yet: edit the machines' configuration instead" }
   if (levelOf(plan.header) === 1) {
-    const message = 'a machine of the cluster has an older muster, which does not know this order: upgrade it'
+    const message = 'a node runs muster 0.1.0, which does not support this request: upgrade it'
     return { reason: 'OlderMachines', message }
   }
   const access = accessOf(plan.body)
   switch (statement.kind) {
     case 'access':
       return statement.serial <= access.serial
-        ? { reason: 'SerialUsed', message: 'another change came first' }
+        ? { reason: 'SerialUsed', message: 'another change was applied first' }
         : undefined
     case 'admit':
       return access.banned.includes(statement.subject)
-        ? { reason: 'Banned', message: 'this machine was banned: reset it, so that it comes as a new one' }
+        ? { reason: 'Banned', message: 'this machine is banned: reset it so that it joins as a new node' }
         : undefined
     case 'ban':
       return refuseBan(statement.subjects, plan, view, isForced)
@@ -58,17 +58,17 @@ function refuseBan(
   )
   const isThere = (id: NodeId): boolean => !banned.includes(id) && there.has(id)
   if (body.assignments.every(({ nodeId }) => banned.includes(nodeId)))
-    return { reason: 'NobodyLeft', message: 'nobody would be left in the cluster' }
+    return { reason: 'NobodyLeft', message: 'no node would be left in the cluster' }
   if (isForced) return undefined
   const voters = header.voters.filter(isThere).length
   if (voters < majorityOf(header.voters.length)) {
-    const message = `only ${voters} of ${header.voters.length} voters would be left, and the plan could not change any more. With --force, the others cut these machines off all the same`
+    const message = `only ${voters} of ${header.voters.length} voters would be left, so the plan could no longer change. Use --force to ban these nodes anyway`
     return { reason: 'NoMajority', message }
   }
   const servers = serversOf(body.assignments).map(({ nodeId }) => nodeId)
   const serving = servers.filter(isThere).length
   if (header.phase !== 'active' || serving >= majorityOf(servers.length)) return undefined
   const names = subjects.map((id) => assignmentOf(body, id)?.name ?? id).join(', ')
-  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers, and stops: the API could not write until etcd is reset to one member (docs/operating.md). With --force, it is done all the same`
+  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers and loses quorum: the Kubernetes API would be down until etcd is reset to one member (docs/recovery.md). Use --force to ban anyway`
   return { reason: 'NoEtcdMajority', message }
 }

@@ -431,7 +431,7 @@ function refusalOf(self: NodeId, generation: number, reason: string): Message {
     generation,
     ballot: { number: 0, proposer: self },
     reason,
-    message: 'the operator of this cluster has not let this machine in',
+    message: 'the operator of this cluster has not admitted this machine',
     promised: null,
     view: [],
   }

@@ -81,10 +81,15 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
     message: string,
   ): BootstrapOffer => ({ kind: 'waiting', waiting: { for: what, have, need, missing, message } })
 
-  if (!durable) return { kind: 'refused', reason: 'NotInstalled', message: 'a live installer does not vote' }
+  if (!durable)
+    return {
+      kind: 'refused',
+      reason: 'NotInstalled',
+      message: 'a machine booted from install media does not vote',
+    }
   if (planHeard) {
-    const until = setting.mode === 'auto' ? 'its agent is restarted' : 'ten minutes have passed'
-    const message = `a cluster of this network exists, by the word of a machine: this one joins no founding before it hears of that cluster again, or ${until}`
+    const until = setting.mode === 'auto' ? 'its agent restarts' : 'ten minutes have passed'
+    const message = `a peer reported an existing cluster with this token: this node does not bootstrap a new one, and waits until it finds that cluster again or ${until}`
     return wait('plan', 0, 1, [], message)
   }
   if (!situation.isLetIn) return { kind: 'refused', reason: 'NotLetIn', message: notLetIn }
@@ -110,17 +115,17 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
         have,
         terms.quorum,
         missing,
-        `${have} of the ${terms.quorum} named voters needed are here`,
+        `${have} of the ${terms.quorum} required voters found`,
       )
     }
   } else if (ready.length < terms.quorum) {
-    const message = `${ready.length} of ${terms.quorum} machines found each other (${describeBootstrap(setting)})`
+    const message = `${ready.length} of ${terms.quorum} nodes found (${describeBootstrap(setting)})`
     return wait('machines', ready.length, terms.quorum, [], message)
   }
   if (holdMs > 0) {
     const why =
       setting.mode === 'auto'
-        ? 'no new machine has appeared for long enough'
+        ? 'no new node has appeared for long enough'
         : terms.quorum === 1
           ? 'it is clear that there is no cluster to join'
           : 'voting is enabled'
@@ -129,12 +134,12 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
   return { kind: 'offer', terms }
 }
 
-const notLetIn = 'the operator has not let this machine in: it founds no cluster'
+const notLetIn = 'this machine is not admitted, so it cannot bootstrap a cluster'
 
 function autoMessage(have: number, need: number, missing: number): string {
   return missing > 0
-    ? `auto: ${missing} known machine(s) are silent, and nothing is decided without them`
-    : `auto: ${have} of at least ${need} machines found each other`
+    ? `auto: bootstrap waits for ${missing} unreachable ${missing === 1 ? 'node' : 'nodes'}`
+    : `auto: ${have} of at least ${need} nodes found`
 }
 
 /** Whether this node may promise or accept under these terms now. The answer holds for this moment only. */
@@ -147,31 +152,31 @@ export function admitBootstrap(
   const no = (reason: string, message: string, view?: readonly NodeId[]): Verdict =>
     view === undefined ? { ok: false, reason, message } : { ok: false, reason, message, view }
 
-  if (!durable) return no('NotInstalled', 'a live installer does not vote')
-  if (planHeard) return no('PlanHeard', 'a certified plan of this network exists: join beats init')
+  if (!durable) return no('NotInstalled', 'a machine booted from install media does not vote')
+  if (planHeard) return no('PlanHeard', 'a cluster with this token already exists')
   if (!situation.isLetIn) return no('NotLetIn', notLetIn)
   if (!sameSetting(setting, terms.setting)) {
     return no(
       'BootstrapDiffers',
-      `this machine has ${describeBootstrap(setting)}, not ${describeBootstrap(terms.setting)}`,
+      `this node has ${describeBootstrap(setting)}, not ${describeBootstrap(terms.setting)}`,
     )
   }
   const asker = situation.view.members.find((member) => member.record.nodeId === proposer)
   if (proposer !== self && asker !== undefined && asker.record.specHash !== situation.specHash) {
-    return no('SpecDiffers', 'the proposer has other settings for the cluster')
+    return no('SpecDiffers', 'the proposer has different cluster settings')
   }
   const crowded = tooMany(situation)
   if (crowded !== undefined) return no(crowded.reason, crowded.message)
   if (setting.mode === 'auto') {
     const counted = countedIdentities(situation)
     if (counted.some((id) => !terms.list.includes(id))) {
-      return no('ViewNotInList', 'this node knows machines that are not in the list', counted)
+      return no('ViewNotInList', 'this node knows nodes that are not in the list', counted)
     }
     if (terms.list.length < autoMinimum(situation.controlPlane)) {
-      return no('TooFew', `auto needs at least ${autoMinimum(situation.controlPlane)} machines`)
+      return no('TooFew', `auto needs at least ${autoMinimum(situation.controlPlane)} nodes`)
     }
     if (terms.without.some((id) => !situation.without.includes(id))) {
-      return no('WithoutNotOrdered', 'this node has no request to continue without a listed machine')
+      return no('WithoutNotOrdered', 'this node has no request to continue without a listed node')
     }
   } else if (holdMs > 0) {
     return no('VotingNotEnabled', `voting is enabled in ${Math.ceil(holdMs / 1_000)} s`)
@@ -185,7 +190,7 @@ function tooMany(situation: BootstrapSituation): { reason: string; message: stri
   if (setting.mode === 'auto') {
     const known = countedIdentities(situation).length
     if (known <= charterListMax) return undefined
-    const message = `${known} machines are known, and auto founds a cluster with at most ${charterListMax}`
+    const message = `${known} nodes are known, and auto bootstraps a cluster with at most ${charterListMax}`
     return { reason: 'TooManyForAuto', message }
   }
   if (setting.mode !== 'expect' && setting.mode !== 'tolerate') return undefined
@@ -194,8 +199,6 @@ function tooMany(situation: BootstrapSituation): { reason: string; message: stri
   if (counted < 2 * quorum) return undefined
   return {
     reason: 'TooManyIdentities',
-    message:
-      `${counted} machines are known, and ${describeBootstrap(setting)} is safe with at most ${2 * quorum - 1}: ` +
-      'two clusters could be founded',
+    message: `${counted} nodes are known, and ${describeBootstrap(setting)} is safe with at most ${2 * quorum - 1}: two clusters could form`,
   }
 }

@@ -165,8 +165,8 @@ export class Connectivity {
     if (overlap === undefined) return undefined
     return {
       reason: 'AddressOverlap',
-      message: `${overlap}, a network of this machine.`,
-      hint: 'Give this machine a network with other addresses, or found the cluster anew with prefixes that no machine uses.',
+      message: `${overlap}, a local network of this machine.`,
+      hint: "Renumber this machine's network, or bootstrap a new cluster with prefixes that no local network uses.",
     }
   }
 

@@ -260,7 +260,7 @@ export class Decisions {
         case 'misconduct': {
           const { voter: peer, detail } = output
           this.#sources.refusals.note({ peer, address: '', code: 'Equivocation', detail }, moment.now)
-          outbox.event('error', 'Equivocation', `${shortId(peer)} is no longer listened to: ${detail}`)
+          outbox.event('error', 'Equivocation', `ignoring ${shortId(peer)} from now on: ${detail}`)
           break
         }
         case 'rolled-back':
@@ -326,7 +326,7 @@ export class Decisions {
       return {
         ok: false,
         reason: 'OperatorKeyDiffers',
-        message: 'the charter has another operator key',
+        message: 'the initial plan has a different operator key',
       }
     return judge(chain.newest?.plan, chain.hash, plan, this.#context.init.crypto)
   }

@@ -17,14 +17,17 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
   const no = (reason: string, message: string): LocalAnswer => ({ accepted: false, reason, message })
   const own = plan && assignmentOf(plan.body, self)
   if (plan === undefined || own === undefined) {
-    return no('NotAMember', 'this node has no place in a cluster: there is nothing to leave')
+    return no('NotAMember', 'this node is not in a cluster: there is nothing to leave')
   }
   const { header, body } = plan
   const present = new Set(view.members.filter(isPresent).map(({ record }) => record.nodeId))
   const others = header.voters.filter((voter) => voter !== self && present.has(voter)).length
-  if (body.assignments.length === 1) return no('LastNode', 'this is the only node of its cluster')
+  if (body.assignments.length === 1) return no('LastNode', 'this is the only node in the cluster')
   if (header.voters.includes(self) && 2 * (others + 1) <= header.voters.length) {
-    return no('NoMajority', 'no majority of the voters answers: nobody could certify that this node has left')
+    return no(
+      'NoMajority',
+      'a majority of the voters is unreachable, so this node cannot be removed from the plan',
+    )
   }
   if (own.role === 'control-plane') {
     if (header.phase !== 'active')
@@ -45,14 +48,14 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
     if (staying + spares < wanted) {
       return no(
         'NoSpare',
-        `this is one of ${servers} servers and no other machine can take its place: add one first. Or switch this machine off, lower controlPlane, and take it out with \`muster remove\``,
+        `this is one of ${servers} servers and no other node can replace it: add a node first. Or power this machine off, lower controlPlane, and run \`muster remove\``,
       )
     }
   }
   const message =
     own.role === 'control-plane'
-      ? 'this node hands over its place in the control plane, then it is retired'
-      : 'the voters retire this node; its address becomes free when that is certified'
+      ? 'another node replaces this server, then it leaves the cluster'
+      : 'the voters remove this node from the plan and release its address'
   return { accepted: true, reason: 'Leaving', message }
 }
 
@@ -69,21 +72,21 @@ export function refuseRemoval(
   if (assignment === undefined) {
     return {
       reason: 'NotAMember',
-      message: 'this machine has no place in a cluster: there is nothing to remove',
+      message: 'this node is not in the cluster: there is nothing to remove',
     }
   }
   const { name } = assignment
   const member = view.members.find(({ record }) => record.nodeId === order.subject)
   if (order.subject === view.self || member?.liveness === 'alive') {
-    return { reason: 'Alive', message: `${name} is alive: run \`muster leave\` on it` }
+    return { reason: 'Alive', message: `${name} is online: run \`muster leave\` on it` }
   }
   if (member?.liveness === 'suspect') {
     return {
       reason: 'Suspected',
-      message: `${name} answered a moment ago: try again in a minute`,
+      message: `${name} responded a moment ago: retry in a minute`,
     }
   }
   return member !== undefined && member.record.incarnation > order.incarnation
-    ? { reason: 'CameBack', message: `${name} came back after this order was signed: look at it again` }
+    ? { reason: 'CameBack', message: `${name} came back after this request was signed: check it again` }
     : undefined
 }

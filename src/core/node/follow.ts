@@ -119,7 +119,7 @@ export class Follow {
     if (extension.kind !== 'known' || !goesOn) this.#begun.delete(from)
     if (extension.kind === 'partial') {
       if (extension.chain.headers.length - chain.headers.length > headersPendingMax)
-        return { kind: 'invalid', flaw: 'a chain without end' }
+        return { kind: 'invalid', flaw: 'the plan history is too long' }
       this.#begun.set(from, extension.chain)
       if (this.#begun.size > begunMax) this.#begun.delete(this.#begun.keys().next().value as NodeId)
     }

@@ -273,8 +273,7 @@ export class History {
     outbox.event(
       'info',
       'PlanCertified',
-      `generation ${generation}: ${phase}, ${plan.body.assignments.length} machines, ` +
-        `decided in a ballot of ${shortId(certificate.ballot.proposer)}`,
+      `generation ${generation}: ${phase}, ${plan.body.assignments.length} nodes, proposed by ${shortId(certificate.ballot.proposer)}`,
     )
     return chain
   }
@@ -376,7 +375,7 @@ export class History {
     this.#context.outbox.event(
       'error',
       'PlanRefused',
-      `generation ${generation} of cluster ${clusterId.slice(0, 8)}, from ${shortId(from)}, is certified and breaks the rules: ${message} (${reason})`,
+      `rejected generation ${generation} of cluster ${clusterId.slice(0, 8)}, received from ${shortId(from)}: ${message} (${reason})`,
     )
   }
 
@@ -389,7 +388,7 @@ export class History {
     this.#context.outbox.event(
       'error',
       'Fork',
-      `${shortId(from)} holds another certified history of this network (cluster ${clusterId.slice(0, 8)})`,
+      `${shortId(from)} has a conflicting plan history for this token (cluster ${clusterId.slice(0, 8)})`,
     )
   }
 
@@ -431,7 +430,7 @@ function loadChain(stored: StoredState, networkId: Hash, crypto: Crypto): Chain 
   const hash = planHash(newest.plan.header, crypto)
   const whole = extendChain(emptyChain, networkId, headers, newest, crypto)
   if (whole.kind === 'extended' && whole.chain.hash === hash) return whole.chain
-  throw new Error(`the chain of plans on disk does not verify: ${whole.kind}`)
+  throw new Error(`the plan history on disk fails verification: ${whole.kind}`)
 }
 
 /** The voters, the team and the servers of a plan. */

@@ -8,19 +8,19 @@ export type OwnStatement = Statement extends infer Each
     : never
   : never
 
-const cannotJoinText = 'this machine cannot join the control plane: asking for another one'
+const cannotJoinText = 'this node cannot join the control plane: requesting a replacement'
 
 /** What a node says in a statement, as a line of its log. */
 export function describeStatement(word: OwnStatement): string {
   switch (word.kind) {
     case 'initialised':
-      return `the first server of grant ${word.grant} runs: the others may join`
+      return 'the first server is running: the other initial servers may join'
     case 'ready':
-      return `etcd has all ${word.members.length} servers of grant ${word.grant} as voters`
+      return `all ${word.members.length} initial servers are voting members of etcd`
     case 'stalled':
-      return `no progress of the initialiser of grant ${word.grant}: asking for another team`
+      return 'the first server makes no progress: requesting another one'
     case 'dead':
-      return `nothing was heard of ${shortId(word.subject)} for too long`
+      return `${shortId(word.subject)} has been unreachable for too long`
     case 'members':
       return `etcd lists ${word.members.length} members`
     case 'lost':
@@ -30,24 +30,24 @@ export function describeStatement(word: OwnStatement): string {
     case 'cannot-join':
       return cannotJoinText
     case 'moved':
-      return 'this key woke up on other hardware: asking the voters whether they hear the original'
+      return "this node's key is on different hardware: asking the voters whether the original machine is online"
     case 'silent':
-      return `of ${shortId(word.subject)} only the start that asked was heard for long enough`
+      return `no other machine has used the key of ${shortId(word.subject)} for long enough`
     case 'keep':
-      return `order: ${shortId(word.subject)} keeps its key`
+      return `signed request: ${shortId(word.subject)} keeps its key`
     case 'remove':
-      return `order: ${shortId(word.subject)} is gone for good`
+      return `signed request: remove ${shortId(word.subject)}`
     case 'access':
-      return `order ${word.serial}: change who may come in`
+      return `signed request ${word.serial}: change the access settings`
     case 'rollout':
-      return `order ${word.serial}: ${[word.image, word.config].flatMap((one) => one?.version ?? []).join(' and ') || 'nothing'} for all machines`
+      return `signed request ${word.serial}: roll out ${[word.image, word.config].flatMap((one) => one?.version ?? []).join(' and ') || 'nothing'}`
     case 'turn-over':
       return word.fault === ''
-        ? 'the roll-out need not wait for this machine any more'
-        : `this machine went back to what it had: ${word.fault}`
+        ? 'the rollout no longer needs to wait for this node'
+        : `this node rolled back: ${word.fault}`
     case 'ban':
-      return `order: ${word.subjects.map(shortId).join(', ')} out at once and for good`
+      return `signed request: ban ${word.subjects.map(shortId).join(', ')}`
     case 'spec':
-      return `order ${word.serial}: change the spec`
+      return `signed request ${word.serial}: change the spec`
   }
 }

@@ -36,7 +36,7 @@ export class Requests {
       case 'keep-identity': {
         if ((plan?.body.operatorKey ?? this.#context.init.operatorKey) !== 'none') return operatorOnly
         if (!this.#context.quarantine.isActive)
-          return { accepted: false, reason: 'Trusted', message: 'the identity of this node is not in doubt' }
+          return { accepted: false, reason: 'Trusted', message: 'this node is not quarantined' }
         this.#context.quarantine.confirmHere()
         return { accepted: true, reason: 'Kept', message: 'this machine keeps its key' }
       }
@@ -53,7 +53,7 @@ export class Requests {
     if (!answer.accepted || secret === undefined) return answer
     return this.#parts.keyring.take(secret, plan, this.#parts.words.all())
       ? answer
-      : { accepted: false, reason: 'OtherSecret', message: 'the order names another secret' }
+      : { accepted: false, reason: 'OtherSecret', message: 'the secret does not match the signed request' }
   }
 
   #leave(cancel: boolean): LocalAnswer {
@@ -62,7 +62,7 @@ export class Requests {
       ? {
           accepted: true,
           reason: 'Staying',
-          message: 'this node stays; if it was already retired, it joins again',
+          message: 'this node stays; if it was already removed, it rejoins',
         }
       : left
         ? { accepted: true, reason: 'Leaving', message: 'this node is already leaving, or has left' }

@@ -16,11 +16,11 @@ export function refuseRollout(
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
   if (plan === undefined) return { reason: 'NoPlan', message: 'there is no cluster yet' }
   if (levelOf(plan.header) === 1) {
-    const message = 'a machine of the cluster has an older muster, which does not know this order'
+    const message = 'a node runs muster 0.1.0, which does not support rollouts'
     return { reason: 'OlderMachines', message }
   }
   if (serial <= rolloutOf(plan.body).serial)
-    return { reason: 'SerialUsed', message: 'another order about a roll-out came first' }
+    return { reason: 'SerialUsed', message: 'another rollout request was applied first' }
   // A request repeats the image of the one before. It causes skew only on nodes that were not to get that image yet.
   const before = rolloutOf(plan.body)
   const isAffected = (id: NodeId): boolean =>
@@ -49,11 +49,11 @@ export function refuseSkew(
   if (minor === undefined || minors.length === 0) return undefined
   const [oldest, newest] = [Math.min(...minors), Math.max(...minors)]
   if (minor > oldest + 1) {
-    const message = `the image has k3s ${wanted}, and a machine still runs v1.${oldest}: upgrade to an image with v1.${oldest + 1} first`
+    const message = `the image has k3s ${wanted}, and a node still runs v1.${oldest}: upgrade to an image with v1.${oldest + 1} first`
     return { reason: 'SkewTooLarge', message }
   }
   if (minor < newest) {
-    const message = `the image has k3s ${wanted}, and a machine runs v1.${newest} already: Kubernetes does not go back`
+    const message = `the image has k3s ${wanted}, and a node already runs v1.${newest}: Kubernetes does not support downgrades`
     return { reason: 'SkewBackwards', message }
   }
   return undefined

@@ -38,14 +38,14 @@ export function keptRequests(stored: unknown, plan: ClusterPlan | undefined): re
 export const operatorOnly: LocalAnswer = {
   accepted: false,
   reason: 'OperatorOnly',
-  message: 'only the operator can decide this: sign the request with the operator key',
+  message: 'this needs the operator key: sign the request with it',
 }
 
 /** Refuses a request that is bound to other settings than those in force. */
 export const staleRequest: LocalAnswer = {
   accepted: false,
   reason: 'SettingsChanged',
-  message: 'the request was signed for other settings than the cluster has: another change came first',
+  message: "the cluster's settings changed after this request was signed: another change was applied first",
 }
 
 /** Why an order cannot be carried out under this plan; undefined if it can. */
@@ -57,19 +57,22 @@ export function refuseRequest(
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
   if (levelOfStatement(statement) > 2 && levelOf(plan?.header) < 3) {
     const message =
-      'this needs muster 0.3.0 on every node: `muster get conditions` (AllUpgraded) names the others'
+      'this needs muster 0.3.0 on every node: `muster get conditions` (AllUpgraded) lists the older ones'
     return { reason: 'OlderMachines', message }
   }
   const isKept = statement.kind === 'access' || statement.kind === 'ban'
   if (isKept && (plan?.body.provenance?.requests.length ?? 0) >= provenRequestsMax) {
-    const message = `the cluster has had ${provenRequestsMax} bans and changes of operator keys, and its plans can hold no more`
+    const message = `the cluster has reached its limit of ${provenRequestsMax} bans and operator key changes`
     return { reason: 'ProvenanceFull', message }
   }
   if (statement.kind === 'access' || statement.kind === 'ban' || statement.kind === 'admit')
     return refuseAccessRequest(statement, plan, view, isForced)
   if (statement.kind === 'without') {
     if (plan === undefined) return undefined
-    return { reason: 'Chartered', message: 'the cluster is founded: it does not wait for these nodes' }
+    return {
+      reason: 'Chartered',
+      message: 'the cluster is already bootstrapped and does not wait for these nodes',
+    }
   }
   if (statement.kind === 'keep') return undefined
   if (statement.kind === 'rollout') return refuseRollout(statement, plan, view)
@@ -77,7 +80,7 @@ export function refuseRequest(
   if (statement.kind !== 'spec') return { reason: 'NotAnOrder', message: 'this is not an operator request' }
   if (plan === undefined) return { reason: 'NoPlan', message: 'there is no plan to change yet' }
   if (statement.serial <= plan.body.operatorSerial) {
-    return { reason: 'SerialUsed', message: 'another change came first' }
+    return { reason: 'SerialUsed', message: 'another change was applied first' }
   }
   const verdict = checkSpecChange(plan.body.spec, statement.spec, levelOf(plan.header))
   return verdict.allowed ? undefined : { reason: 'FrozenKey', message: verdict.message }

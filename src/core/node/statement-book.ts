@@ -99,13 +99,14 @@ export class StatementBook {
 
   #flaw({ statement, signer }: SignedStatement, scope: StatementScope): string | undefined {
     if (statement.networkId !== scope.networkId) return 'another network'
-    if (statement.kind === 'without') return scope.clusterId === '' ? undefined : 'the cluster is founded'
+    if (statement.kind === 'without')
+      return scope.clusterId === '' ? undefined : 'the cluster is already bootstrapped'
     if (statement.kind !== 'admit') {
       if (statement.clusterId !== scope.clusterId) return 'another cluster'
       if (statement.epoch !== scope.epoch) return 'another epoch'
     }
     if (isSignedRequest(statement) && !scope.operators.includes(signer))
-      return 'not the operator of this cluster'
+      return 'not an operator key of this cluster'
     return undefined
   }
 

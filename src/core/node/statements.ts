@@ -218,10 +218,10 @@ export class Statements {
       return {
         accepted: true,
         reason: 'AlreadyOrdered',
-        message: 'this was ordered before, and still counts',
+        message: 'this was already requested and is still pending',
       }
     if (!isHeld) {
-      const message = 'a later request of this kind already exists: is the clock of this machine right?'
+      const message = "a newer request of this kind already exists: check this machine's clock"
       return { accepted: false, reason: 'OrderOutdated', message }
     }
     this.#context.outbox.persist(keepRequests(this.#book.all()))

@@ -38,7 +38,7 @@ export function vetPlan(
   const { operatorKey, prefix6 } = held.newest.plan.body
   return plan.body.operatorKey === operatorKey && plan.body.prefix6 === prefix6
     ? undefined
-    : violation('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
+    : violation('Frozen', 'the operator key and the IPv6 prefix cannot change after bootstrap')
 }
 
 /** Checks what may not have changed in the plans that a node has missed, or only with the operator's signature. */
@@ -51,13 +51,13 @@ function vetGap(
   const { plan } = newest as CertifiedPlan
   const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
   if (first !== plan.header.baseline)
-    return violation('ProvenanceChanged', 'the plan starts from other settings than the plans before it')
+    return violation('ProvenanceChanged', "the plan's baseline differs from that of the earlier plans")
   if (held.newest === undefined) return undefined
   const { header, body } = held.newest.plan
   if (levelOf(plan.header) < levelOf(header))
-    return violation('LevelLowered', 'the level of a cluster never goes back')
+    return violation('LevelLowered', 'the protocol level of a cluster cannot be lowered')
   if (body.caHash !== '' && plan.body.caHash !== body.caHash)
-    return violation('CaHashChanged', 'the CA of an active cluster is fixed')
+    return violation('CaHashChanged', 'the CA of an active cluster cannot change')
   const found = judgeSerials(body, plan.body, crypto)
   if (found !== undefined) return found
   // Below level 3 a higher serial cannot be checked. It is believed, unless the plan descends from one that broke the rules.
@@ -77,23 +77,27 @@ function vetFounding(
   const { body } = (newest as CertifiedPlan).plan
   const access = accessOf(body)
   if (![body.operatorKey, ...access.operators].includes(init.operatorKey))
-    return violation('OperatorKeyDiffers', 'the cluster has another operator than the token of this machine')
-  if (body.prefix6 !== init.prefix6) return violation('PrefixDiffers', 'the cluster has another IPv6 prefix')
+    return violation(
+      'OperatorKeyDiffers',
+      "the cluster's operator key differs from the one in this machine's token",
+    )
+  if (body.prefix6 !== init.prefix6)
+    return violation('PrefixDiffers', 'the cluster has a different IPv6 prefix')
   const { terms, votes } = headers[0]!.certificate
   const { bootstrap } = init
   if (init.isBootstrapInToken === true && terms !== null && !sameSetting(terms.setting, bootstrap))
-    return violation('BootstrapDiffers', 'the cluster was founded in another way than the token says')
+    return violation('BootstrapDiffers', "the cluster's bootstrap setting differs from the one in the token")
   if (bootstrap.mode === 'voters' && !votes.some(({ voter }) => bootstrap.voters.includes(voter)))
-    return violation('BootstrapDiffers', 'none of the machines under `voters` has founded this cluster')
+    return violation('BootstrapDiffers', 'none of the nodes under `voters` bootstrapped this cluster')
   if ((init.admission ?? 'open') === 'open') return undefined
   if (access.admission === 'open')
     return violation(
       'OpenCluster',
-      "the cluster takes in everybody who has the token, and this machine's file asks for one that does not (`admission`)",
+      "the cluster admits any machine with the token, but this machine's configuration requires restricted `admission`",
     )
   const founders = new Set(body.assignments.map(({ nodeId }) => nodeId))
   // A machine that lost its disk meanwhile votes with a new key for a charter that has its former one.
   const isStranger = (id: NodeId): boolean => !founders.has(id) && !isLetIn(id)
   const stranger = headers.length === 1 ? votes.find(({ voter }) => isStranger(voter)) : undefined
-  return stranger && violation('NotLetIn', 'a machine that nobody let in has voted for the charter')
+  return stranger && violation('NotLetIn', 'a node that is not admitted voted for the initial plan')
 }

@@ -29,8 +29,8 @@ export function planCharter(input: CharterInput): CharterResult {
     return {
       kind: 'refused',
       reason: 'NoVoters',
-      message: 'No machine has promised its vote.',
-      hint: 'Wait: machines are asked again.',
+      message: 'No node has offered its vote yet.',
+      hint: 'No action is needed: muster retries automatically.',
     }
   }
   const overlap = overlapFound(input)
@@ -69,8 +69,8 @@ export function planCharter(input: CharterInput): CharterResult {
     return {
       kind: 'refused',
       reason: 'AddressPoolFull',
-      message: `The overlay prefix ${spec.addresses.ipv4} has no address for ${enrolment.unserved.length} of ${everybody.length} machines.`,
-      hint: 'Set a larger prefix in addresses.ipv4 on all machines, for example 10.144.0.0/16.',
+      message: `The overlay prefix ${spec.addresses.ipv4} has no address for ${enrolment.unserved.length} of ${everybody.length} nodes.`,
+      hint: 'Set a larger prefix in addresses.ipv4 on all nodes, for example 10.144.0.0/16.',
     }
   }
 
@@ -128,16 +128,16 @@ function notLetIn(
   const record = membersById(view).get(node)?.record
   const who = `Node ${record?.facts.hostname ?? shortId(node)} cannot bootstrap the cluster`
   const refused = { kind: 'refused', reason: 'NotLetIn' } as const
-  const admit = 'it in with `muster admit`, or put another voucher into the files of all machines.'
+  const admit = 'it with `muster admit`, or put a new voucher into the configuration of all machines.'
   if (fault !== 'voucher-over') {
     const why = fault === 'voucher-full' ? 'its voucher is used up' : 'it is not admitted'
-    return { ...refused, message: `${who}: ${why}.`, hint: `Let ${admit}` }
+    return { ...refused, message: `${who}: ${why}.`, hint: `Admit ${admit}` }
   }
   const until = record && presentedTicket(record)?.voucher?.until
   return {
     ...refused,
     message: `${who}. ${expirySentence(until, clock)}`,
-    hint: `${clockHint} Otherwise let ${admit}`,
+    hint: `${clockHint} Otherwise admit ${admit}`,
   }
 }
 
@@ -147,8 +147,8 @@ function olderMachines({ view }: CharterInput): CharterResult {
   return {
     kind: 'refused',
     reason: 'OlderMachines',
-    message: `${older.map(({ record }) => record.facts.hostname).join(', ')} cannot tell yet who may come in: muster there is older, or a new image has not proved itself.`,
-    hint: 'Upgrade muster there, or wait until the new image has proved itself.',
+    message: `${older.map(({ record }) => record.facts.hostname).join(', ')} cannot enforce admission yet: muster is too old there, or a new image has not passed its health check.`,
+    hint: 'Upgrade muster there, or wait until the new image has passed its health check.',
   }
 }
 
@@ -162,8 +162,8 @@ function overlapFound(input: CharterInput): CharterResult | undefined {
     return {
       kind: 'refused',
       reason: 'AddressOverlap',
-      message: `${overlap}, a network of ${record.facts.hostname} (${shortId(record.nodeId)}).`,
-      hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all machines to prefixes that no machine uses.',
+      message: `${overlap}, a local network of ${record.facts.hostname} (${shortId(record.nodeId)}).`,
+      hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all nodes to prefixes that no local network uses.',
     }
   }
   const { clusterCidr, serviceCidr } = input.spec.k3s
@@ -176,6 +176,6 @@ function overlapFound(input: CharterInput): CharterResult | undefined {
     kind: 'refused',
     reason: 'AddressOverlap',
     message: `The overlay prefix ${ipv4} overlaps ${own}, which k3s uses for pods or services.`,
-    hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all machines to prefixes that do not overlap.',
+    hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all nodes to prefixes that do not overlap.',
   }
 }

@@ -21,7 +21,7 @@ import type { ClusterSpec } from '../model/spec.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { Deed, Wait } from './notes.ts'
 import { baselineHash, provenanceAfter } from './provenance.ts'
-import { causeSentence } from './sentences.ts'
+import { level1Sentence } from './level1-causes.ts'
 
 /** What a step of the planner changes in the parent's header. */
 export interface HeaderChange extends Partial<Pick<PlanHeader, 'phase' | 'voters' | 'grant' | 'level'>> {
@@ -89,7 +89,7 @@ export function withProvenance(
 /** The body in the forms of this level. Only what this plan has changed can have another form. */
 export function bodyAt(level: number, body: PlanBody): PlanBody {
   const write = <T extends NodeAssignment | Retired>(one: T): T => {
-    const reason = writeCause(one.reason, level, causeSentence)
+    const reason = writeCause(one.reason, level, level1Sentence)
     return reason === one.reason ? one : { ...one, reason }
   }
   const written = { ...body, assignments: body.assignments.map(write), retired: body.retired.map(write) }

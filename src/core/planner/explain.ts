@@ -12,37 +12,41 @@ export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
   const assignment = assignmentOf(body, node)
   if (assignment === undefined) {
     const former = body.retired.find((one) => one.nodeId === node)
-    if (former === undefined) return [`${shortId(node)} has no place in generation ${header.generation}.`]
+    if (former === undefined) return [`${shortId(node)} is not in plan generation ${header.generation}.`]
     const heir = body.assignments.find((one) => one.address4 === former.address4)
-    const now = heir === undefined ? 'is free' : `belongs to ${heir.name} now`
-    return [`${former.name} is retired: ${causeText(former.reason)}. Its address ${former.address4} ${now}.`]
+    const now = heir === undefined ? 'is free' : `now belongs to ${heir.name}`
+    return [
+      `${former.name} is no longer in the cluster: ${causeText(former.reason)}. Its address ${former.address4} ${now}.`,
+    ]
   }
   const { name, role, address4, address6, reason } = assignment
   const lines = [
-    `${name} is a ${role}: ${causeText(reason)}.`,
-    `Its addresses are ${address4} and ${address6}; it keeps them for life.`,
+    `${name} is a ${role === 'worker' ? 'worker' : 'server'}: ${causeText(reason)}.`,
+    `Its addresses are ${address4} and ${address6}; they never change.`,
   ]
   lines.push(
     header.voters.includes(node)
-      ? `It is one of ${header.voters.length} voters who decide the next plan.`
-      : `It is not a voter; ${header.voters.length} others decide the next plan.`,
+      ? `It is one of ${header.voters.length} voters that decide the next plan.`
+      : `It is not a voter; ${header.voters.length} other nodes decide the next plan.`,
   )
   const place = header.grant?.team.indexOf(node) ?? -1
-  if (place === 0) lines.push(`Grant ${header.grant?.number} made it the initialiser.`)
-  if (place > 0) lines.push(`It is in the team of grant ${header.grant?.number}.`)
+  if (place === 0) lines.push(`It was chosen as the first server in generation ${header.grant?.number}.`)
+  if (place > 0)
+    lines.push(`It was chosen as one of the initial servers in generation ${header.grant?.number}.`)
   const change = changeOf(header)
   if (change?.node === node) {
     lines.push(
       change.kind === 'remove'
         ? `Its etcd member ${change.etcdMemberId} is being removed.`
         : change.kind === 'add'
-          ? 'It is joining etcd now; nobody else joins or leaves the control plane meanwhile.'
-          : 'It has its role back: it was in etcd all the time.',
+          ? 'It is joining etcd; no other server is added or removed until that is done.'
+          : 'It is a server again; it never left etcd.',
     )
   }
   const servers = serversOf(body.assignments).length
   const wanted = largestOdd(body.spec.controlPlane)
-  const rounded = wanted === body.spec.controlPlane ? '' : ` (${body.spec.controlPlane}, made odd)`
-  lines.push(`The plan names ${servers} of the ${wanted} servers that the spec asks for${rounded}.`)
+  const rounded =
+    wanted === body.spec.controlPlane ? '' : ` (${body.spec.controlPlane}, rounded down to an odd number)`
+  lines.push(`The plan has ${servers} of the ${wanted} servers that the spec asks for${rounded}.`)
   return lines
 }

@@ -19,9 +19,9 @@ export interface Candidate {
 
 /** Why this machine cannot be a k3s server, or undefined if it can. */
 export function serverBlocker(facts: NodeFacts): string | undefined {
-  if (!facts.durable) return 'it has no installed disk'
-  if (!facts.roles.includes('control-plane')) return 'its configuration forbids the control plane'
-  if (!serverArchitectures.includes(facts.arch)) return `k3s has no server for ${facts.arch}`
+  if (!facts.durable) return 'it is not installed on a disk'
+  if (!facts.roles.includes('control-plane')) return 'its configuration does not allow the control-plane role'
+  if (!serverArchitectures.includes(facts.arch)) return `the k3s server does not support ${facts.arch}`
   return undefined
 }
 

@@ -22,7 +22,7 @@ export function judgeAccess(
   const { access, evidence } = plan.body
   // `judgeShape` refuses these forms at level 1.
   if (levelOf(plan.header) === 1) return undefined
-  if (access === undefined) return violation('AccessMissing', 'the plan does not say who may come in')
+  if (access === undefined) return violation('AccessMissing', 'the plan has no admission settings')
   const before =
     parent === undefined ? firstAccess(plan.body.operatorKey, access.admission) : accessOf(parent.body)
   return (
@@ -38,23 +38,23 @@ export function judgeAccess(
       }),
     )
       ? undefined
-      : violation('AccessChanged', 'who may come in changes only by order of the operator'))
+      : violation('AccessChanged', 'the admission settings changed without a signed request'))
   )
 }
 
 function judgeOrders(before: Access, after: Access, { header, body }: ClusterPlan): Violation | undefined {
   const orders = statementsOf(body.evidence, 'access', header)
   const [order] = orders
-  if (orders.length > 1) return violation('AccessOrders', 'a plan carries out one order about access')
+  if (orders.length > 1) return violation('AccessOrders', 'the plan applies more than one admission request')
   if (order === undefined) return undefined
   const { serial, admission, operators } = order.statement
-  if (serial <= before.serial) return violation('SerialUsed', 'the order about access is an old one')
+  if (serial <= before.serial) return violation('SerialUsed', 'the admission request is outdated')
   if (!sameData(operators, sortedIds(operators))) return violation('AccessForm', 'operators are not sorted')
   return operators.length === 0 && (admission !== 'open' || before.operators.length > 0)
-    ? violation('NoOperator', 'without an operator, nobody could let machines in')
+    ? violation('NoOperator', 'without an operator key, no machine could be admitted')
     : after.serial === serial
       ? undefined
-      : violation('AccessChanged', 'the plan has another serial than its order')
+      : violation('AccessChanged', "the plan's serial differs from that of its signed request")
 }
 
 function judgeNewcomers(
@@ -67,11 +67,11 @@ function judgeNewcomers(
   const before = new Set(parent?.body.assignments.map(({ nodeId }) => nodeId))
   const newcomers = assignments.flatMap(({ nodeId }) => (before.has(nodeId) ? [] : [nodeId]))
   const barred = newcomers.find((id) => access.banned.includes(id))
-  if (barred !== undefined) return violation('Banned', `${barred} was banned and never comes in again`)
+  if (barred !== undefined) return violation('Banned', `${barred} is banned and cannot rejoin`)
   const former = new Map(parent?.body.retired.map((one) => [one.nodeId, one]))
   const early = retired.find(({ nodeId, after = -1 }) => !former.has(nodeId) && after < access.newestPass)
   if (early !== undefined)
-    return violation('RetiredPass', `${early.name} could come in again with its old pass`)
+    return violation('RetiredPass', `${early.name} could rejoin with its old join ticket`)
   const wanted = access.admission === 'open' ? [] : newcomers
   if (
     !sameData(
@@ -79,18 +79,18 @@ function judgeNewcomers(
       wanted,
     )
   )
-    return violation('NoPass', 'a machine comes in without a pass, or there is a pass for nobody')
+    return violation('NoPass', 'a node joins without a join ticket, or a ticket belongs to no joining node')
   const vouchers = new Map(access.vouchers.map(({ voucher }) => [voucher.key, voucher]))
   const rule = { ...access, networkId: header.networkId }
   for (const pass of passes) {
     const { nodeId, signer } = pass
     if (!isGenuineTicket({ pass, voucher: vouchers.get(signer) }, rule, crypto))
-      return violation('PassForged', `no operator let ${nodeId} in`)
+      return violation('PassForged', `no operator admitted ${nodeId}`)
     if (!isNewEnough(pass, former.get(nodeId)))
-      return violation('PassUsed', `${nodeId} was retired: the pass that it had then lets nobody in again`)
+      return violation('PassUsed', `${nodeId} was removed, so its old join ticket is no longer valid`)
   }
   const full = access.vouchers.find(({ voucher, used }) => used > voucher.machines)
   return (
-    full && violation('VoucherFull', `a voucher for ${full.voucher.machines} machines let in ${full.used}`)
+    full && violation('VoucherFull', `a voucher for ${full.voucher.machines} machines admitted ${full.used}`)
   )
 }

@@ -37,10 +37,10 @@ export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Viola
 
   if (sameData(was, is)) {
     if (promoted.length + demoted.length > 0)
-      return violation('RoleWithoutChange', 'a role changed without a change being opened')
+      return violation('RoleWithoutChange', 'a role changed without a control plane change')
     return was !== null || after.length % 2 === 1 || before.length === after.length
       ? undefined
-      : violation('EvenControlPlane', `${after.length} servers are an even number`)
+      : violation('EvenControlPlane', `the number of servers (${after.length}) is even`)
   }
   const givenUp =
     was !== null &&
@@ -49,26 +49,30 @@ export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Viola
     demoted.length === 1 &&
     demoted[0]?.nodeId === was.node
   if (givenUp) {
-    if (promoted.length > 0) return violation('OneChange', 'an addition is given up in a plan of its own')
+    if (promoted.length > 0)
+      return violation('OneChange', 'cancelling a server addition needs a plan of its own')
     return before.some(({ nodeId }) => isOver(parent, plan, nodeId))
       ? undefined
       : violation(
           'GivenUpUnproven',
-          'an addition is given up only when its node or another server is dead or lost its data',
+          'a server addition can be cancelled only if that node or another server is dead or lost its data',
         )
   }
   if (is?.kind === 'return') return judgeReturn(parent, plan, is, promoted, demoted)
   if (was !== null && !isDone(parent, was, is, lists) && !isOvertaken(parent, plan, was, is)) {
-    return violation('ChangeNotDone', 'a change closes only on a member list that equals the control plane')
+    return violation(
+      'ChangeNotDone',
+      "a control plane change completes only when etcd's member list matches the plan",
+    )
   }
   if (is === null) {
     if (promoted.length + demoted.length > 0)
-      return violation('RoleWithoutChange', 'a role changed without a change being opened')
+      return violation('RoleWithoutChange', 'a role changed without a control plane change')
     return after.length % 2 === 1
       ? undefined
       : violation(
           'EvenControlPlane',
-          `${after.length} servers: the change stays open until the next one opens`,
+          `the number of servers (${after.length}) is even: the change must stay open until the next one starts`,
         )
   }
   return is.kind === 'add'
@@ -116,22 +120,22 @@ function judgeAddition(
   lists: Lists,
 ): Violation | undefined {
   if (promoted.length !== 1 || promoted[0]?.nodeId !== change.node) {
-    return violation('OneChange', 'an addition makes exactly its node a server')
+    return violation('OneChange', 'a server addition must promote exactly its own node')
   }
   if (assignmentOf(parent.body, change.node)?.role !== 'worker')
-    return violation('NotAWorker', 'only a worker of the parent plan is promoted')
+    return violation('NotAWorker', 'only a worker of the previous plan can be promoted')
   const kept = serversOf(plan.body.assignments).filter((one) => one.nodeId !== change.node)
   if (demoted.length > 1) return violation('OneChange', 'more than one server is demoted')
   const [gone] = demoted
   if (gone !== undefined && !provenEnds(plan, parent.header).has(gone.nodeId)) {
-    return violation('DemotedUnproven', `no majority of the voters attests that ${gone.name} is dead`)
+    return violation('DemotedUnproven', `no majority of the voters confirms that ${gone.name} is dead`)
   }
   if (!lists.some(({ statement }) => isExactly(statement.members, kept))) {
-    return violation('EtcdUnknown', 'an addition opens only on a member list that equals the control plane')
+    return violation('EtcdUnknown', "a server can be added only when etcd's member list matches the plan")
   }
   return kept.length + 1 <= largestOdd(plan.body.spec.controlPlane)
     ? undefined
-    : violation('TooManyServers', `the spec wants ${plan.body.spec.controlPlane} servers`)
+    : violation('TooManyServers', `the spec asks for ${plan.body.spec.controlPlane} servers`)
 }
 
 /** A former server gets its role back if all servers are over, and its own list shows that etcd still has it. */
@@ -143,15 +147,19 @@ function judgeReturn(
   demoted: readonly NodeAssignment[],
 ): Violation | undefined {
   if (promoted.length !== 1 || promoted[0]?.nodeId !== node || demoted.length > 0)
-    return violation('OneChange', 'a return makes exactly its node a server')
+    return violation('OneChange', 'reinstating a server must promote exactly its own node')
   const isListed = formerLists(plan.body.evidence, parent.header, parent.body).some(
     ({ signer, statement }) =>
       signer === node && voterOf(statement.members, promoted[0]!)?.id === etcdMemberId,
   )
-  if (!isListed) return violation('ChangeMember', "a return names the node's member as its own list shows it")
+  if (!isListed)
+    return violation('ChangeMember', "the reinstated server's member ID does not match its etcd member list")
   return serversOf(parent.body.assignments).every(({ nodeId }) => isOver(parent, plan, nodeId))
     ? undefined
-    : violation('ReturnUnproven', 'a former server returns only when all servers are dead or lost their data')
+    : violation(
+        'ReturnUnproven',
+        'a demoted server is reinstated only if all servers are dead or lost their data',
+      )
 }
 
 function judgeRemoval(
@@ -169,17 +177,17 @@ function judgeRemoval(
     ),
   )
   if (change.etcdMemberId === '' || !named)
-    return violation('ChangeMember', "a removal names the node's member as etcd lists it")
+    return violation('ChangeMember', "the removed server's member ID does not match etcd's member list")
   if (promoted.length > 0 || demoted.some((one) => one.nodeId !== change.node)) {
-    return violation('OneChange', 'a removal demotes its node and nobody else')
+    return violation('OneChange', 'a server removal must demote only its own node')
   }
   if (assignmentOf(plan.body, change.node)?.role !== 'worker')
-    return violation('OneChange', 'a removal makes its node a worker')
+    return violation('OneChange', 'a server removal must make its node a worker')
   return mayRemove(parent, plan, change)
     ? undefined
     : violation(
         'RemovedUnproven',
-        'a server is removed when it is dead or lost its data, when the spec wants fewer, or when it is none',
+        'an etcd member can be removed only if it is dead, lost its data, is surplus, or belongs to a worker',
       )
 }
 

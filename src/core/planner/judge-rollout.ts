@@ -16,17 +16,18 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
   const { header, body } = plan
   // `judgeShape` refuses these forms at level 1.
   if (levelOf(header) === 1) return undefined
-  if (body.rollout === undefined)
-    return violation('RolloutMissing', 'the plan does not say what is rolled out')
+  if (body.rollout === undefined) return violation('RolloutMissing', 'the plan has no rollout settings')
   if (parent === undefined)
-    return body.rollout === null ? undefined : violation('RolloutEarly', 'a charter rolls nothing out')
+    return body.rollout === null
+      ? undefined
+      : violation('RolloutEarly', 'the initial plan cannot contain a rollout')
   const before = rolloutOf(parent.body)
   const after = rolloutOf(body)
   const orders = statementsOf(body.evidence, 'rollout', header)
   const [order] = orders
-  if (orders.length > 1) return violation('RolloutOrders', 'a plan carries out one order about a roll-out')
+  if (orders.length > 1) return violation('RolloutOrders', 'the plan applies more than one rollout request')
   if (order !== undefined && order.statement.serial <= before.serial)
-    return violation('SerialUsed', 'the order about the roll-out is an old one')
+    return violation('SerialUsed', 'the rollout request is outdated')
   const given = after.turns.filter(({ number }) => number === header.generation).map(({ nodeId }) => nodeId)
   const wanted = changedRollout(before, {
     order,
@@ -38,7 +39,7 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
   if (!sameData(after, wanted))
     return violation(
       'RolloutChanged',
-      'the roll-out changes only by order, and turns end by the word of their machines',
+      'the rollout changed without a signed request or a report from the rebooting node',
     )
   return judgeTurns(parent, plan, given)
 }
@@ -55,18 +56,19 @@ function judgeTurns(
     !sameData(added, changeOf(parent.header)) &&
     turns.some(({ nodeId }) => nodeId === added.node)
   )
-    return violation('TurnOfNewServer', 'a machine that may restart at any moment does not become a server')
+    return violation('TurnOfNewServer', 'a node that is about to reboot cannot become a server')
   if (given.length === 0) return undefined
-  if (header.phase !== 'active') return violation('TurnPhase', 'nobody restarts before the cluster is active')
+  if (header.phase !== 'active')
+    return violation('TurnPhase', 'no node may reboot before the cluster is active')
   if (isPaused || failures.length > 0 || !hasTarget({ ...settings, isPaused, without }))
-    return violation('TurnHalted', 'nobody gets a turn while the roll-out is halted')
+    return violation('TurnHalted', 'no node may reboot while the rollout is paused or halted')
   if (turns.length !== new Set(turns.map(({ nodeId }) => nodeId)).size)
-    return violation('TurnTwice', 'a machine has two turns')
+    return violation('TurnTwice', 'a node has two reboot leases')
   const servers = serversWithTurn(turns, body.assignments)
   if (servers.length > 1 && servers.some((id) => given.includes(id)))
-    return violation('TurnOfServers', 'one server restarts at a time')
+    return violation('TurnOfServers', 'only one server may reboot at a time')
   const voters = header.voters.filter((id) => turns.some(({ nodeId }) => nodeId === id))
   if (voters.length > votersAtOnce(header) && voters.some((id) => given.includes(id)))
-    return violation('TurnOfVoters', 'a majority of the voters stays')
+    return violation('TurnOfVoters', 'a majority of the voters must stay up')
   return undefined
 }

@@ -26,12 +26,13 @@ export function judgeRoster(
   if (assignments.length > assignmentsMax || retired.length > retiredMax)
     return violation('RosterSize', 'too many nodes')
   if (new Set(assignments.map((one) => one.address4)).size !== assignments.length) {
-    return violation('AddressTwice', 'two nodes have one IPv4 address')
+    return violation('AddressTwice', 'two nodes have the same IPv4 address')
   }
   const names = [...assignments, ...retired].map((one) => one.name)
-  if (new Set(names).size !== names.length) return violation('NameTwice', 'two nodes have one name')
+  if (new Set(names).size !== names.length) return violation('NameTwice', 'two nodes have the same name')
   const both = retired.find((one) => ids.includes(one.nodeId))
-  if (both !== undefined) return violation('RetiredAndAssigned', `${both.nodeId} is retired and assigned`)
+  if (both !== undefined)
+    return violation('RetiredAndAssigned', `${both.nodeId} is both removed and assigned`)
   for (const one of assignments) {
     const found = judgeAssignment(one, plan, crypto)
     if (found !== undefined) return found
@@ -51,7 +52,7 @@ function judgeAssignment(one: NodeAssignment, plan: ClusterPlan, crypto: Crypto)
 
 function findFlaw(one: NodeAssignment, plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(one.name))
-    return violation('NameForm', `${one.name} is no RFC 1123 label`)
+    return violation('NameForm', `${one.name} is not an RFC 1123 label`)
   const prefix = parsePrefix(plan.body.spec.addresses.ipv4)
   const address = parseAddress(one.address4)
   if (prefix === undefined || address === undefined || !contains(prefix, address)) {
@@ -72,26 +73,26 @@ function judgeSticky(parent: ClusterPlan, plan: ClusterPlan): Violation | undefi
     const now = after.get(before.nodeId)
     if (now !== undefined) {
       const kept = now.name === before.name && now.address4 === before.address4
-      if (!kept) return violation('NotSticky', `${before.name} keeps its name and its address for life`)
+      if (!kept) return violation('NotSticky', `the name and address of ${before.name} cannot change`)
       continue
     }
     const grave = retired.get(before.nodeId)
     if (grave === undefined || grave.name !== before.name || grave.address4 !== before.address4) {
-      return violation('NodeLost', `${before.name} is neither assigned nor retired`)
+      return violation('NodeLost', `${before.name} is neither assigned nor removed`)
     }
     if (before.role !== 'worker')
-      return violation('RetiredServer', `${before.name} is a server: it leaves the control plane first`)
+      return violation('RetiredServer', `${before.name} is a server and must leave the control plane first`)
     const proof = proven.get(before.nodeId)
     if (proof === undefined)
-      return violation('RetiredUnproven', `no majority of the voters attests that ${before.name} is gone`)
+      return violation('RetiredUnproven', `no majority of the voters confirms that ${before.name} is gone`)
     const order = removalRequest(plan.body.evidence, parent, before.nodeId, proof)
     if (isCause(grave.reason, 'removed-by-order') && order === undefined)
-      return violation('RemovalUnordered', `the operator did not order that ${before.name} is removed`)
+      return violation('RemovalUnordered', `the operator did not request the removal of ${before.name}`)
     if (typeof grave.reason !== 'string' && grave.reason.code === 'banned' && !banned.includes(before.nodeId))
       return violation('BanUnordered', `the operator did not ban ${before.name}`)
     const heir = holder.get(before.address4)
     if (heir !== undefined)
-      return violation('AddressReused', `${before.address4} is free only once its retirement is certified`)
+      return violation('AddressReused', `${before.address4} cannot be reused by the plan that releases it`)
   }
   const known = new Set([...parent.body.assignments, ...parent.body.retired].map((one) => one.nodeId))
   const invented = plan.body.retired.find((one) => !known.has(one.nodeId))

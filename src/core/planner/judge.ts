@@ -92,26 +92,26 @@ function judgeShape(plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   const { header, body } = plan
   const { voters, grant, phase } = header
   if (header.bodyHash !== bodyHash(body, crypto))
-    return violation('BodyHash', 'the body is not the one that the header names')
+    return violation('BodyHash', "the plan's body does not match the hash in its header")
   if (levelOfForms(plan) > levelOf(header))
-    return violation('FormTooNew', 'the plan is written in forms that its level does not know')
+    return violation('FormTooNew', 'the plan uses features above its protocol level')
   const baseline = body.provenance && baselineHash(body.provenance.baseline, crypto)
   if (levelOf(header) > 2 && (baseline === undefined || baseline !== header.baseline))
-    return violation('ProvenanceMissing', 'the plan lacks the baseline that its header names')
+    return violation('ProvenanceMissing', "the plan's baseline is missing or does not match its header")
   if (!sameData(voters, sortedIds(voters)))
-    return violation('VotersNotSorted', 'voters are not sorted, or one is named twice')
+    return violation('VotersNotSorted', 'voters are not sorted, or one is listed twice')
   const odd = voters.length % 2 === 1 && voters.length <= votersMax
   if (!odd && voters.length !== 2)
-    return violation('VoterCount', `${voters.length} voters: an odd number up to ${votersMax}, or 2`)
+    return violation('VoterCount', `${voters.length} voters: expected 2, or an odd number up to ${votersMax}`)
   const assigned = new Set(body.assignments.map((one) => one.nodeId))
   const stranger = voters.find((id) => !assigned.has(id))
   if (stranger !== undefined) return violation('VoterNotAssigned', `voter ${stranger} has no assignment`)
   if ((grant === null) !== (phase === 'chartered'))
-    return violation('GrantPhase', `phase ${phase} with the wrong grant`)
+    return violation('GrantPhase', `the initial servers do not match phase ${phase}`)
   if ((body.caHash !== '') !== (phase === 'active'))
-    return violation('CaHashPhase', 'the CA is pinned from `active` on, and not before')
+    return violation('CaHashPhase', 'the CA must be pinned in phase `active`, and only then')
   if (header.openChange !== null && phase !== 'active')
-    return violation('ChangePhase', 'the control plane changes only once active')
+    return violation('ChangePhase', 'the control plane cannot change before the cluster is active')
   return undefined
 }
 
@@ -126,15 +126,18 @@ function judgeEvidence(
   const { networkId, epoch, clusterId } = plan.header
   if (evidence.length > evidenceMax) return violation('EvidenceCount', `more than ${evidenceMax} statements`)
   if (!sameData(evidence, sortedEvidence(evidence, crypto)))
-    return violation('EvidenceOrder', 'evidence is not sorted, or repeated')
+    return violation('EvidenceOrder', 'evidence is not sorted, or has duplicates')
   for (const signed of evidence) {
     const { statement, signer, signature } = signed
     if (statement.kind === 'without' || statement.kind === 'admit')
-      return violation('EvidenceKind', `an order of the kind ${statement.kind} is no evidence for a plan`)
+      return violation(
+        'EvidenceKind',
+        `a signed request of kind ${statement.kind} is not valid evidence for a plan`,
+      )
     if (statement.kind === 'moved' || statement.kind === 'silent' || statement.kind === 'keep')
       return violation(
         'EvidenceKind',
-        `a ${statement.kind} statement is about one machine, and no evidence for a plan`,
+        `a ${statement.kind} statement concerns one machine and is not valid evidence for a plan`,
       )
     if (statement.networkId !== networkId || statement.epoch !== epoch || statement.clusterId !== clusterId) {
       return violation('EvidenceForeign', `a ${statement.kind} statement of another cluster or epoch`)
@@ -177,13 +180,13 @@ function hasLaterForms({ header, body }: ClusterPlan): boolean {
 function judgeCharter(plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   if (header.generation !== 0 || header.parentHash !== '' || header.epoch !== 0) {
-    return violation('NotACharter', 'a charter is generation 0 of epoch 0 and has no parent')
+    return violation('NotACharter', 'the initial plan must be generation 0 of epoch 0, with no parent')
   }
   if (header.phase !== 'chartered')
-    return violation('PhaseOrder', `a charter is chartered, not ${header.phase}`)
-  if (header.clusterId === '') return violation('ClusterId', 'a charter names its cluster')
+    return violation('PhaseOrder', `the initial plan must be in phase chartered, not ${header.phase}`)
+  if (header.clusterId === '') return violation('ClusterId', 'the initial plan has no cluster ID')
   if (body.retired.length > 0 || body.evidence.length > 0 || body.operatorSerial !== 0) {
-    return violation('NotACharter', 'nothing has happened before a charter')
+    return violation('NotACharter', 'the initial plan cannot contain history')
   }
   return judgeEarlyRoles(plan)
 }
@@ -194,18 +197,18 @@ function judgeDescent(parent: ClusterPlan, parentHash: Hash | '', plan: ClusterP
   if (header.generation !== from.generation + 1) {
     return violation('Generation', `generation ${header.generation} cannot follow ${from.generation}`)
   }
-  if (header.parentHash !== parentHash) return violation('ParentHash', 'the plan names another parent')
+  if (header.parentHash !== parentHash) return violation('ParentHash', 'the plan has a different parent')
   if (
     header.networkId !== from.networkId ||
     header.clusterId !== from.clusterId ||
     header.epoch !== from.epoch
   ) {
-    return violation('Identity', 'network, cluster and epoch are carried unchanged')
+    return violation('Identity', 'network, cluster and epoch cannot change')
   }
   if (levelOf(header) < levelOf(from))
-    return violation('LevelLowered', 'the level of a cluster never goes back')
+    return violation('LevelLowered', 'the protocol level of a cluster cannot be lowered')
   if (body.operatorKey !== parent.body.operatorKey || body.prefix6 !== parent.body.prefix6) {
-    return violation('Frozen', 'the operator key and the IPv6 prefix are fixed by the charter')
+    return violation('Frozen', 'the operator key and the IPv6 prefix cannot change after bootstrap')
   }
   return undefined
 }
@@ -215,18 +218,15 @@ function judgeSpec(parent: ClusterPlan, plan: ClusterPlan, crypto: Crypto): Viol
   const { spec, operatorSerial, evidence } = plan.body
   const changed = specDigest(spec, crypto) !== specDigest(parent.body.spec, crypto)
   if (operatorSerial === parent.body.operatorSerial) {
-    return changed
-      ? violation('SpecUnordered', 'the spec changed without an order of the operator')
-      : undefined
+    return changed ? violation('SpecUnordered', 'the spec changed without a signed request') : undefined
   }
   if (operatorSerial < parent.body.operatorSerial)
-    return violation('SerialUsed', 'the operator serial went back')
+    return violation('SerialUsed', 'the operator serial decreased')
   const order = statementsOf(evidence, 'spec', plan.header).find(
     ({ statement }) =>
       statement.serial === operatorSerial && specDigest(statement.spec, crypto) === specDigest(spec, crypto),
   )
-  if (order === undefined)
-    return violation('SpecUnordered', 'no order of the operator with this serial and spec')
+  if (order === undefined) return violation('SpecUnordered', 'no signed request matches this serial and spec')
   const verdict = checkSpecChange(parent.body.spec, spec, levelOf(parent.header))
   return verdict.allowed ? undefined : violation('SpecFrozen', verdict.message)
 }
@@ -243,27 +243,34 @@ function judgePhase(parent: ClusterPlan, plan: ClusterPlan): Violation | undefin
     'granted>active',
     'active>active',
   ]
-  if (!steps.includes(step)) return violation('PhaseOrder', `no plan goes from ${from.phase} to ${to.phase}`)
+  if (!steps.includes(step))
+    return violation('PhaseOrder', `a plan cannot go from phase ${from.phase} to ${to.phase}`)
   if (step === 'granted>active') return judgeActivation(parent, plan)
   if (step === 'active>active') {
     if (plan.body.caHash !== parent.body.caHash)
-      return violation('CaHashChanged', 'the CA of an active cluster is fixed')
+      return violation('CaHashChanged', 'the CA of an active cluster cannot change')
     return sameData(to.grant, from.grant)
       ? undefined
-      : violation('GrantChanged', 'the grant of an active cluster is fixed')
+      : violation('GrantChanged', 'the initial servers of an active cluster cannot change')
   }
   if (to.grant !== null && !sameData(to.grant, from.grant)) {
     if (to.grant.number !== to.generation)
-      return violation('GrantNumber', 'a grant has the number of the generation that made it')
+      return violation(
+        'GrantNumber',
+        'the initial servers must carry the number of the generation that chose them',
+      )
     const [initialiser] = to.grant.team
     if (initialiser === undefined || !to.voters.includes(initialiser)) {
-      return violation('InitialiserNotVoter', 'the initialiser is a voter')
+      return violation('InitialiserNotVoter', 'the first server must be a voter')
     }
     if (new Set(to.grant.team).size !== to.grant.team.length || ![1, 3].includes(to.grant.team.length)) {
-      return violation('TeamSize', 'a team is the initialiser alone or three servers')
+      return violation('TeamSize', 'there must be one or three initial servers')
     }
     if (from.grant !== null && stalledProof(plan.body.evidence, from) === undefined) {
-      return violation('GrantNotStalled', 'a grant is revoked only on the word of a majority of the voters')
+      return violation(
+        'GrantNotStalled',
+        'the first server is replaced only if a majority of the voters reports it stalled',
+      )
     }
   }
   return judgeEarlyRoles(plan)
@@ -276,30 +283,33 @@ function judgeEarlyRoles(plan: ClusterPlan): Violation | undefined {
   if (grant === null) {
     return servers.length === 0 || servers.length % 2 === 1
       ? undefined
-      : violation('EvenControlPlane', `${servers.length} servers are an even number`)
+      : violation('EvenControlPlane', `the number of servers (${servers.length}) is even`)
   }
   return sameData(sortedIds(servers), sortedIds(grant.team))
     ? undefined
-    : violation('TeamRoles', 'before `active` the control plane is the team')
+    : violation('TeamRoles', 'before `active`, the control plane must consist of the initial servers')
 }
 
 function judgeActivation(parent: ClusterPlan, plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
   if (!sameData(header.grant, parent.header.grant))
-    return violation('GrantChanged', 'activation carries the grant unchanged')
+    return violation('GrantChanged', 'activation cannot change the initial servers')
   const unchanged =
     sameData(header.voters, parent.header.voters) &&
     sameData(body.assignments, parent.body.assignments) &&
     sameData(body.retired, parent.body.retired) &&
     body.operatorSerial === parent.body.operatorSerial &&
     header.openChange === null
-  if (!unchanged) return violation('ActivationOnly', 'activation changes nothing but the phase and the CA')
+  if (!unchanged) return violation('ActivationOnly', 'activation can change only the phase and the CA')
   const ready = readyProof(body.evidence, parent.header, body.assignments)
   if (ready === undefined)
-    return violation('NotReady', 'the whole team has not signed that it is ready with one CA and one etcd')
+    return violation(
+      'NotReady',
+      'not all initial servers have reported ready with the same CA and etcd members',
+    )
   return ready[0]?.statement.caHash === body.caHash
     ? undefined
-    : violation('CaHash', 'the plan pins another CA than the team made')
+    : violation('CaHash', 'the plan pins a different CA than the initial servers use')
 }
 
 /** Voters are dropped only with proof that they are dead. One may go without it, so that the number stays odd. */

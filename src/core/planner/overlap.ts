@@ -11,8 +11,8 @@ export function overlapOf(
 ): string | undefined {
   const own = [
     ['overlay prefix', addresses.ipv4],
-    ['network of pods', k3s.clusterCidr],
-    ['network of services', k3s.serviceCidr],
+    ['pod network', k3s.clusterCidr],
+    ['service network', k3s.serviceCidr],
   ] as const
   for (const [what, prefixes] of own) {
     for (const prefix of prefixes.split(',')) {

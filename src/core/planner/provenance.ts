@@ -95,7 +95,7 @@ const unsigned = {
   spec: violation('SpecUnordered', 'no operator key signed its spec'),
   access: violation('AccessChanged', 'no operator key signed its admission, operator keys or secret'),
   rollout: violation('RolloutChanged', 'no operator key signed its rollout'),
-  banned: violation('AccessChanged', 'its bans are not those that the operator signed'),
+  banned: violation('AccessChanged', 'its bans differ from those that the operator signed'),
 }
 
 /** Replays requests from a baseline. Each needs a key that could sign at that point, and they must end at the plan's settings. */
@@ -141,8 +141,7 @@ export function judgeReplay(
 export function judgeSerials(held: PlanBody, offered: PlanBody, crypto: Crypto): Violation | undefined {
   for (const kind of settingsKinds) {
     const [before, after] = [settingsIn(held, kind), settingsIn(offered, kind)]
-    if (after.serial < before.serial)
-      return violation('SerialUsed', `it goes back to earlier ${kind} settings`)
+    if (after.serial < before.serial) return violation('SerialUsed', `it reverts to earlier ${kind} settings`)
     if (after.serial === before.serial && settingsDigest(after, crypto) !== settingsDigest(before, crypto))
       return unsigned[kind]
   }

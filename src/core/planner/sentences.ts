@@ -2,6 +2,7 @@ import type { Cause, ServerEnd, WrittenCause } from '../model/cause.ts'
 import { shortId } from '../model/ids.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Change } from '../model/plan.ts'
+import { causeOfLevel1 } from './level1-causes.ts'
 import type { Deed, FrozenKey, PassFault, Wait } from './notes.ts'
 
 // What the planner says, as sentences for people. Nothing reads them: decisions compare codes (notes.ts, model/cause.ts).
@@ -14,15 +15,17 @@ const ends: Readonly<Record<ServerEnd, string>> = {
 
 /** Why a node has its role or was retired: what follows `h1 is a worker: `. */
 export function causeText(cause: WrittenCause): string {
-  return typeof cause === 'string' ? cause : causeSentence(cause)
+  if (typeof cause !== 'string') return causeSentence(cause)
+  const known = causeOfLevel1(cause)
+  return known === undefined ? cause : causeSentence(known)
 }
 
-export function causeSentence(cause: Cause): string {
+function causeSentence(cause: Cause): string {
   switch (cause.code) {
     case 'joined':
       return 'joined as a worker'
     case 'returned':
-      return 'came back as a worker'
+      return 'rejoined as a worker'
     case 'left':
       return 'left the cluster'
     case 'removed-by-order':
@@ -30,38 +33,38 @@ export function causeSentence(cause: Cause): string {
     case 'banned':
       return 'banned by the operator'
     case 'not-in-team':
-      return 'not in the present team'
+      return 'not one of the initial servers'
     case 'could-not-join':
       return 'could not join the control plane'
     case 'initialiser':
-      return 'initialiser: makes the cluster'
+      return 'the first server, which creates the cluster'
     case 'team':
-      return 'joins the initialiser before the cluster opens'
+      return 'one of the initial servers'
     case 'dead-and-out-of-etcd':
       return 'dead, and no longer a member of etcd'
     case 'one-more-server':
       return `joins the control plane: ${cause.have} of ${cause.need} servers`
     case 'too-many-servers':
-      return `left the control plane: the spec wants ${cause.need} servers`
+      return `left the control plane: the spec asks for ${cause.need} servers`
     case 'server-ended':
       return `left the control plane: ${endSentence(cause.end)}`
     case 'ended-while-joining':
-      return `${ends[cause.end]} before it had joined the control plane`
+      return `${ends[cause.end]} while joining the control plane`
     case 'waits-for-replacement':
       return `waits until a server that ${ends[cause.end]} is replaced`
     case 'serves-again':
-      return `serves again: ${cause.for.map(shortId).join(', ')} ${ends[cause.end]}`
+      return `reinstated as a server: ${cause.for.map(shortId).join(', ')} ${ends[cause.end]}`
   }
 }
 
 function endSentence(end: ServerEnd): string {
   switch (end) {
     case 'died':
-      return 'dead: a majority of the voters has not heard of it for long'
+      return 'unreachable from a majority of the voters for too long'
     case 'lost-its-data':
-      return 'the data of its etcd member are gone'
+      return 'its etcd data is lost'
     case 'banned':
-      return 'the operator banned it'
+      return 'banned by the operator'
   }
 }
 
@@ -69,37 +72,37 @@ function endSentence(end: ServerEnd): string {
 export function deedSentence(deed: Deed): string {
   switch (deed.code) {
     case 'activated':
-      return 'The whole team is ready: the cluster becomes active.'
+      return 'All initial servers are ready: the cluster becomes active.'
     case 'level-raised':
-      return `All machines understand level ${deed.level}: the cluster uses it.`
+      return `All nodes support protocol level ${deed.level}: the cluster switches to it.`
     case 'spec-changed':
-      return `The operator's request ${deed.serial} changes the spec.`
+      return `Signed request ${deed.serial} changes the spec.`
     case 'access-changed':
-      return `The operator decides who comes in: admission is ${deed.admission}.`
+      return `The operator changed the access settings: admission is ${deed.admission}.`
     case 'nodes-banned':
       return `The operator banned ${named(deed.nodes)}.`
     case 'rollout-ordered': {
-      if (deed.versions.length === 0) return 'The operator ends the roll-out.'
-      const what = `The operator brings all machines to ${deed.versions.join(' and ')}`
-      return deed.isPaused ? `${what}, but not now: the roll-out is paused.` : `${what}.`
+      if (deed.versions.length === 0) return 'The operator ended the rollout.'
+      const what = `The operator requested a rollout of ${deed.versions.join(' and ')}`
+      return deed.isPaused ? `${what} (paused).` : `${what}.`
     }
     case 'turns-over':
-      return `The turn of ${named(deed.nodes)} to restart is over.`
+      return `The rollout no longer waits for ${named(deed.nodes)} to reboot.`
     case 'turn-failed':
-      return `The roll-out is halted: ${shortId(deed.node)} went back to what it had: ${deed.fault}.`
+      return `The rollout is halted: ${shortId(deed.node)} rolled back: ${deed.fault}.`
     case 'turns-given':
-      return `${named(deed.nodes)} may restart for the roll-out.`
+      return `${named(deed.nodes)} may reboot for the rollout.`
     case 'granted':
-      return `${shortId(deed.initialiser)} may create the cluster, with a team of ${deed.servers}.`
+      return `${shortId(deed.initialiser)} is the first server and creates the cluster (initial servers: ${deed.servers}).`
     case 'grant-revoked':
-      return `The grant of ${shortId(deed.from)} is revoked; ${shortId(deed.initialiser)} may create the cluster.`
+      return `${shortId(deed.from)} made no progress as the first server; ${shortId(deed.initialiser)} creates the cluster instead.`
     case 'nodes-joined':
       return `${deed.nodes.length === 1 ? 'A node joins' : `${deed.nodes.length} nodes join`}: ${named(deed.nodes)}.`
     case 'node-retired':
-      return `${deed.name} ${deed.cause === 'left' ? 'has left' : deed.cause === 'banned' ? 'is banned' : 'is removed'}; its address ${deed.address4} becomes free.`
+      return `${deed.name} ${deed.cause === 'left' ? 'has left' : deed.cause === 'banned' ? 'is banned' : 'is removed'}; its address ${deed.address4} is released.`
     case 'voters-changed': {
       const why = deed.forInitialiser
-        ? 'A machine that can make the cluster becomes a voter'
+        ? 'A node that can be the first server becomes a voter'
         : 'The voters change'
       const changes = [
         ...deed.joined.map((id) => `+${shortId(id)}`),
@@ -110,7 +113,7 @@ export function deedSentence(deed: Deed): string {
     case 'change-done':
       return doneSentence(deed.change)
     case 'addition-given-up':
-      return `The addition of ${shortId(deed.node)} is given up: ${givenUpBecause(deed)}.`
+      return `Adding ${shortId(deed.node)} as a server is cancelled: ${givenUpBecause(deed)}.`
     case 'dead-goes-first':
       return `etcd cannot remove ${shortId(deed.node)} before ${deed.name}.`
     case 'member-left-over':
@@ -118,7 +121,9 @@ export function deedSentence(deed: Deed): string {
     case 'dead-and-out-of-etcd':
       return `${deed.name} is dead and no longer in etcd.`
     case 'role-changed':
-      return `${deed.name} ${causeSentence(deed.cause).replace(/^left /, 'leaves ')}.`
+      return `${deed.name} ${causeSentence(deed.cause)
+        .replace(/^left /, 'leaves ')
+        .replace(/^reinstated /, 'is reinstated ')}.`
   }
 }
 
@@ -126,76 +131,76 @@ function givenUpBecause({ cause, name }: Extract<Deed, { code: 'addition-given-u
   if (cause.code === 'could-not-join') return 'it could not join'
   return name === ''
     ? `it ${ends[cause.end]}`
-    : `${name} ${ends[cause.end]}, and etcd takes in nobody before it is replaced`
+    : `${name} ${ends[cause.end]}, and etcd accepts no new member until it is replaced`
 }
 
 function doneSentence({ kind, node }: Change): string {
-  return kind === 'remove' ? `${shortId(node)} is out of etcd.` : `${shortId(node)} has joined etcd.`
+  return kind === 'remove' ? `${shortId(node)} was removed from etcd.` : `${shortId(node)} has joined etcd.`
 }
 
 const passFaults: Readonly<Record<PassFault, string>> = {
-  'no-pass': 'the operator has not let it in (`muster admit`)',
-  'used-before': 'it was in the cluster before, and needs a new pass (`muster admit`)',
-  'voucher-full': 'as many machines as its voucher allows are in (`muster admit`, or another voucher)',
-  'voucher-over': 'the date of its voucher has passed (`muster admit`, or another voucher)',
+  'no-pass': 'not admitted (run `muster admit`)',
+  'used-before': 'removed from the cluster earlier (run `muster admit` again)',
+  'voucher-full': 'the voucher is used up (run `muster admit`, or use a new voucher)',
+  'voucher-over': 'the voucher has expired (run `muster admit`, or use a new voucher)',
 }
 
 /** What the planner waits for. */
 export function waitSentence(wait: Wait): string {
   switch (wait.code) {
     case 'all-is-well':
-      return 'All is as it should be.'
+      return 'No changes are needed.'
     case 'just-booted':
-      return 'Machines have just booted; the control plane is left alone for a while.'
+      return 'Nodes have just booted; control plane changes wait until the grace period ends.'
     case 'no-list':
-      return 'No live server has signed an etcd member list for this plan yet.'
+      return "No reachable server has reported etcd's member list for this plan yet."
     case 'lists-differ':
       return 'The servers list different etcd members; waiting until they agree.'
     case 'members-differ':
-      return "etcd's members differ from the plan; a missing server joins again by itself."
+      return "etcd's members differ from the plan; a missing server rejoins automatically."
     case 'no-initialiser':
-      return 'No voter that is alive can run a k3s server.'
+      return 'No reachable voter can run a k3s server.'
     case 'too-old':
-      return `${named(wait.nodes)} cannot join: muster there is too old for this cluster (level ${wait.level}). Upgrade it.`
+      return `${named(wait.nodes)} cannot join: its muster is too old for this cluster (protocol level ${wait.level}). Upgrade it.`
     case 'not-let-in':
-      return `${named(wait.nodes)} cannot come in: ${passFaults[wait.fault]}.`
+      return `${named(wait.nodes)} cannot join: ${passFaults[wait.fault]}.`
     case 'spec-refused':
-      return `The operator's request ${wait.serial} is refused: ${frozenSentence(wait.frozen)}.`
+      return `Signed request ${wait.serial} is refused: ${frozenSentence(wait.frozen)}.`
     case 'team-not-ready':
-      return `Waiting for the team of ${shortId(wait.initialiser)} to be ready.`
+      return `Waiting for ${shortId(wait.initialiser)} and the other initial servers to be ready.`
     case 'team-in-doubt':
-      return `Waiting to see whether ${named(wait.nodes)}, of the first team, can still be reached.`
+      return `Waiting to see whether the initial servers are still reachable: ${named(wait.nodes)}.`
     case 'voters-cannot-leave':
-      return `${named(wait.nodes)} cannot leave yet: too few other voters are alive.`
+      return `${named(wait.nodes)} cannot leave yet: too few other voters are reachable.`
     case 'leaver-needs-list':
       return `${wait.name} leaves as soon as a server has read etcd's member list.`
     case 'no-address':
       return `${wait.prefix} has no address left for ${named(wait.nodes)}.`
     case 'change-open':
-      return `${shortId(wait.change.node)} ${wait.change.kind === 'remove' ? 'is removed from' : 'joins'} etcd; waiting for a member list that equals the plan.`
+      return `${shortId(wait.change.node)} ${wait.change.kind === 'remove' ? 'is being removed from' : 'is joining'} etcd; waiting for etcd's member list to match the plan.`
     case 'even-servers':
-      return `${doneSentence(wait.change)} ${wait.have} servers are an even number: waiting for one more that is healthy.`
+      return `${doneSentence(wait.change)} The number of servers (${wait.have}) is even: waiting for another healthy node to promote.`
     case 'no-etcd-quorum':
-      return `etcd has no quorum: ${wait.have} of ${wait.servers} servers are alive. Switch the others on again: a lost majority is not replaced.`
+      return `etcd has no quorum: ${wait.have} of ${wait.servers} servers are reachable. Bring the others back: muster does not replace a lost majority.`
     case 'strange-members': {
       const members = wait.members.map((member) => `${member.id} at ${member.address}`).join(', ')
-      return `etcd has a member that is in no plan (${members}): muster never removes it. Remove it by hand.`
+      return `etcd has a member that muster does not manage (${members}). Remove it manually: muster never does.`
     }
     case 'no-successor':
-      return `${wait.names.join(', ')} is silent, and no healthy machine can take its place.`
+      return `${wait.names.join(', ')} is unreachable, and no healthy node can replace it.`
     case 'servers-halted':
-      return `${wait.names.join(', ')} has halted: no machine can join etcd until it continues.`
+      return `k3s has halted on ${wait.names.join(', ')}: no node can join etcd until that is fixed.`
     case 'leavers-stay':
-      return `${wait.names.join(', ')} cannot leave yet: no healthy machine can take its place.`
+      return `${wait.names.join(', ')} cannot leave yet: no healthy node can replace it.`
     case 'few-servers':
-      return `${wait.have} of ${wait.need} servers: waiting for ${wait.need - wait.have > 1 ? 'two more healthy machines' : 'one more healthy machine'} that can be a server.`
+      return `${wait.have} of ${wait.need} servers: waiting for ${wait.need - wait.have > 1 ? 'two more healthy nodes' : 'one more healthy node'} that can be a server.`
   }
 }
 
 /** Why a spec may not follow another one: no full stop, since it may be a part of a sentence. */
 export function frozenSentence(frozen: readonly FrozenKey[]): string {
   const detail = frozen.map(({ key, is, wanted }) => `${key} is ${is} and cannot become ${wanted}`)
-  return `${detail.join('; ')}: this was fixed at the founding, and must be the same on all servers`
+  return `${detail.join('; ')}: this is fixed at bootstrap and must be the same on all servers`
 }
 
 function named(nodes: readonly NodeId[]): string {

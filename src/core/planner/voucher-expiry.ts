@@ -35,4 +35,4 @@ export function expirySentence(until: number | undefined, clock: number): string
 
 /** What to do first about an expired voucher. */
 export const clockHint: string =
-  'If the clock is wrong, set it (`date --set`), or let the machine reach a time server.'
+  'If the clock is wrong, set it (`date --set`) or give the machine access to an NTP server.'

@@ -13,14 +13,13 @@ type Guest = StatusInput['door']['guests'][number]
 
 /** Why a machine with the token stays outside: what follows its name or `This machine`. */
 export const whyOutside: Readonly<Record<PassFault, string>> = {
-  'no-pass': 'is not let in',
-  'used-before': 'was in the cluster before, and is not let in again',
-  'voucher-full': 'is one more than its voucher lets in',
-  'voucher-over': 'comes too late: the date of its voucher has passed',
+  'no-pass': 'is not admitted',
+  'used-before': 'was removed from the cluster and needs to be admitted again',
+  'voucher-full': 'has a voucher that is used up',
+  'voucher-over': 'has an expired voucher',
 }
 
-const strangerHint =
-  'If you do not know the machine, somebody has your token: `muster token rotate` ends that.'
+const strangerHint = 'If you do not recognise the machine, your token has leaked: run `muster token rotate`.'
 
 function nameOf({ hostname, nodeId }: Guest): string {
   return hostname === '' ? shortId(nodeId) : hostname
@@ -36,7 +35,7 @@ function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): s
   const until = shown ?? (record && presentedTicket(record)?.voucher?.until)
   const hint =
     until !== undefined && clock <= until
-      ? "A member's clock is past that date: `muster why` on the members shows their clocks."
+      ? 'The clock of a cluster node is past that date: check the clocks with `muster why` on the nodes.'
       : clockHint
   return `${expirySentence(until, clock)} ${hint}`
 }
@@ -46,25 +45,20 @@ export function admission(input: StatusInput): ConditionDraft {
   const { door } = input
   const { guests } = door
   if (door.admission === 'open' && !door.isTurnedAway)
-    return draft(
-      'Admission',
-      'true',
-      'Open',
-      'Every machine that has the token joins: the token is the key to this site.',
-    )
+    return draft('Admission', 'true', 'Open', 'Admission is open: any machine with the token can join.')
   const [guest] = guests
   if (guest === undefined)
-    return draft('Admission', 'true', 'Guarded', 'Only machines that the operator lets in join.')
+    return draft('Admission', 'true', 'Guarded', 'Only machines that the operator admits can join.')
   const late = guests.find(({ fault }) => fault === 'voucher-over')
   const hint =
     late === undefined ? strangerHint : `${expiry(input, late.nodeId, late.voucherUntil)} ${strangerHint}`
   if (guests.length === 1) {
     const name = nameOf(guest)
-    const message = `${name} ${whyOutside[guest.fault]}. If its console shows ${guest.fingerprint}, ${admit(guest.fingerprint)} lets it in.`
+    const message = `${name} ${whyOutside[guest.fault]}. If its console shows fingerprint ${guest.fingerprint}, admit it with ${admit(guest.fingerprint)}.`
     return draft('Admission', 'false', 'MachinesWait', message, hint)
   }
   const names = guests.map((one) => `${nameOf(one)} (${one.fingerprint})`)
-  const message = `${counted(guests.length, 'machine')} wait to be let in: ${listed(names)}. If the console of one shows the same fingerprint, ${admit('FINGERPRINT')} lets it in.`
+  const message = `${counted(guests.length, 'node')} are pending admission: ${listed(names)}. Compare each fingerprint with the machine's console, then run ${admit('FINGERPRINT')}.`
   return draft('Admission', 'false', 'MachinesWait', message, hint)
 }
 
@@ -77,10 +71,10 @@ export function planTrusted({ refusedPlan }: StatusInput): readonly ConditionDra
       'PlanTrusted',
       'false',
       reason,
-      `This node does not follow generation ${generation} of cluster ${clusterId.slice(0, 8)}, which ${shortId(from)} showed: ${message}.`,
+      `This node rejected plan generation ${generation} of cluster ${clusterId.slice(0, 8)}, received from ${shortId(from)}: ${message}.`,
       reason === 'OpenCluster'
-        ? 'Close the cluster with `muster admission`, or leave `admission` and `voucher` out of the file of this machine.'
-        : 'A majority of the voters signed it: look at these machines, and ban those that are not yours.',
+        ? "Restrict admission with `muster admission`, or remove `admission` and `voucher` from this machine's configuration."
+        : 'A majority of the voters signed this plan. Inspect those nodes, and ban any that are not yours.',
     ),
   ]
 }
@@ -96,7 +90,7 @@ export function admissionWait(input: StatusInput): readonly WaitingDraft[] {
   if (lockout !== undefined) return [waitFor('admission', lockout.message)]
   if (!isOutside(input)) return []
   const { fingerprint, fault = 'no-pass' } = input.door
-  const message = `This machine ${whyOutside[fault]}. Its fingerprint is ${fingerprint}: the operator lets it in with ${admit(fingerprint)}, on a machine of the cluster or on this one.`
+  const message = `This machine ${whyOutside[fault]}. Its fingerprint is ${fingerprint}. To admit it, run ${admit(fingerprint)} here or on any cluster node.`
   return [
     waitFor('admission', fault === 'voucher-over' ? `${message} ${expiry(input, input.self)}` : message),
   ]

@@ -15,7 +15,7 @@ import { are, counted, listed, missedOrHere, namesOf } from './phrases.ts'
 
 // Conditions that compare this machine with the others.
 
-const outsideText = 'The settings of others matter once this machine is let in.'
+const outsideText = 'Settings are not compared until this machine is admitted.'
 
 /** Machines that must agree with this one: not those that have left or were removed. */
 function others(input: StatusInput): readonly MemberView[] {
@@ -50,7 +50,7 @@ export function specAgreed(input: StatusInput): ConditionDraft {
     }
   }
   if (differing.size === 0) {
-    return draft('SpecAgreed', 'true', 'Equal', 'All known machines have the same settings for the cluster.')
+    return draft('SpecAgreed', 'true', 'Equal', 'All known nodes have the same cluster settings.')
   }
   const detail = [...differing]
     .toSorted(([a], [b]) => compareIds(a, b))
@@ -60,10 +60,10 @@ export function specAgreed(input: StatusInput): ConditionDraft {
     'SpecAgreed',
     'false',
     'SpecDiffers',
-    `Configurations differ from this machine's: ${detail.join('; ')}.${settled ? ' The certified plan applies, not the files.' : ''}`,
+    `The configuration differs from this node's: ${detail.join('; ')}.${settled ? ' The cluster uses the settings in its plan, not those in the files.' : ''}`,
     settled
-      ? 'Give all machines the same file (`muster config apply`). Only `muster spec set` and `muster spec apply` change the plan.'
-      : 'Give all machines the same configuration: otherwise they do not found a cluster together.',
+      ? 'Give all nodes the same file with `muster config apply`. To change the plan, use `muster spec set` or `muster spec apply`.'
+      : 'Give all nodes the same configuration. Nodes with different settings do not bootstrap a cluster together.',
   )
 }
 
@@ -79,7 +79,7 @@ export function bootstrapAgreed(input: StatusInput): ConditionDraft {
       'BootstrapAgreed',
       'true',
       'Equal',
-      `All known machines have ${describeBootstrap(input.bootstrap)}.`,
+      `All known nodes have ${describeBootstrap(input.bootstrap)}.`,
     )
   }
   if (input.plan !== undefined) {
@@ -87,15 +87,15 @@ export function bootstrapAgreed(input: StatusInput): ConditionDraft {
       'BootstrapAgreed',
       'true',
       'Settled',
-      'The cluster is founded; bootstrap settings no longer matter.',
+      'The cluster is bootstrapped; bootstrap settings no longer matter.',
     )
   }
   return draft(
     'BootstrapAgreed',
     'false',
     'BootstrapDiffers',
-    `This machine has ${describeBootstrap(input.bootstrap)}, but ${listed(differing.toSorted())}.`,
-    'Set the same `bootstrap` on all machines, best in the token: only machines that agree vote together.',
+    `This node has ${describeBootstrap(input.bootstrap)}, but ${listed(differing.toSorted())}.`,
+    'Set the same `bootstrap` on all nodes, preferably in the token. Only nodes with the same setting vote together.',
   )
 }
 
@@ -105,7 +105,7 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   if (plan === undefined) return draft('AllUpgraded', 'unknown', 'NoPlan', 'There is no plan yet.')
   const level = levelOf(plan.plan.header)
   if (level >= levelMax)
-    return draft('AllUpgraded', 'true', 'HighestLevel', `All machines understand level ${level}.`)
+    return draft('AllUpgraded', 'true', 'HighestLevel', `All nodes support protocol level ${level}.`)
   const members = membersById(view)
   const older = plan.plan.body.assignments.filter(({ nodeId }) => {
     const facts = members.get(nodeId)?.record.facts
@@ -120,9 +120,9 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
     'unknown',
     'OlderMachines',
     older.length === 0
-      ? `The cluster goes on to level ${levelMax}.`
-      : `The cluster keeps to level ${level}: ${names} ${are(older.length)} not known to understand more.`,
-    older.length === 0 ? '' : 'Upgrade muster there.',
+      ? `The cluster is moving to protocol level ${levelMax}.`
+      : `The cluster stays at protocol level ${level}: ${names} ${are(older.length)} not known to support a higher one.`,
+    older.length === 0 ? '' : 'Upgrade muster on those nodes.',
   )
 }
 
@@ -138,19 +138,19 @@ export function departed(input: StatusInput): readonly ConditionDraft[] {
   const body = input.plan?.plan.body
   const assignment = body?.assignments.find((one) => one.nodeId === input.self)
   if (assignment === undefined && mayHaveSecrets(input)) {
-    const message = 'This node has left the cluster: it stops k3s, and deletes what it joined with.'
-    return [draft('Departed', 'false', 'Ending', message, 'Keep the agent running until then.')]
+    const message = 'This node has left the cluster. It is stopping k3s and deleting its cluster credentials.'
+    return [draft('Departed', 'false', 'Ending', message, 'Keep the agent running until this is done.')]
   }
   if (assignment === undefined) {
-    const message = 'This node has left the cluster: its place and its address are free.'
-    const hint = 'Stop the agent. `muster leave --cancel` lets the machine join again.'
+    const message = 'This node has left the cluster. Its name and address are released.'
+    const hint = 'Stop the agent. To rejoin, run `muster leave --cancel`.'
     return [draft('Departed', 'true', 'Retired', message, hint)]
   }
   const message =
     assignment.role === 'control-plane'
-      ? 'This node is leaving: the voters first give its place in the control plane to another machine.'
-      : 'This node is leaving: the voters certify that it is retired.'
-  return [draft('Departed', 'false', 'Leaving', message, 'Keep the agent running until then.')]
+      ? 'This node is leaving: waiting for another node to replace it as a server.'
+      : 'This node is leaving: waiting for the voters to remove it from the plan.'
+  return [draft('Departed', 'false', 'Leaving', message, 'Keep the agent running until this is done.')]
 }
 
 /** Whether no other machine has this machine's hostname. If one has, both work, under different names. */
@@ -158,15 +158,15 @@ export function hostnameUnique(input: StatusInput): ConditionDraft {
   const mine = own(input)?.record.facts.hostname.toLowerCase() ?? ''
   const twins = others(input).filter(({ record }) => record.facts.hostname.toLowerCase() === mine)
   if (twins.length === 0) {
-    return draft('HostnameUnique', 'true', 'Unique', 'No other machine has this hostname.')
+    return draft('HostnameUnique', 'true', 'Unique', 'No other node has this hostname.')
   }
   const planned = input.plan?.plan.body.assignments.find((one) => one.nodeId === input.self)?.name
   return draft(
     'HostnameUnique',
     'false',
     'HostnameShared',
-    `${counted(twins.length, 'other machine')} ${are(twins.length)} also called ${mine}; in the cluster this one is ${planned ?? 'named with the end of its id'}.`,
-    'No action is needed. Give the machines different hostnames before they join if you want short names.',
+    `${counted(twins.length, 'other node')} ${are(twins.length)} also called ${mine}; in the cluster this one is ${planned ?? 'named with a suffix from its node ID'}.`,
+    'No action is needed. For shorter node names, give machines unique hostnames before they join.',
   )
 }
 
@@ -194,8 +194,14 @@ export function addressFree(input: StatusInput): ConditionDraft {
   const overlap = overlapNow(input)
   if (overlap !== undefined) {
     const hint =
-      "Pods and this machine cannot reach the addresses that are in both. Give the machine's network other addresses: those of a cluster cannot change."
-    return draft('AddressFree', 'false', 'AddressOverlap', `${overlap}, a network of this machine.`, hint)
+      "Addresses in both networks are unreachable from this node and its pods. Renumber the machine's network: a cluster's networks cannot change."
+    return draft(
+      'AddressFree',
+      'false',
+      'AddressOverlap',
+      `${overlap}, a local network of this machine.`,
+      hint,
+    )
   }
   const mine = input.plan?.plan.body.assignments.find((one) => one.nodeId === input.self)
   return mine === undefined
@@ -204,6 +210,6 @@ export function addressFree(input: StatusInput): ConditionDraft {
         'AddressFree',
         'true',
         'Assigned',
-        `This node has ${mine.address4} and ${mine.address6} for life.`,
+        `This node's overlay addresses are ${mine.address4} and ${mine.address6}.`,
       )
 }

@@ -32,8 +32,8 @@ export function bootstrapWaits(input: StatusInput): readonly WaitingDraft[] {
 export function proposalWait(input: StatusInput): WaitingDraft {
   const { leader, retryAt } = input.consensus
   const who =
-    leader === undefined ? 'one of them' : leader === input.self ? 'this machine' : namesOf(input)(leader)
-  const message = `Enough machines are here (${machinesPresent(input)}, ${machinesNeeded(input)} needed): waiting for ${who} to propose the charter.`
+    leader === undefined ? 'one of them' : leader === input.self ? 'this node' : namesOf(input)(leader)
+  const message = `Enough nodes found (${machinesPresent(input)}, ${machinesNeeded(input)} needed): waiting for ${who} to propose the initial plan.`
   return waitFor('charter', message, { retryAt })
 }
 
@@ -42,7 +42,7 @@ function confirmations(input: StatusInput): readonly WaitingDraft[] {
   const name = namesOf(input)
   return input.following.map(({ clusterId, generation, have, need, missing }) => {
     const silent = missing.map(name)
-    const message = `Cluster ${clusterId.slice(0, 8)} of this network exists (generation ${generation}). This machine joins it when ${need} of its voters confirm that; not heard: ${listed(silent)}.`
+    const message = `Found existing cluster ${clusterId.slice(0, 8)} (generation ${generation}). This node joins once ${need} of its voters confirm it; no answer from ${listed(silent)}.`
     return waitFor('voters', message, { have: have.length, need, missing: silent })
   })
 }
@@ -71,10 +71,10 @@ function machines(input: StatusInput): WaitingDraft {
   const strangers = Math.max(0, need - have - absent.length - differing.length - unmet)
   const missing = absent.map(name)
   const details = [
-    ...(missing.length === 0 ? [] : [`silent now: ${listed(missing)}`]),
-    ...(differing.length === 0 ? [] : [`here, but with other settings: ${listed(differing.map(name))}`]),
-    ...(unmet === 0 ? [] : [`${unmet} found, but not connected (\`muster get peers\`)`]),
-    ...(strangers === 0 ? [] : [`${strangers} not found yet`]),
+    ...(missing.length === 0 ? [] : [`unreachable: ${listed(missing)}`]),
+    ...(differing.length === 0 ? [] : [`different settings: ${listed(differing.map(name))}`]),
+    ...(unmet === 0 ? [] : [`${unmet} discovered but not connected (\`muster get peers\`)`]),
+    ...(strangers === 0 ? [] : [`${strangers} not discovered yet`]),
   ]
   return {
     for: 'machines',
@@ -87,7 +87,7 @@ function machines(input: StatusInput): WaitingDraft {
     ],
     unknown: strangers + unmet,
     retryAt: input.discoveryAt,
-    message: `Waiting for machines (${describeBootstrap(bootstrap)}): ${have} of ${need} are here; ${details.join('; ')}.`,
+    message: `Waiting for nodes (${describeBootstrap(bootstrap)}): ${have} of ${need} found; ${details.join('; ')}.`,
   }
 }
 
@@ -109,8 +109,8 @@ function settle(input: StatusInput): readonly WaitingDraft[] {
   const have = machinesPresent(input)
   const message =
     bootstrap.mode === 'auto'
-      ? `${counted(have, 'machine')} ${are(have)} here. The charter is proposed when no new machine has appeared for a while.`
-      : `${counted(have, 'machine')} ${are(have)} here. Voting is held back by \`bootstrap: delay\`.`
+      ? `${counted(have, 'node')} found. Bootstrap starts once no new node has appeared for a while.`
+      : `${counted(have, 'node')} found. Bootstrap is held back by \`bootstrap: delay\`.`
   return [waitFor('settle time', message, { have, need: machinesNeeded(input), retryAt: settleAt })]
 }
 

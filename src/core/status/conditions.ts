@@ -94,12 +94,7 @@ function judgeAll(input: StatusInput): readonly ConditionDraft[] {
 
 function identityTrusted({ quarantine }: StatusInput): ConditionDraft {
   return quarantine === undefined
-    ? draft(
-        'IdentityTrusted',
-        'true',
-        'Trusted',
-        "As far as anybody knows, only this machine has this node's key.",
-      )
+    ? draft('IdentityTrusted', 'true', 'Trusted', "No other machine is known to use this node's key.")
     : { type: 'IdentityTrusted', status: 'false', ...quarantine }
 }
 
@@ -125,20 +120,26 @@ function peersFound(input: StatusInput): ConditionDraft {
     )
   }
   if (input.bootstrap.mode === 'expect' && input.bootstrap.expect === 1 && known === 0) {
-    return draft('PeersFound', 'true', 'Single', 'This machine is configured to start alone.')
+    return draft('PeersFound', 'true', 'Single', 'This node is configured to start alone.')
   }
   if (known === 0 && input.plan !== undefined && otherNodes(input).length === 0 && lockout === undefined) {
-    return draft('PeersFound', 'true', 'Single', 'This machine is the only one of its cluster.')
+    return draft('PeersFound', 'true', 'Single', 'This is the only node in the cluster.')
   }
   if (linkUp && lockout !== undefined)
-    return draft('PeersFound', 'false', 'Refused', 'The members refuse this node.', lockout.hint)
+    return draft(
+      'PeersFound',
+      'false',
+      'Refused',
+      'The cluster refuses connections from this node.',
+      lockout.hint,
+    )
   if (!linkUp) {
     return draft(
       'PeersFound',
       'false',
       'NoLink',
       'No network link is up.',
-      'Check the cable, the switch port and the address of this machine.',
+      "Check this machine's cable, switch port and IP address.",
     )
   }
   return draft(
@@ -146,11 +147,11 @@ function peersFound(input: StatusInput): ConditionDraft {
     'false',
     known === 0 ? 'Alone' : 'Disconnected',
     known === 0
-      ? 'No other machine with this network token has been found yet.'
-      : `None of ${counted(known, 'known peer')} can be reached.`,
+      ? 'No other node with this network token has been found yet.'
+      : `${known === 1 ? 'The only known peer is unreachable' : `None of the ${known} known peers is reachable`}.`,
     input.plan === undefined
-      ? 'Do all machines have the same token, and does the firewall allow the port? Without multicast, name one of them under `muster.peers`.'
-      : 'Check the cable, the switch port and the address of this machine, and whether the firewall allows the port.',
+      ? "Check that all nodes have the same token and that the firewall allows muster's port. Without multicast, list one of them under `muster.peers`."
+      : "Check this machine's cable, switch port and IP address, and that the firewall allows muster's port.",
   )
 }
 
@@ -177,7 +178,7 @@ function refusedPeers({ refused, view, door, connected }: StatusInput): StatusIn
 
 function peersTrusted(input: StatusInput): ConditionDraft {
   const refused = refusedPeers(input)
-  if (refused.length === 0) return draft('PeersTrusted', 'true', 'NoneRefused', 'No machine was refused.')
+  if (refused.length === 0) return draft('PeersTrusted', 'true', 'NoneRefused', 'No peer was refused.')
   const name = namesOf(input)
   const known = membersById(input.view)
   const lines = refused.map(({ peer, address, code, detail }) => {
@@ -185,17 +186,17 @@ function peersTrusted(input: StatusInput): ConditionDraft {
       peer !== undefined && known.has(peer)
         ? name(peer)
         : (multiaddrHost(address) ?? (peer === undefined ? address : name(peer)))
-    if (code === 'ForeignNetwork') return `${who} has another network token`
+    if (code === 'ForeignNetwork') return `${who} has a different network token`
     return `${who}: ${code}${detail === '' ? '' : `, ${detail}`}`
   })
   const codes = new Set(refused.map((one) => one.code))
   const hint = codes.has('ForeignNetwork')
-    ? 'A machine nearby has another token. If it should join, give it this network token.'
+    ? "A machine on this network has a different token. If it should join, give it this cluster's token."
     : codes.has('ProtocolVersion')
-      ? 'Update muster on the older machines.'
+      ? 'Upgrade muster on the older nodes.'
       : codes.has('NotAdmitted')
-        ? 'A machine with an old token needs the one that `muster token show` prints on a member.'
-        : 'Check these machines: they misbehave or are not admitted.'
+        ? 'If a machine has an old token, give it the one that `muster token show` prints on a cluster node.'
+        : 'Check these machines: they violate the protocol or are not admitted.'
   return draft(
     'PeersTrusted',
     'false',
@@ -213,7 +214,7 @@ function chartered(input: StatusInput): ConditionDraft {
       'Chartered',
       'true',
       'Certified',
-      `Cluster ${clusterId.slice(0, 8)} exists; this node holds generation ${generation}.`,
+      `Cluster ${clusterId.slice(0, 8)} exists; this node has plan generation ${generation}.`,
     )
   }
   const lockout = lockoutOf(input)
@@ -230,16 +231,16 @@ function chartered(input: StatusInput): ConditionDraft {
       'Chartered',
       'false',
       refusal.reason,
-      `${namesOf(input)(refusal.voter)} does not vote: ${refusal.message}.`,
+      `${namesOf(input)(refusal.voter)} refuses to vote: ${refusal.message}.`,
       refusal.reason === 'TooManyIdentities'
-        ? `More machines have this token than the setting allows. ${correctNumber(input)}`
+        ? `More nodes have this token than the bootstrap setting allows. ${correctNumber(input)}`
         : '',
     )
   }
   // `status` shows this risk before the founding: afterwards it is too late to set a number.
   return input.bootstrap.mode === 'auto'
     ? draft('Chartered', 'false', 'Bet', autoCaveat)
-    : draft('Chartered', 'false', 'Waiting', 'The machines have not agreed on a cluster yet.')
+    : draft('Chartered', 'false', 'Waiting', 'The nodes have not bootstrapped a cluster yet.')
 }
 
 /** 2 × `expect` machines could found two clusters, so this node does not vote (docs/protocol.md). */
@@ -251,29 +252,34 @@ function tooMany(input: StatusInput): ConditionDraft | undefined {
     'Chartered',
     'false',
     'TooManyIdentities',
-    `${describeBootstrap(bootstrap)} is set, but ${identitiesSeen} identities with this token were seen (now: ${listed(names)}): two clusters could be founded, so this node does not vote.`,
-    `${correctNumber(input)} Or reset machines that remember earlier tries.`,
+    `${describeBootstrap(bootstrap)} is set, but ${identitiesSeen} node identities with this token were seen (now: ${listed(names)}). This node refuses to bootstrap, because two clusters could form.`,
+    `${correctNumber(input)} Or reset the machines that remember identities from earlier attempts.`,
   )
 }
 
 function noFork(input: StatusInput): ConditionDraft {
   const { fork, plan } = input
   if (fork === undefined)
-    return draft('NoFork', 'true', 'OneCluster', 'No other cluster of this network is known.')
+    return draft('NoFork', 'true', 'OneCluster', 'No other cluster with this token is known.')
   const name = namesOf(input)
   const mine = plan?.plan.header.clusterId.slice(0, 8) ?? 'none'
   return draft(
     'NoFork',
     'false',
     'TwoClusters',
-    `Two clusters have this network token: ${mine} (ours) and ${fork.clusterId.slice(0, 8)}, seen on ${listed(fork.holders.map(name))}.`,
-    'Both keep running separately, and muster cannot merge them. Before you reset the machines of one (`muster reset --level factory --force`), save its data.',
+    `Two clusters use this network token: ${mine} (this node's) and ${fork.clusterId.slice(0, 8)}, seen on ${listed(fork.holders.map(name))}.`,
+    'Both keep running separately; muster cannot merge them. Back up the data of one, then reset its machines with `muster reset --level factory --force`.',
   )
 }
 
 function votersQuorum(input: StatusInput): ConditionDraft {
   if (input.plan === undefined)
-    return draft('VotersQuorum', 'unknown', 'NoPlan', 'There are no voters before the charter.')
+    return draft(
+      'VotersQuorum',
+      'unknown',
+      'NoPlan',
+      'There are no voters before the cluster is bootstrapped.',
+    )
   const { voters } = input.plan.plan.header
   const alive = aliveAmong(input, voters)
   const need = majorityOf(voters.length)
@@ -283,13 +289,13 @@ function votersQuorum(input: StatusInput): ConditionDraft {
         'VotersQuorum',
         'true',
         absent.length === 0 ? 'AllAlive' : 'Majority',
-        `${alive.size} of ${counted(voters.length, 'voter')} alive${absent.length === 0 ? '' : `; not heard: ${listed(absent)}`}.`,
+        `${alive.size} of ${counted(voters.length, 'voter')} reachable${absent.length === 0 ? '' : `; unreachable: ${listed(absent)}`}.`,
       )
     : draft(
         'VotersQuorum',
         'false',
         'NoMajority',
-        `This node hears only ${alive.size} of ${voters.length} voters, ${need} are needed; missing: ${listed(absent)}. k3s keeps running, but the plan cannot change.`,
+        `Only ${alive.size} of ${voters.length} voters are reachable, ${need} needed; unreachable: ${listed(absent)}. k3s keeps running, but muster cannot add, remove or replace nodes.`,
         lostMajorityHint(input),
       )
 }
@@ -298,7 +304,7 @@ function clusterActive(input: StatusInput): ConditionDraft {
   const header = input.plan?.plan.header
   if (header === undefined) return draft('ClusterActive', 'unknown', 'NoPlan', 'There is no plan yet.')
   if (header.phase === 'active')
-    return draft('ClusterActive', 'true', 'Active', 'The k3s cluster exists and is open to all its nodes.')
+    return draft('ClusterActive', 'true', 'Active', 'The k3s cluster is up and accepts all its nodes.')
   const initialiser = header.grant?.team[0]
   return initialiser === undefined
     ? draft(
@@ -306,14 +312,14 @@ function clusterActive(input: StatusInput): ConditionDraft {
         'false',
         'NotGranted',
         input.planning[0] === undefined
-          ? 'No machine may create the k3s cluster yet.'
+          ? 'The first server has not been chosen yet.'
           : waitSentence(input.planning[0]),
       )
     : draft(
         'ClusterActive',
         'false',
         'Initialising',
-        `${namesOf(input)(initialiser)} is creating the k3s cluster (grant ${header.grant?.number}).`,
+        `${namesOf(input)(initialiser)} is creating the k3s cluster.`,
       )
 }
 
@@ -332,8 +338,8 @@ function overlayReady(input: StatusInput): ConditionDraft {
       'OverlayReady',
       'false',
       'Silent',
-      `Nothing arrives over the overlay from ${listed(silent.map(({ id }) => namesOf(input)(id)))}, although connected.`,
-      `Something drops UDP between the machines: allow port ${port} in both directions, and all that comes in on ${overlay.device}.`,
+      `No overlay traffic arrives from ${listed(silent.map(({ id }) => namesOf(input)(id)))}, although the peer connection is up.`,
+      `UDP is being dropped between the nodes. In the firewall, allow UDP port ${port} in both directions, and all incoming traffic on ${overlay.device}.`,
     )
   return overlay.up
     ? draft(
@@ -347,7 +353,9 @@ function overlayReady(input: StatusInput): ConditionDraft {
         'false',
         'Down',
         `The overlay is down: ${overlay.detail === '' ? 'it is being set up' : overlay.detail}.`,
-        overlay.detail === '' ? '' : 'The agent needs /dev/net/tun and the right to create network devices.',
+        overlay.detail === ''
+          ? ''
+          : 'The agent needs /dev/net/tun and permission to create network devices (CAP_NET_ADMIN).',
       )
 }
 
@@ -363,7 +371,7 @@ function k3sInstalled({ k3s }: StatusInput): ConditionDraft {
         'false',
         'Missing',
         'This machine has no working k3s binary.',
-        'Put `k3s` of https://github.com/k3s-io/k3s/releases into /usr/local/bin, executable, or boot an image that has it.',
+        'Install `k3s` from https://github.com/k3s-io/k3s/releases as /usr/local/bin/k3s and make it executable, or boot an image that includes it.',
       )
 }
 
@@ -390,16 +398,16 @@ function k3sReady(input: StatusInput): ConditionDraft {
   const hasStarted = k3s.unit !== 'absent' && k3s.unit !== 'stopped'
   const conflict = hasStarted ? k3s.conflicts?.[k3s.runsAgent ? 'agent' : 'server'] : undefined
   if (k3s.ready) {
-    const restart = conflict === undefined ? '' : `, but would not start again with ${conflict}`
+    const restart = conflict === undefined ? '' : `, but would fail to restart with ${conflict}`
     return draft('K3sReady', 'true', 'Ready', `k3s ${k3s.version} is ready${restart}.`)
   }
   if (conflict !== undefined) {
     const hint = 'Remove the key from that file, and restart k3s.'
-    return draft('K3sReady', 'false', 'ForeignConfiguration', `k3s cannot work with ${conflict}.`, hint)
+    return draft('K3sReady', 'false', 'ForeignConfiguration', `k3s cannot run with ${conflict}.`, hint)
   }
   const role = plan?.plan.body.assignments.find((one) => one.nodeId === self)?.role
   if (k3sFailure !== '') {
-    return draft('K3sReady', 'false', 'StepFailed', `A step failed and is tried again: ${k3sFailure}`)
+    return draft('K3sReady', 'false', 'StepFailed', `Setting up k3s failed, retrying: ${k3sFailure}`)
   }
   if (k3s.trouble !== undefined) {
     const { reason, message, hint } = k3s.trouble
@@ -411,8 +419,8 @@ function k3sReady(input: StatusInput): ConditionDraft {
       'K3sReady',
       'false',
       'CrashLooping',
-      `k3s exits again and again before it is ready, and is restarted each time${k3s.detail === '' ? '' : `: ${k3s.detail}`}.`,
-      `${journal} says more.`,
+      `k3s is crash-looping: it keeps exiting before it is ready${k3s.detail === '' ? '' : `: ${k3s.detail}`}.`,
+      `See ${journal}.`,
     )
   }
   if (k3s.unit === 'failed') {
@@ -421,7 +429,7 @@ function k3sReady(input: StatusInput): ConditionDraft {
       'false',
       'Failed',
       `k3s has failed: ${k3s.detail}.`,
-      `${journal} says why; k3s is started again.`,
+      `See ${journal}. k3s is restarted automatically.`,
     )
   }
   if (k3s.tombstone) {
@@ -429,7 +437,7 @@ function k3sReady(input: StatusInput): ConditionDraft {
       'K3sReady',
       'false',
       'MemberRemoved',
-      `etcd removed the member of ${shortId(self)} for good; it joins again under the newest plan.`,
+      `${shortId(self)} was removed from etcd. It rejoins automatically with its role in the latest plan.`,
     )
   }
   return role === undefined
@@ -439,6 +447,6 @@ function k3sReady(input: StatusInput): ConditionDraft {
         'false',
         k3s.unit === 'running' || k3s.unit === 'starting' ? 'Starting' : 'NotStarted',
         `k3s is ${k3s.unit} as ${role}${k3s.detail === '' ? '' : `: ${k3s.detail}`}.`,
-        `${journal} says what it waits for.`,
+        `See ${journal}.`,
       )
 }

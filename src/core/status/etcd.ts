@@ -55,7 +55,7 @@ export function etcdQuorum(input: StatusInput): ConditionDraft {
       'EtcdQuorum',
       'true',
       'Listed',
-      `etcd answers with ${counted(k3s.members.length, 'member')}.`,
+      `etcd is responding and has ${counted(k3s.members.length, 'member')}.`,
     )
   }
   const alive = aliveAmong(
@@ -68,13 +68,13 @@ export function etcdQuorum(input: StatusInput): ConditionDraft {
         'EtcdQuorum',
         'true',
         'ServersAlive',
-        `${alive.size} of ${counted(servers.length, 'server')} alive.`,
+        `${alive.size} of ${counted(servers.length, 'server')} reachable.`,
       )
     : draft(
         'EtcdQuorum',
         'false',
         'NoQuorum',
-        `This node hears only ${alive.size} of ${servers.length} servers; missing: ${listed(absent)}. The Kubernetes API cannot answer here.`,
+        `etcd has no quorum: only ${alive.size} of ${servers.length} servers are reachable; unreachable: ${listed(absent)}. The Kubernetes API is unavailable on this node.`,
         lostMajorityHint(input),
       )
 }
@@ -87,7 +87,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const { plan, self, view } = input
   const quorum = etcdQuorum(input)
   if (plan === undefined || quorum.status !== 'true')
-    return draft('EtcdRedundant', 'unknown', quorum.reason, 'This matters only while etcd has a quorum.')
+    return draft('EtcdRedundant', 'unknown', quorum.reason, 'Not checked while etcd has no quorum.')
   const { header, body } = plan.plan
   const members = membersById(view)
   const servers = votingServers(input, plan.plan)
@@ -105,7 +105,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   if (away.length === 0 && isOneShort && body.assignments.some(({ nodeId }) => nodeId === self)) {
     const hint = view.members.some((member) => isSpare(member, plan.plan))
       ? 'A worker becomes the third server automatically.'
-      : 'Add a machine that can be a server: it becomes the third one automatically.'
+      : 'Add a node that can be a server: it becomes the third one automatically.'
     return draft(
       'EtcdRedundant',
       'false',
@@ -115,26 +115,30 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     )
   }
   if (away.length === 0 || servers.length === 1) {
-    const message = `A control plane of ${counted(servers.length, 'server')} tolerates no loss; the spec asks for ${body.spec.controlPlane}.`
+    const message = `A control plane of ${counted(servers.length, 'server')} cannot tolerate a failure; the spec asks for ${body.spec.controlPlane}.`
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)
   }
   const isOnlyBanned = away.every(({ nodeId }) => input.door.banned.includes(nodeId))
   const heir = view.members.some((member) => isSpare(member, plan.plan))
-    ? 'A worker takes over by itself'
-    : `${isOnlyBanned ? 'Add' : 'Repair what is missing, or add'} a machine that can be a server: it takes over by itself`
+    ? 'A worker is promoted automatically'
+    : `${isOnlyBanned ? 'Add' : 'Bring the missing servers back, or add'} a node that can be a server: it is promoted automatically`
   const voter = header.voters.includes(self) ? undefined : header.voters.find(isHere)
   const more =
-    voter === undefined ? '' : ` \`muster why\` on ${namesOf(input)(voter)} says what is still missing.`
-  const when = isOnlyBanned ? '' : `, from a silent server after ${spanText(body.spec.timers.deadAfterMs)}`
+    voter === undefined
+      ? ''
+      : ` Run \`muster why\` on ${namesOf(input)(voter)} to see what that is waiting for.`
+  const when = isOnlyBanned
+    ? ''
+    : ` once a server has been unreachable for ${spanText(body.spec.timers.deadAfterMs)}`
   const [first] = away
   const isOnlyUnready = away.every(({ nodeId }) => isHere(nodeId))
   const whyUnready =
-    first?.nodeId === self ? '' : `\`muster why\` on ${first?.name} says why its k3s is not ready.`
+    first?.nodeId === self ? '' : `Run \`muster why\` on ${first?.name} to see why its k3s is not ready.`
   return draft(
     'EtcdRedundant',
     'false',
     'NoSpare',
-    `Without ${listed(away.map(({ name }) => name))}, etcd cannot tolerate another loss: ${left} of ${servers.length} servers are left.`,
+    `etcd loses quorum if one more server fails: ${left} of ${servers.length} servers are healthy; down: ${listed(away.map(({ name }) => name))}.`,
     isOnlyUnready
       ? whyUnready
       : !canDecide(input) || lockoutOf(input) !== undefined

@@ -8,15 +8,15 @@ const banned = draft(
   'false',
   'Banned',
   'The operator has banned this node: the cluster refuses it permanently.',
-  'To use the machine again, run `muster reset --level factory --force`: it then joins as a new node.',
+  'To reuse the machine, run `muster reset --level factory --force`. It then joins as a new node.',
 )
 
 const tokenRotated = draft(
   'AccessGranted',
   'false',
   'TokenRotated',
-  "This machine's token has ended: its cluster has a new one (`muster token rotate`). It neither joins nor bootstraps a cluster with the old one.",
-  "Put the token that `muster token show` prints on a member into this machine's configuration, and restart it. Rebuild install media that have the old token.",
+  "This machine's token is no longer valid: the cluster has a new one (`muster token rotate`). With the old token it can neither join nor bootstrap a cluster.",
+  "Run `muster token show` on a cluster node, put that token into this machine's configuration, and reboot. Rebuild any install media with the old token.",
 )
 
 /** Why the cluster refuses this node; undefined if it does not. One peer's word does not count against a live cluster. */

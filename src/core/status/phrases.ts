@@ -33,19 +33,19 @@ export function lostMajorityHint(input: StatusInput): string {
 
 /** Where to read on if a majority never comes back. */
 export const recoveryHint: string =
-  'A majority that is permanently lost is not replaced: "When machines are lost" in docs/operating.md says how to recover on a surviving server.'
+  'If a majority is permanently lost, muster does not replace it: see docs/recovery.md to recover from a surviving server.'
 
-const bannedHint = `Too many of them are banned, and never come back. ${recoveryHint}`
+const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`
 
-const cutOffHint = `It hears none of the others, so look here first: the cable, the switch port, the address (\`ip address\`), the firewall. The others may go on without it, or be switched off. ${recoveryHint}`
+const cutOffHint = `This node cannot reach any other, so check it first: cable, switch port, IP address (\`ip address\`), firewall. The other nodes may be running fine, or be powered off. ${recoveryHint}`
 
-const lostHint = `The network to them may be cut: look at cables, switches and firewalls, and whether they are switched on. Remove and reset nothing meanwhile: all goes on when they are heard again. ${recoveryHint}`
+const lostHint = `Check that they are powered on, then check cables, switches and firewalls. Do not remove or reset any node: the cluster recovers automatically when they are back. ${recoveryHint}`
 
 /** How to correct the number of machines. The token takes precedence over the configuration, and cannot be edited. */
 export function correctNumber({ bootstrapInToken }: Pick<StatusInput, 'bootstrapInToken'>): string {
   return bootstrapInToken
-    ? 'The number is in the token: create a new one with `muster token new --expect N --key FILE`, put it into the configuration of all machines, and restart them.'
-    : 'Correct `expect` in the configuration of all machines, and restart them.'
+    ? 'The number is part of the token: create a new one with `muster token new --expect N --key FILE`, put it into the configuration of all machines, and reboot them.'
+    : 'Correct `expect` in the configuration of all machines, and reboot them.'
 }
 
 /** Names in a sentence: the first few, and how many more. */

@@ -71,32 +71,32 @@ export function ownRollout({ plan, view }: Pick<StatusInput, 'plan' | 'view'>): 
 
 /** What one machine waits for, or why it waits for nothing. */
 export function awaitedBy({ progress, detail }: Pick<RolloutMachine, 'progress' | 'detail'>): string {
-  const because = detail === '' ? '' : `: ${detail}`
+  const because = detail === '' ? '' : ` (${detail})`
   switch (progress) {
     case 'silent':
-      return 'news of the order'
+      return 'Pending'
     case 'getting':
-      return `the rest of it${because}`
+      return `Downloading${because}`
     case 'ready':
-      return 'its turn: it has everything'
+      return 'Waiting to reboot'
     case 'resting':
-      return 'another turn: it could not use the last one'
+      return 'Reboot postponed'
     case 'restarting':
-      return 'its restart'
+      return 'Rebooting'
     case 'trial':
-      return `proof that it is healthy${because}`
+      return `Checking health${because}`
     case 'done':
-      return 'nothing'
+      return 'Up to date'
     case 'refused':
-      return `an order: it went back${because}`
+      return `Rolled back${because}`
     case 'unable':
-      return `room or help${because}`
+      return `Failed${because}`
     case 'off':
-      return 'being switched on'
+      return 'Offline'
     case 'foreign':
-      return 'nobody: it does not run an image'
+      return 'Skipped (not a muster image)'
     case 'left-out':
-      return 'an order: it is left out'
+      return 'Excluded'
   }
 }
 
@@ -107,5 +107,5 @@ export function isBehind(own: OwnRollout | undefined): own is OwnRollout {
 
 /** What is rolled out, and what this machine waits for, in one line. */
 export function ownRolloutText(own: OwnRollout): string {
-  return `${own.brings}; this machine waits for ${awaitedBy(own)}`
+  return `${own.brings}: ${awaitedBy(own)}`
 }

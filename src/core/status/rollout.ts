@@ -31,7 +31,12 @@ type News = Omit<RolloutNews, 'machines'>
 
 export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now' | 'clock'>
 
-const nothing: News = { state: 'none', reason: 'NothingOrdered', message: 'Nothing is rolled out.', hint: '' }
+const nothing: News = {
+  state: 'none',
+  reason: 'NothingOrdered',
+  message: 'No rollout is in progress.',
+  hint: '',
+}
 
 export function rolloutNews(input: RolloutInput): RolloutNews {
   const { plan, view, now, clock } = input
@@ -69,7 +74,7 @@ function those({ machines, name }: Scene, ...progress: readonly RolloutProgress[
 }
 
 function goOnWithout(names: readonly string[]): string {
-  return `\`muster upgrade resume ${names.map((name) => `--without ${name}`).join(' ')} --key FILE\``
+  return `\`muster rollout resume ${names.map((name) => `--without ${name}`).join(' ')} --key FILE\``
 }
 
 function withoutStop(text: string): string {
@@ -85,8 +90,8 @@ function ended(scene: Scene): News | undefined {
     return {
       state: 'halted',
       reason: 'Halted',
-      message: `The roll-out of ${what} is halted, since it failed on ${listed(faults, 3)}.`,
-      hint: `Order a corrected one, or go on with the other machines: ${goOnWithout(failures.map(({ nodeId }) => name(nodeId)))}. \`muster upgrade abort --key FILE\` ends it.`,
+      message: `The rollout of ${what} is halted. It failed on ${listed(faults, 3)}.`,
+      hint: `Roll out a fixed version, continue on the other nodes with ${goOnWithout(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout abort --key FILE\`.`,
     }
   }
   const isStuck = ({ nodeId, progress }: RolloutMachine): boolean =>
@@ -100,16 +105,17 @@ function ended(scene: Scene): News | undefined {
     state: 'done',
     reason: unable.length > 0 ? 'SomeCannot' : 'Done',
     message: [
-      `${off.length + unable.length + leftOut.length === 0 ? 'All machines' : 'The other machines'} have ${what}.`,
+      `${off.length + unable.length + leftOut.length === 0 ? 'All nodes' : 'The other nodes'} run ${what}.`,
       ...unable.map(
-        ({ nodeId, detail }) =>
-          `${name(nodeId)} cannot have it: ${withoutStop(detail) || 'it gave no reason'}.`,
+        ({ nodeId, detail }) => `${name(nodeId)} failed: ${withoutStop(detail) || 'no reason reported'}.`,
       ),
       ...(off.length === 0
         ? []
-        : [`${listed(off)} ${are(off.length)} off: it follows after the next start.`]),
-      ...(leftOut.length === 0 ? [] : [`${listed(leftOut)} ${are(leftOut.length)} left out.`]),
-      ...(foreign.length === 0 ? [] : [`${listed(foreign)} ${are(foreign.length)} not from an image.`]),
+        : [`${listed(off)} ${are(off.length)} offline and will be updated when back online.`]),
+      ...(leftOut.length === 0 ? [] : [`${listed(leftOut)} ${are(leftOut.length)} excluded.`]),
+      ...(foreign.length === 0
+        ? []
+        : [`${listed(foreign)} ${are(foreign.length)} skipped: not installed from a muster image.`]),
     ].join(' '),
     hint: '',
   }
@@ -118,12 +124,22 @@ function ended(scene: Scene): News | undefined {
 function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | undefined): News {
   const { machines, lacking, name, what } = scene
   if (wait === undefined) {
-    const message = next.length === 0 ? 'Somebody' : listed(next.map(name))
-    return { state: 'going', reason: 'Next', message: `${message} restarts next, for ${what}.`, hint: '' }
+    const message = next.length === 0 ? 'not chosen yet' : listed(next.map(name))
+    return {
+      state: 'going',
+      reason: 'Next',
+      message: `Rolling out ${what}. Next to reboot: ${message}.`,
+      hint: '',
+    }
   }
   if (wait.code === 'paused') {
-    const message = `The roll-out of ${what} is paused.`
-    return { state: 'paused', reason: 'Paused', message, hint: '`muster upgrade resume --key FILE` goes on.' }
+    const message = `The rollout of ${what} is paused.`
+    return {
+      state: 'paused',
+      reason: 'Paused',
+      message,
+      hint: 'To continue, run `muster rollout resume --key FILE`.',
+    }
   }
   const first = machines.find(
     ({ nodeId, progress }) =>
@@ -132,8 +148,8 @@ function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | und
   const until = reasonOf(scene, wait)
   const message =
     first === undefined
-      ? `The roll-out of ${what} waits ${until.text}.`
-      : `${name(first.nodeId)} is next to restart for ${what}. It waits ${until.text}.`
+      ? `Rolling out ${what}. Waiting ${until.text}.`
+      : `Rolling out ${what}. Next to reboot: ${name(first.nodeId)}. Waiting ${until.text}.`
   return { state: until.isCalm ? 'going' : 'waiting', reason: until.reason, message, hint: until.hint ?? '' }
 }
 
@@ -151,14 +167,14 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
   switch (wait.code) {
     case 'turns': {
       const have = wait.nodes.length === 1 ? 'has' : 'have'
-      const text = `until ${listed(wait.nodes.map(name))} ${have} restarted`
+      const text = `until ${listed(wait.nodes.map(name))} ${have} rebooted`
       return { reason: 'Restarting', text, isCalm: true }
     }
     case 'lost': {
-      const text = `for ${listed(wait.nodes.map(name))}, which restarted and did not come back`
+      const text = `for ${listed(wait.nodes.map(name))}, which rebooted and did not come back`
       const names = wait.nodes.map(name)
       const removal = `\`muster remove ${names[0]} --key FILE\``
-      const hint = `Look at the screen of that machine. ${goOnWithout(names)} goes on without a worker, ${removal} without a server.`
+      const hint = `Check that machine's console. To continue without it, run ${goOnWithout(names)} for a worker, or ${removal} for a server.`
       return { reason: 'NotBack', text, isCalm: false, hint }
     }
     case 'getting':
@@ -167,15 +183,17 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
     case 'not-active':
       return { reason: 'NotActive', text: 'until the cluster is active', isCalm: false }
     case 'change-open':
-      return { reason: 'ServersChange', text: 'until the change of the servers is done', isCalm: true }
+      return { reason: 'ServersChange', text: 'until the control plane change is complete', isCalm: true }
     case 'paused':
     case 'halted':
-      return { reason: 'Stopped', text: 'for an order of the operator', isCalm: false }
+      return { reason: 'Stopped', text: 'for the operator to resume it', isCalm: false }
     case 'window':
-      return { reason: 'Window', text: `for ${clockText(wait.from)} UTC`, isCalm: true }
+      return { reason: 'Window', text: `for the reboot window at ${clockText(wait.from)} UTC`, isCalm: true }
     case 'check': {
       const by =
-        wait.by === undefined ? 'until a server can run the check' : `for the check on ${name(wait.by)}`
+        wait.by === undefined
+          ? 'until a server can run the pre-reboot check'
+          : `for the pre-reboot check on ${name(wait.by)}`
       const isFailing = wait.detail !== ''
       return {
         reason: isFailing ? 'CheckFails' : 'Check',
@@ -184,11 +202,11 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
       }
     }
     case 'servers': {
-      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} ready: etcd could not miss another server`
+      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} ready: another server must not go down, or etcd could lose quorum`
       return { reason: 'Servers', text, isCalm: false }
     }
     case 'voters': {
-      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} back: too few voters would be left`
+      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} back: the voters would lose quorum`
       return { reason: 'Voters', text, isCalm: false }
     }
   }
@@ -201,27 +219,27 @@ function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
   const active = own.filter(({ progress }) => !['off', 'unable', 'refused'].includes(progress))
   const getting = active.filter(({ progress }) => progress !== 'resting')
   if (getting.length > 0) {
-    const text = `until ${listed(getting.map(({ nodeId }) => name(nodeId)))} ${getting.length === 1 ? 'has' : 'have'} received it`
+    const text = `until ${listed(getting.map(({ nodeId }) => name(nodeId)))} ${getting.length === 1 ? 'has' : 'have'} downloaded it`
     return { reason: 'Getting', text, isCalm: true }
   }
   if (active.length > 0) {
-    const text = `a while, since ${listed(active.map(({ nodeId }) => name(nodeId)))} could not use the last turn`
+    const text = `to retry: ${listed(active.map(({ nodeId }) => name(nodeId)))} could not reboot at the last attempt`
     const hint =
-      'A machine restarts only if it hears the voters, finds the other servers ready, and its clock is within the window.'
+      'A node reboots only if it can reach a majority of the voters, the other servers are ready, and its clock is within the reboot window.'
     return { reason: 'TurnUnused', text, isCalm: true, hint }
   }
   const names = own.map(({ nodeId }) => name(nodeId))
   const why = own.map(({ nodeId, progress, detail }) =>
     progress === 'off'
-      ? `${name(nodeId)}, which is off`
-      : `${name(nodeId)}, which cannot have it: ${withoutStop(detail)}`,
+      ? `${name(nodeId)}, which is offline`
+      : `${name(nodeId)}, which failed: ${withoutStop(detail)}`,
   )
   return {
     // One that is off may come back by itself.
     reason: own.some(({ progress }) => progress === 'off') ? 'ServerMissing' : 'ServerCannot',
     text: `for ${listed(why, 3)}`,
     isCalm: false,
-    hint: `Workers restart after the servers. ${goOnWithout(names)} goes on without.`,
+    hint: `Workers reboot only after all servers. To continue anyway, run ${goOnWithout(names)}.`,
   }
 }
 

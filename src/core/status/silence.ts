@@ -17,20 +17,20 @@ const longSilenceMs = 3_600_000
 export function membersHeard(input: StatusInput): ConditionDraft {
   const { plan, view } = input
   if (plan === undefined)
-    return draft('MembersHeard', 'unknown', 'NoPlan', 'Nobody belongs to the cluster before the charter.')
+    return draft('MembersHeard', 'unknown', 'NoPlan', 'The cluster has not been bootstrapped yet.')
   if (hearsNobody(input) || lockoutOf(input) !== undefined)
-    return draft('MembersHeard', 'unknown', 'Alone', 'This node hears none of the others.')
+    return draft('MembersHeard', 'unknown', 'Alone', 'This node cannot reach any other node.')
   const members = membersById(view)
   const silent = otherNodes(input).filter(
     ({ nodeId }) => (members.get(nodeId)?.liveness ?? 'dead') === 'dead',
   )
   return silent.length === 0
-    ? draft('MembersHeard', 'true', 'AllHeard', 'All machines of the plan are heard.')
+    ? draft('MembersHeard', 'true', 'AllHeard', 'All nodes are reachable.')
     : draft(
         'MembersHeard',
         'false',
         'Silent',
-        `Nothing is heard of ${listed(silent.map(({ name }) => name))}.`,
+        `${listed(silent.map(({ name }) => name))} ${are(silent.length)} unreachable.`,
         silentHint(input, silent),
       )
 }
@@ -42,22 +42,22 @@ function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): stri
   if (etcdQuorum(input).status === 'false' || !canDecide(input)) return lostMajorityHint(input)
   if (missed.length === 0)
     return silent.some(({ role }) => role === 'control-plane')
-      ? 'Their removal is requested. A server keeps its place until another machine has taken it.'
-      : 'Their removal is requested: the voters apply it.'
+      ? 'Removal is requested. A server stays in the plan until another node has replaced it.'
+      : 'Removal is requested: waiting for the voters to apply it.'
   const again = missed.flatMap((one) => {
     const heir = heirOf(input, one, silent)
     return heir === undefined
       ? []
-      : [`Was ${one.name} installed again, as ${heir}? Then ${removal(one.name)} frees its old place.`]
+      : [`If ${one.name} was reinstalled as ${heir}, remove the old node with ${removal(one.name)}.`]
   })
   const [it, its] = missed.length === 1 ? ['it', 'it is'] : ['them', 'they are']
-  const look = `${again.length > 0 ? 'Otherwise the' : 'The'} network to ${it} may be cut: look at cables, switches and firewalls, and whether ${its} switched on.`
+  const look = `${again.length > 0 ? 'Otherwise check' : 'Check'} that ${its} powered on, then check the cables, switches and firewalls on the way to ${it}.`
   const gone = missed.filter(({ nodeId }) => isLongSilent(input, nodeId))
   const [first] = gone
   const last =
     first === undefined || again.length > 0
       ? []
-      : [`If ${first.name} is gone for good, ${removal(first.name)} takes it out.`]
+      : [`If ${first.name} is permanently gone, remove it with ${removal(first.name)}.`]
   return [...again.slice(0, 1), look, ...last].join(' ')
 }
 

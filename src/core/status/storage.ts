@@ -9,15 +9,15 @@ export function k3sDiskSpace({ k3s }: StatusInput): ConditionDraft {
   if (k3s === undefined)
     return draft('K3sDiskSpace', 'unknown', 'NotObserved', 'k3s has not been checked yet.')
   if (k3s.fullDisk === undefined)
-    return draft('K3sDiskSpace', 'true', 'Enough', 'The file system under k3s is not full.')
+    return draft('K3sDiskSpace', 'true', 'Enough', 'The file system for k3s data has enough free space.')
   const { path, lacks, freePercent } = k3s.fullDisk
   const du = `\`du ${lacks === 'inodes' ? '--inodes ' : ''}-xh -d 3 ${path}\``
   return draft(
     'K3sDiskSpace',
     'false',
     lacks === 'inodes' ? 'NoInodes' : 'DiskFull',
-    `The file system of ${path} has ${freePercent}% of its ${lacks} free: the kubelet evicts pods, and etcd may exit.`,
-    `${du} shows what k3s uses. Delete unused images (\`k3s crictl rmi --prune\`), old etcd snapshots, or data in volumes.`,
+    `The file system of ${path} has ${freePercent}% of its ${lacks} free: the kubelet evicts pods, and etcd may crash.`,
+    `Run ${du} to see what k3s uses. Delete unused images (\`k3s crictl rmi --prune\`), old etcd snapshots, or data in volumes.`,
   )
 }
 
@@ -30,9 +30,9 @@ export function etcdWritable({ k3s, plan }: StatusInput): ConditionDraft {
           'EtcdWritable',
           'unknown',
           'NotObserved',
-          'Only a server whose etcd has a quorum sees its alarms.',
+          'etcd alarms are visible only on a server, and only while etcd has quorum.',
         )
-      : draft('EtcdWritable', 'true', 'NoAlarm', 'etcd has no alarm.')
+      : draft('EtcdWritable', 'true', 'NoAlarm', 'etcd has no alarms.')
   }
   const nameOf = (id: string): string => {
     const member = k3s?.members?.find((one) => one.id === id)
@@ -45,7 +45,7 @@ export function etcdWritable({ k3s, plan }: StatusInput): ConditionDraft {
     'EtcdWritable',
     'false',
     isCorrupt ? 'Corrupt' : 'NoSpace',
-    `etcd has raised an alarm, and refuses writes in the whole cluster: ${listed(raised)}.`,
+    `etcd has raised an alarm and rejects all writes: ${listed(raised)}.`,
     isCorrupt
       ? "That member's data differs from the others'. Copy the etcd snapshots off the servers first; then replace that server, and run `etcdctl alarm disarm`."
       : 'Its database has reached its quota. Restart k3s on that server (`systemctl restart k3s`), which defragments it and clears the alarm. If the alarm returns, raise `quota-backend-bytes` with `--etcd-arg`.',

@@ -46,7 +46,7 @@ export function waitsOf(input: StatusInput): readonly WaitingDraft[] {
 function beforeCharter(input: StatusInput): readonly WaitingDraft[] {
   const outside = admissionWait(input)
   if (outside.length > 0) return outside
-  const waits = [...bootstrapWaits(input), ...oldDisk(input), ...votes(input, 'the charter')]
+  const waits = [...bootstrapWaits(input), ...oldDisk(input), ...votes(input, 'the initial plan')]
   return waits.length === 0 ? [proposalWait(input)] : waits
 }
 
@@ -54,7 +54,7 @@ function beforeCharter(input: StatusInput): readonly WaitingDraft[] {
 function oldDisk({ voteCheck, consensus }: StatusInput): readonly WaitingDraft[] {
   if (voteCheck === undefined) return []
   const { have, need } = voteCheck
-  const message = `This machine was restarted: it votes once ${counted(need, 'other voter')} ${need === 1 ? 'has' : 'have'} confirmed that its disk is not an old copy (${have} so far).`
+  const message = `This node has restarted. It votes again once ${counted(need, 'other voter')} ${need === 1 ? 'has' : 'have'} confirmed that its disk was not restored from an old copy (${have} so far).`
   return [waitFor('vote check', message, { have, need, retryAt: consensus.retryAt })]
 }
 
@@ -82,7 +82,7 @@ function majority(
   const need = majorityOf(ids.length)
   const have = ids.length - missing.length
   if (have >= need) return []
-  const message = `Waiting for a majority of the ${what}: ${have} of ${ids.length} are heard, and ${need} are needed; missing ${listed(missing)}.`
+  const message = `Waiting for a majority of the ${what}: ${have} of ${ids.length} reachable, ${need} needed; unreachable: ${listed(missing)}.`
   return [waitFor(what, message, { have, need, missing })]
 }
 
@@ -102,7 +102,7 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
   const name = namesOf(input)
   const voters = majority(input, 'voters', header.voters)
   const waits: WaitingDraft[] = [...voters]
-  waits.push(...oldDisk(input), ...votes(input, `generation ${header.generation + 1}`))
+  waits.push(...oldDisk(input), ...votes(input, `plan generation ${header.generation + 1}`))
   const initialiser = header.grant?.team[0]
   if (header.phase === 'granted' && initialiser !== undefined && initialiser !== input.self) {
     const record = input.view.members.find((member) => member.record.nodeId === initialiser)?.record
@@ -114,9 +114,7 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
   if (header.phase === 'chartered') {
     const [first] = input.planning
     const message =
-      first === undefined
-        ? 'Waiting for the voters to name the machine that creates the k3s cluster.'
-        : waitSentence(first)
+      first === undefined ? 'Waiting for the voters to choose the first server.' : waitSentence(first)
     waits.push(waitFor('grant', message, { retryAt: input.consensus.retryAt }))
   }
   const change = changeOf(header)
@@ -126,7 +124,7 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
     const message =
       change.kind === 'add'
         ? `Waiting for ${name(change.node)} to become a voting member of etcd.`
-        : `Waiting for etcd to remove the member of ${name(change.node)}.`
+        : `Waiting for ${name(change.node)} to be removed from etcd.`
     waits.push(waitFor('etcd members', message, { missing: [name(change.node)] }))
   }
   if (header.phase === 'active' && voters.length === 0) waits.push(...shortcomings(input, plan))
@@ -138,7 +136,7 @@ function ownWay(input: StatusInput): readonly WaitingDraft[] {
   const { plan, overlay, k3s, self } = input
   const assignment = plan?.plan.body.assignments.find((one) => one.nodeId === self)
   if (assignment === undefined)
-    return [waitFor('assignment', 'Waiting for the voters to give this node a role and an address.')]
+    return [waitFor('assignment', 'Waiting for the voters to assign this node a role and an address.')]
   if (overlay?.up !== true) {
     const why = overlay === undefined || overlay.detail === '' ? '' : `: ${overlay.detail}`
     return [waitFor('overlay', `Waiting for the overlay to come up with ${assignment.address4}${why}.`)]
@@ -172,7 +170,8 @@ function teamWait(input: StatusInput, team: readonly string[], note: string): Wa
       .map(({ record }) => record.nodeId),
   )
   const missing = team.filter((id) => id !== input.self && !answers.has(id)).map(namesOf(input))
-  const others = missing.length === 0 ? 'the first servers to be certified' : `the k3s of ${listed(missing)}`
+  const others =
+    missing.length === 0 ? 'the voters to confirm the initial servers' : `k3s on ${listed(missing)}`
   const message = `k3s is ready here: waiting for ${others}${note === '' ? '' : `; ${note}`}.`
   return waitFor('first servers', message, { have: team.length - missing.length, need: team.length, missing })
 }

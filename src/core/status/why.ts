@@ -23,14 +23,14 @@ const obstacles: readonly string[] = [
 
 /** What to check if machines were never heard of. */
 const unknownHint: string =
-  'Are they switched on, on this network, and do they have this token? To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, name one of them under `muster.peers`.'
+  'Check that they are powered on, on this network, and have this token. To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, list one node under `muster.peers`.'
 
 /** Conditions that follow from others, or block nothing: they come last. */
 const afterthoughts: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
 
 /** The risk of a founding without a declared number of machines. */
 export const autoCaveat: string =
-  'Bootstrap is auto, which relies on timing: groups of machines that cannot hear each other meanwhile can found two clusters. `expect: N` on all machines (or in the token) prevents that.'
+  'Bootstrap is auto, which relies on timing: groups of nodes that cannot reach each other could bootstrap two clusters. To prevent that, set `expect: N` on all nodes or in the token.'
 
 /**
  * The lines of `muster why`: first what to repair, then what the node waits for (since when, and when it tries next),
@@ -54,7 +54,7 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
   // What a node that has left still sees of the cluster does not concern it.
   if (departure !== undefined)
     lines.unshift(`${lines.length === 0 ? 'Nothing. ' : ''}${departure.message} ${departure.hint}`)
-  if (lines.length === 0) lines.push(status.ready ? 'Nothing: this node is ready.' : 'No obstacle is known.')
+  if (lines.length === 0) lines.push(status.ready ? 'Nothing: this node is ready.' : 'No known blocker.')
   return status.bootstrap.mode === 'auto' && status.plan === undefined ? [...lines, autoCaveat] : lines
 }
 
@@ -64,7 +64,7 @@ function awaited(wait: Waiting, status: NodeStatus, now: Instant): string {
   const next =
     retryAt === undefined
       ? ''
-      : `, next try in ${formatAge(Math.ceil(Math.max(retryAt - now, 0) / 1_000) * 1_000)}`
+      : `, retry in ${formatAge(Math.ceil(Math.max(retryAt - now, 0) / 1_000) * 1_000)}`
   const unknown = what === 'machines' && (wait.unknown ?? 0) > 0
   const { hint = '' } =
     (what === 'roll-out' && status.conditions.find(({ type }) => type === 'RolledOut')) || {}
@@ -74,9 +74,9 @@ function awaited(wait: Waiting, status: NodeStatus, now: Instant): string {
 /** What to do if there are no more machines: otherwise this node waits for them forever. */
 function fewerHint(status: NodeStatus, { have, need }: Waiting): string {
   if (status.bootstrap.mode === 'auto')
-    return ` Without \`expect\` a cluster needs at least ${need} machines. If there are no more, write \`expect: ${have}\`${have === 1 ? '' : ' on all of them'}.`
+    return ` Without \`expect\` a cluster needs at least ${need} nodes. If there are no more, set \`expect: ${have}\`${have === 1 ? '' : ' on all of them'}.`
   const isCounted = status.bootstrap.mode === 'expect' || status.bootstrap.mode === 'tolerate'
-  return isCounted ? ` Are there no more machines? ${correctNumber(status)}` : ''
+  return isCounted ? ` Are there no more nodes? ${correctNumber(status)}` : ''
 }
 
 /** @param told messages and hints that were given already: each is given once */

@@ -60,7 +60,7 @@ function packFounding({ id, prefix6, overlayKey }: NetworkOrigin): Uint8Array {
   const packed = concat(fromHex(id), prefix6Bytes(prefix6), overlayKey)
   const again = packed.length === foundingBytes ? unpackFounding(packed) : undefined
   if (again?.id !== id || again.prefix6 !== prefix6)
-    throw new CodecError('.network', 'what a network was founded with')
+    throw new CodecError('.network', 'a valid network ID, IPv6 prefix and overlay key')
   return packed
 }
 

@@ -44,7 +44,7 @@ export function parseEdgevpnToken(line: string, primitives: TokenPrimitives): To
     return {
       ok: false,
       code: 'ERR_TOKEN_UNKNOWN',
-      detail: 'it neither begins with `muster1-` or `muster2-` nor is the base64 of an edgevpn document',
+      detail: 'it does not start with `muster1-` or `muster2-` and is not an edgevpn token',
     }
   }
   const fields = readBlockMap(text)
@@ -56,7 +56,11 @@ export function parseEdgevpnToken(line: string, primitives: TokenPrimitives): To
     (part) => Number(fields.get(`otp.${part}.length`)) > fields.get(`otp.${part}.key`)!.length,
   )
   if (cut !== undefined) {
-    return { ok: false, code: 'ERR_TOKEN_TRUNCATED', detail: `otp.${cut}.key is shorter than its length` }
+    return {
+      ok: false,
+      code: 'ERR_TOKEN_TRUNCATED',
+      detail: `otp.${cut}.key is shorter than its declared length`,
+    }
   }
   const content = encodeCanonical(Object.fromEntries(secrets.map((name) => [name, fields.get(name)!])))
   return {

@@ -27,7 +27,7 @@ export function pastedOwnWord(text: string): string | undefined {
 
 /** What a text of muster is, for one that stands where another belongs. Undefined if it is none that is known here. */
 export function kindOf(word: string): string | undefined {
-  if (word.startsWith('muster-operator')) return 'an operator key, which belongs on no machine'
+  if (word.startsWith('muster-operator')) return 'an operator key, which must not be stored on a node'
   if (word.startsWith('muster-voucher')) return 'a voucher'
   return /^muster\d+-/.test(word) ? 'a network token' : undefined
 }
@@ -38,5 +38,5 @@ export function strangerIn(word: string, prefix: string): string | undefined {
   if (at === -1) return undefined
   const place = prefix.length + at
   const [character = ''] = word.slice(place)
-  return `its character ${place + 1}, \`${character}\`, cannot be in it: there are only letters and the digits 2 to 7`
+  return `character ${place + 1}, \`${character}\`, is invalid: only letters and the digits 2 to 7 are allowed`
 }

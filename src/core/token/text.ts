@@ -66,11 +66,11 @@ export function parseToken(text: string, primitives: TokenPrimitives): TokenResu
   const format = ownFormats.find((each) => line.startsWith(`${each}-`))
   if (format !== undefined) return parseOwn(line, format, primitives)
   if (ownFormats.some((each) => `${each}-`.startsWith(line))) {
-    return failure('ERR_TOKEN_TRUNCATED', `only its first ${line.length} characters are there`)
+    return failure('ERR_TOKEN_TRUNCATED', `it ends after ${line.length} characters`)
   }
   const version = /^muster(\d+)-/.exec(line)?.[1]
   if (version !== undefined) {
-    return failure('ERR_TOKEN_UNKNOWN', `version ${version} is not known to this version of muster`)
+    return failure('ERR_TOKEN_UNKNOWN', `this muster does not support token version ${version}`)
   }
   const kind = kindOf(line)
   if (kind !== undefined) return failure('ERR_TOKEN_UNKNOWN', `it is ${kind}`)
@@ -83,16 +83,16 @@ function parseOwn(line: string, format: OwnFormat, { sha256 }: TokenPrimitives):
   if (stranger !== undefined) return failure('ERR_TOKEN_CHECKSUM', stranger)
   const headEnd = prefix.length + headCharacters
   if (line.length < headEnd) {
-    return failure('ERR_TOKEN_TRUNCATED', `only its first ${line.length} characters are there`)
+    return failure('ERR_TOKEN_TRUNCATED', `it ends after ${line.length} characters`)
   }
   const head = decodeBase(base32, line.slice(prefix.length, headEnd))
   const length = head === undefined ? -1 : head[0]! * 256 + head[1]!
   if (head === undefined || !equal(head, headOf(prefix, length, sha256))) {
-    return failure('ERR_TOKEN_CHECKSUM', 'its first characters do not fit each other')
+    return failure('ERR_TOKEN_CHECKSUM', 'its header is corrupt')
   }
   const wanted = headEnd + encodedLength(base32, length + checkBytes)
   if (line.length < wanted) {
-    return failure('ERR_TOKEN_TRUNCATED', `${line.length} of ${wanted} characters are there`)
+    return failure('ERR_TOKEN_TRUNCATED', `it has only ${line.length} of ${wanted} characters`)
   }
   if (line.length > wanted) {
     return failure('ERR_TOKEN_CHECKSUM', `it has ${line.length - wanted} characters too many`)

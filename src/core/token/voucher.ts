@@ -41,12 +41,12 @@ export function parseVoucher(text: string, { sha256 }: TokenPrimitives): SecretV
   const line = pastedOwnWord(text) ?? ''
   if (!line.startsWith(voucherPrefix)) {
     const kind = kindOf(line)
-    return kind === undefined ? `it does not begin with \`${voucherPrefix}\`` : `it is ${kind}`
+    return kind === undefined ? `it does not start with \`${voucherPrefix}\`` : `it is ${kind}`
   }
   const stranger = strangerIn(line, voucherPrefix)
   if (stranger !== undefined) return stranger
   const bytes = decodeBase(base32, line.slice(voucherPrefix.length))
-  if (bytes?.length !== documentBytes + checkBytes) return 'it is cut, or has characters too many'
+  if (bytes?.length !== documentBytes + checkBytes) return 'it is truncated or too long'
   const document = bytes.subarray(0, documentBytes)
   if (hex(checkOf(document, sha256)) !== hex(bytes.subarray(documentBytes)))
     return 'its checksum does not match'
