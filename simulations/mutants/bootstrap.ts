@@ -68,7 +68,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     name: 'live-system-votes',
     bug: 'a machine on which nothing is installed founds a cluster, and forgets its vote with its power',
     file: 'src/core/node/bootstrap.ts',
-    find: "  if (!durable) return no('NotInstalled', 'a live installer does not vote')\n",
+    find: "  if (!durable) return no('NotInstalled', 'a machine booted from install media does not vote')\n",
     replace: '  void durable\n',
     also: [
       {
@@ -85,7 +85,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     name: 'init-beats-join',
     bug: 'a machine that was told of a certified plan votes for another charter',
     file: 'src/core/node/bootstrap.ts',
-    find: "  if (planHeard) return no('PlanHeard', 'a certified plan of this network exists: join beats init')\n",
+    find: "  if (planHeard) return no('PlanHeard', 'a cluster with this token already exists')\n",
     replace: '  void planHeard\n',
     breaks: ['S2'],
     exposure: like('announced-and-cut-off-14'),

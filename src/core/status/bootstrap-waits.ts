@@ -3,7 +3,7 @@ import type { NodeId } from '../model/ids.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { waitFor, type WaitingDraft } from './condition-log.ts'
 import type { StatusInput } from './types.ts'
-import { are, counted, listed, namesOf, sentence } from './phrases.ts'
+import { counted, listed, namesOf, sentence } from './phrases.ts'
 
 /** How many machines the bootstrap setting requires before a charter can be made. */
 export function machinesNeeded(input: StatusInput): number {

@@ -202,7 +202,7 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
       }
     }
     case 'servers': {
-      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} ready: another server must not go down, or etcd could lose quorum`
+      const text = `until ${listed(wait.nodes.map(name))} ${are(wait.nodes.length)} ready: rebooting another server would put etcd's quorum at risk`
       return { reason: 'Servers', text, isCalm: false }
     }
     case 'voters': {

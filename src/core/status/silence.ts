@@ -4,7 +4,7 @@ import type { NodeAssignment } from '../model/plan.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { etcdQuorum } from './etcd.ts'
 import { lockoutOf } from './lockout.ts'
-import { canDecide, hearsNobody, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
+import { are, canDecide, hearsNobody, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 // Machines of the plan that are not heard. From here, one that is off and one that is cut off look the same: so the advice

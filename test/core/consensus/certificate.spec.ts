@@ -49,10 +49,10 @@ describe('a certificate', () => {
     ['a missing vote', 'fewer votes than a quorum', withVotes([vote(0)])],
     ['no votes at all', 'fewer votes than a quorum', withVotes([])],
     ['one voter twice', 'a voter counted twice', withVotes([vote(0), vote(0)])],
-    ['a stranger', 'a vote of a node without a vote', withVotes([vote(0), vote(5)])],
+    ['a stranger', 'a vote from a node that is not a voter', withVotes([vote(0), vote(5)])],
     [
       'a stranger besides a quorum',
-      'a vote of a node without a vote',
+      'a vote from a node that is not a voter',
       withVotes([vote(0), vote(1), vote(5)]),
     ],
     ['votes of two ballots', 'a forged vote', withVotes([vote(0), vote(1, other)])],
@@ -62,7 +62,7 @@ describe('a certificate', () => {
     ['a borrowed signature', 'a forged vote', withVotes([vote(0), { ...vote(0), voter: id(1) }])],
     [
       'terms after the charter',
-      'terms belong to the charter alone',
+      'only the initial plan has bootstrap terms',
       { ...next.certificate, terms: expectThree },
     ],
   ])('is refused for %s', (_, expected, certificate) => {
@@ -111,7 +111,7 @@ describe('a certificate of the charter', () => {
     )
 
   it('needs the terms that its voters signed', () => {
-    expect(bent({ terms: null })).toBe('terms belong to the charter alone')
+    expect(bent({ terms: null })).toBe('only the initial plan has bootstrap terms')
     expect(bent({ terms: { ...expectThree, quorum: 2 } })).toBe('wrong quorum')
     expect(bent({ terms: charterTerms({ mode: 'expect', expect: 2 }, [], []) })).toBe('a forged vote')
   })
@@ -128,7 +128,7 @@ describe('a certificate of the charter', () => {
       )
     expect(of(ids.slice(0, 4))).toBeUndefined()
     expect(of(ids.slice(0, 3))).toBe('fewer votes than a quorum')
-    expect(of(ids.slice(1, 5))).toBe('a vote of a node without a vote')
+    expect(of(ids.slice(1, 5))).toBe('a vote from a node that is not a voter')
   })
 })
 

@@ -48,7 +48,7 @@ describe('before a grant', () => {
     expect(decision).toMatchObject({
       steps: [],
       record: undefined,
-      note: 'waiting for the voters to name the first servers',
+      note: 'waiting for the voters to choose the initial servers',
     })
   })
 
@@ -225,7 +225,7 @@ describe('a joiner of the team', () => {
     expect(decision).toMatchObject({
       steps: [],
       needSecretsFrom: [],
-      note: expect.stringContaining('until the first servers'),
+      note: expect.stringContaining('for the initial servers'),
     })
   })
 })
@@ -369,7 +369,7 @@ describe('a node that becomes a server', () => {
       ...plan,
       header: { ...plan.header, openChange: { kind: 'add', node: 'n5', etcdMemberId: '' } },
     } as const
-    const note = 'waiting for the change of the control plane that is under way'
+    const note = 'waiting for another control plane change to finish'
     expect(decideK3s(inputOf({ plan: other, self: 'n4', record, observation })).note).toBe(note)
     const lists = [{ from: 'n1', generation: 7, members: [...allVoters, member('n5', { learner: true })] }]
     expect(decideK3s(inputOf({ plan, self: 'n4', record, observation, lists })).note).toBe(note)

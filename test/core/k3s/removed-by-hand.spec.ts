@@ -17,7 +17,7 @@ it('joins again only when its k3s would not remove itself once more', () => {
   const lists = [{ from: 'n1', generation: 2, members: rest }]
   const removed = { ...base, observation: { ...down, tombstone: true }, lists }
   const early = decideK3s({ ...removed, mayJoinAgain: false })
-  expect(early).toMatchObject({ steps: [], note: expect.stringContaining('a minute later') })
+  expect(early).toMatchObject({ steps: [], note: expect.stringContaining('in a minute') })
   expect(decideK3s(removed).steps).toMatchObject([{ kind: 'clear' }])
   // As a worker it has no part in that.
   const worker = { ...removed, plan: asWorker, lists: [{ from: 'n1', generation: 9, members: rest }] }

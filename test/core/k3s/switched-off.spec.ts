@@ -27,7 +27,7 @@ const seenOn = (root: string, enabled: boolean, seen: K3sObservation): Promise<K
   }).observe()
 
 describe('a machine whose configuration wants no k3s', () => {
-  const message = 'k3s is switched off in the configuration (muster.k3s.enabled)'
+  const message = 'k3s is disabled in the configuration (muster.k3s.enabled)'
 
   it('starts nothing, and ends its own k3s but nobody else’s', async () => {
     const plan = planOf({ phase: 'granted' })

@@ -55,8 +55,11 @@ describe('a disk that woke up in another machine', () => {
     cluster.addHost()
     cluster.run(timers.deadAfterMs - 7_000)
     expect(cluster.view(1).chain.newest!.plan.header.generation).toBeGreaterThan(generation)
-    expect(cluster.view(1).own).toMatchObject({ phase: 'stopped', note: 'the identity is in doubt' })
-    expect(cluster.view(1).quarantine).toMatch(/another machine: 0 of the 2 voters needed said/)
+    expect(cluster.view(1).own).toMatchObject({
+      phase: 'stopped',
+      note: 'quarantined until its identity is confirmed',
+    })
+    expect(cluster.view(1).quarantine).toMatch(/another machine: 0 of the 2 required voters confirm/)
     const kinds = effects.map((effect) => (effect.kind === 'send' ? effect.message.kind : effect.kind))
     expect(kinds).not.toEqual(expect.arrayContaining(['accept']))
     expect(kinds).not.toContain('promise')
@@ -66,7 +69,7 @@ describe('a disk that woke up in another machine', () => {
     expect(effects).toContainEqual({
       kind: 'identity',
       verdict: 'keep',
-      reason: '2 of 3 voters hear nothing of the original',
+      reason: '2 of 3 voters confirm that the original machine is offline',
     })
     expect(cluster.run(60_000, () => ready(cluster, 1))).toBe(true)
     expect(safetyViolations(cluster)).toEqual([])
@@ -103,7 +106,11 @@ describe('a disk that woke up in another machine', () => {
     const effects = effectsOf(cluster, 1)
     const original = twin(cluster, 1, { incarnation: cluster.view(1).own.incarnation + 1 })
     cluster.inject(cluster.hosts[0]!.id, 1, { kind: 'gossip', records: [original], claims: [] })
-    expect(effects).toContainEqual({ kind: 'identity', verdict: 're-key', reason: 'the original is alive' })
+    expect(effects).toContainEqual({
+      kind: 'identity',
+      verdict: 're-key',
+      reason: 'the original machine is online',
+    })
     cluster.run(60_000)
     expect(effects.filter((effect) => effect.kind === 'identity')).toHaveLength(1)
   })

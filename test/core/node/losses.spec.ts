@@ -77,7 +77,7 @@ describe('an agent that goes down in an orderly way', () => {
     site.tell(1, { kind: 'stopping' })
     site.run(1_000)
     const { record } = site.view(0).membership.members.find((one) => one.record.nodeId === site.hosts[1]!.id)!
-    expect(record).toMatchObject({ phase: 'k3s-ready', note: 'the agent is going down' })
+    expect(record).toMatchObject({ phase: 'k3s-ready', note: 'the agent is shutting down' })
   })
 })
 

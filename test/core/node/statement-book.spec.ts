@@ -84,7 +84,9 @@ describe('an order for the founding', () => {
     const held = new StatementBook({ ...digests, verify: () => true })
     const without = said({ kind: 'without', networkId, serial: 1, without: [id(2)] })
     expect(held.add(without, { ...scope, clusterId: '' })).toBe('added')
-    expect(new StatementBook(digests).add(without, scope)).toEqual({ flaw: 'the cluster is founded' })
+    expect(new StatementBook(digests).add(without, scope)).toEqual({
+      flaw: 'the cluster is already bootstrapped',
+    })
   })
 })
 

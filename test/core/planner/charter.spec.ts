@@ -111,7 +111,7 @@ describe('refusals', () => {
     const site = new Site(3, {}, () => ({ localNetworks: ['10.42.0.0/24'] }))
     expect(site.charter()).toMatchObject({
       reason: 'AddressOverlap',
-      message: expect.stringMatching(/^The network of pods 10\.42\.0\.0\/16 overlaps 10\.42\.0\.0\/24, a/),
+      message: expect.stringMatching(/^The pod network 10\.42\.0\.0\/16 overlaps 10\.42\.0\.0\/24, a/),
     })
   })
 

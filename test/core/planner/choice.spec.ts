@@ -1,4 +1,4 @@
-// Proves which machine is chosen: if the spec wants fewer servers, one that no longer serves etcd goes; as a new
+// Proves which machine is chosen: if the spec asks for fewer servers, one that no longer serves etcd goes; as a new
 // server, one whose k3s is ready comes.
 import { expect, it } from 'vitest'
 import { nodes, Site } from './site.ts'

@@ -6,7 +6,7 @@ import type { ClusterPlan, PlanBody } from '../../../src/core/model/plan.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 import type { SignedStatement, Statement } from '../../../src/core/model/statement.ts'
 import { sortedEvidence } from '../../../src/core/planner/evidence.ts'
-import { causeSentence, causeText } from '../../../src/core/planner/sentences.ts'
+import { causeText } from '../../../src/core/planner/sentences.ts'
 import type { Case, Step } from './judge-steps.ts'
 import { steps } from './judge-steps.ts'
 import { crypto, node, operatorKey, signed } from './site.ts'
@@ -14,7 +14,7 @@ import type { Spoil } from './spoil.ts'
 import { aServer, aWorker, firstAssignment, restated, roleOf, spoilt, verdictOf, without } from './spoil.ts'
 
 /** What a plan says of a new server, before the numbers. */
-const joining = causeSentence({ code: 'one-more-server', have: 0, need: 0 }).split(':')[0]!
+const joining = causeText({ code: 'one-more-server', have: 0, need: 0 }).split(':')[0]!
 const theLatestServer = (plan: ClusterPlan): string =>
   plan.body.assignments.find((one) => causeText(one.reason).startsWith(joining))?.nodeId ?? ''
 /** Step, what is wrong, how to make it so, and the rule that must catch it. */

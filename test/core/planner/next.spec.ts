@@ -492,8 +492,8 @@ it('explains a node in words that name its role, its vote and its grant', () => 
   site.settle()
   const initialiser = site.chain().grant?.team[0] as string
   const text = explain(site.certified().plan, initialiser).join('\n')
-  expect(text).toContain('control-plane')
-  expect(text).toContain('initialiser')
+  expect(text).toContain('is a server')
+  expect(text).toContain('first server')
   expect(text).toContain('voters')
-  expect(explain(site.certified().plan, node(77)).join()).toContain('no place')
+  expect(explain(site.certified().plan, node(77)).join()).toContain('is not in plan')
 })

@@ -25,13 +25,13 @@ const guest = (hostname: string, print: string, fault: PendingNode['fault'] = 'n
 })
 
 it.each([
-  ['has the token alone', { ...closed, admission: 'open', isTurnedAway: true }, 'is not let in'],
-  ['waits for its founding', { ...closed, isLetIn: false }, 'is not let in'],
-  ['is one too many', { ...closed, fault: 'voucher-full' }, 'is one more than its voucher lets in'],
+  ['has the token alone', { ...closed, admission: 'open', isTurnedAway: true }, 'is not admitted'],
+  ['waits for its founding', { ...closed, isLetIn: false }, 'is not admitted'],
+  ['is one too many', { ...closed, fault: 'voucher-full' }, 'has a voucher that is used up'],
 ] as const)('a machine that %s names the order that lets it in, and nothing else', (_, door, fault) => {
   const input = inputOf(running(), { door, plan: undefined, clusterObstacle: undefined })
   const status = statusOf(input)
-  const message = `This machine ${fault}. Its fingerprint is ${fingerprint}: the operator lets it in with \`muster admit ${fingerprint} --key FILE\`, on a machine of the cluster or on this one.`
+  const message = `This machine ${fault}. Its fingerprint is ${fingerprint}. To admit it, run \`muster admit ${fingerprint} --key FILE\` here or on any cluster node.`
   expect(status.waiting).toMatchObject([{ for: 'admission', message }])
   expect(why(status, input.now)).toEqual([`${message} (for 0ms)`])
 })
@@ -57,12 +57,12 @@ it('an admitted machine whose file has only the token disagrees with nobody', ()
 it('a member says who waits outside, what to compare, and what to do about strangers', () => {
   const one = inputOf(running(), { door: { ...closed, guests: [guest('edge7', '1-2')] } })
   expect(why(statusOf(one), one.now)).toEqual([
-    'Admission: edge7 is not let in. If its console shows 1-2, `muster admit 1-2 --key FILE` lets it in. If you do not know the machine, somebody has your token: `muster token rotate` ends that.',
+    'Admission: edge7 is not admitted. If its console shows fingerprint 1-2, admit it with `muster admit 1-2 --key FILE`. If you do not recognise the machine, your token has leaked: run `muster token rotate`.',
   ])
   const guests = [guest('edge7', '1-2'), { ...guest('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
   const two = inputOf(running(), { door: { ...closed, guests }, clock: 200_000 })
   expect(why(statusOf(two), two.now)[0]).toMatch(
-    /^Admission: 2 machines wait to be let in: edge7 \(1-2\), \w+ \(3-4\)\. If the console of one/,
+    /^Admission: 2 nodes are pending admission: edge7 \(1-2\), \w+ \(3-4\)\. Compare each fingerprint/,
   )
   expect(why(statusOf(two), two.now)[0]).toMatch(/valid until 1970-01-02 .* clock shows 1970-01-03 /)
 })

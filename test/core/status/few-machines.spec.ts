@@ -14,7 +14,7 @@ describe('without a number', () => {
   it.each([1, 2])('%i machine(s) are told that a cluster needs three, and what to write', (machines) => {
     const lines = why(statusOf(inputOf(new Site(machines), auto)), 0).join('\n')
     expect(lines).toContain(
-      `Without \`expect\` a cluster needs at least 3 machines. If there are no more, write \`expect: ${machines}\`${machines === 1 ? '' : ' on all of them'}.`,
+      `Without \`expect\` a cluster needs at least 3 nodes. If there are no more, set \`expect: ${machines}\`${machines === 1 ? '' : ' on all of them'}.`,
     )
   })
 
@@ -25,13 +25,13 @@ describe('without a number', () => {
 
 it('more machines than needed are enough', () => {
   expect(wait(5, { bootstrap: { mode: 'expect', expect: 3 } })).toMatch(
-    /^Enough machines are here \(5, 3 needed\): waiting for .* to propose the charter\.$/,
+    /^Enough nodes found \(5, 3 needed\): waiting for .* to propose the initial plan\.$/,
   )
 })
 
 it.each([
-  [1, '1 machine is here. Voting is held back'],
-  [3, '3 machines are here. Voting is held back'],
+  [1, '1 node found. Bootstrap is held back'],
+  [3, '3 nodes found. Bootstrap is held back'],
 ])('%i', (machines, beginning) => {
   const bootstrap = { mode: 'expect', expect: machines } as const
   expect(wait(machines, { bootstrap, settleAt: 1e15 })).toContain(beginning)
@@ -44,12 +44,12 @@ it('one other machine is also called so', () => {
     facts: { ...second!.record.facts, hostname: first!.record.facts.hostname },
   })
   expect(condition(inputOf(site, { view }), 'HostnameUnique')?.message).toMatch(
-    /^1 other machine is also called host-/,
+    /^1 other node is also called host-/,
   )
 })
 
 it('a restarted voter counts who has confirmed its disk', () => {
   expect(wait(3, { voteCheck: { have: 0, need: 1 } })).toBe(
-    'This machine was restarted: it votes once 1 other voter has confirmed that its disk is not an old copy (0 so far).',
+    'This node has restarted. It votes again once 1 other voter has confirmed that its disk was not restored from an old copy (0 so far).',
   )
 })

@@ -8,7 +8,7 @@ it('tells what k3s said before it ended, and what to do where that is known', ()
     why(statusOf(inputOf(running(), { k3s: { ...k3s, ready: false, ...change } })), 0).join('\n')
   const detail = 'kubelet exited: no cgroups (26 starts so far)'
   expect(linesOf({ unit: 'starting', crashLooping: true, detail })).toContain(
-    `is restarted each time: ${detail}.`,
+    `keeps exiting before it is ready: ${detail}.`,
   )
   const trouble = { reason: 'NameTaken', message: 'The name is taken', hint: 'Delete the Node.' }
   expect(linesOf({ trouble })).toContain('K3sReady: The name is taken. Delete the Node.')
@@ -22,8 +22,8 @@ it('names files that mislead a k3s, also where it is ready and only its next sta
     statusOf(inputOf(running(), { k3s: { ...k3s, conflicts, ...change } })).conditions.find(
       ({ type }) => type === 'K3sReady',
     )?.message
-  expect(readyIn({})).toContain(`is ready, but would not start again with ${conflicts.server}`)
-  expect(readyIn({ ready: false })).toBe(`k3s cannot work with ${conflicts.server}.`)
+  expect(readyIn({})).toContain(`is ready, but would fail to restart with ${conflicts.server}`)
+  expect(readyIn({ ready: false })).toBe(`k3s cannot run with ${conflicts.server}.`)
   // It was not started with them, and may get another role.
   expect(readyIn({ ready: false, unit: 'absent' })).not.toContain('disable-etcd')
 })

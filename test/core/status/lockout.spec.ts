@@ -23,7 +23,7 @@ it('the members miss no banned node, and only ask for another server', () => {
   expect(condition(input, 'PeersTrusted')?.status).toBe('true')
   expect(condition(input, 'PeersFound')?.message).toBe('Connected to 1 of 1 known peer.')
   expect(statusOf(input).members).toEqual({ known: 2, alive: 2 })
-  expect(tell(input)).toMatch(/^EtcdRedundant: .* Add a machine that can be a server[^\n]*$/)
+  expect(tell(input)).toMatch(/^EtcdRedundant: .* Add a node that can be a server[^\n]*$/)
 })
 
 it('the two servers that etcd is left with raise an alarm', () => {
@@ -33,12 +33,12 @@ it('the two servers that etcd is left with raise an alarm', () => {
     plan.plan.body.assignments.find(({ nodeId }) => nodeId === node(3))!,
     { role: 'worker' },
   )
-  expect(tell({ ...input, plan })).toMatch(/^EtcdRedundant: etcd has two servers.* Add a machine/)
+  expect(tell({ ...input, plan })).toMatch(/^EtcdRedundant: etcd has two servers.* Add a node/)
 })
 
 it('a majority that was banned is not looked for on the network', () => {
   const told = tell(afterBan(node(2), node(3)))
-  expect(told).toMatch(/banned, and never come back.*"When machines are lost"/)
+  expect(told).toMatch(/banned and cannot return.*docs\/recovery\.md/)
   expect(told).not.toMatch(/cable|token/)
 })
 
@@ -62,15 +62,15 @@ it('a removed node that is not admitted again misses no voters: they only send i
   for (const index of [1, 2, 3]) site.set(node(index), { liveness: 'dead' })
   const input = inputOf(site, { self: node(9) })
   expect(tell({ ...input, door: { ...input.door, fault: 'used-before' } })).toMatch(
-    /^This machine was in the cluster before[^\n]*$/,
+    /^This machine was removed from the cluster[^\n]*$/,
   )
 })
 
-it('a machine from an old ISO says that its token has ended, and nothing of `expect`', () => {
+it('a machine from an old ISO says that its token is no longer valid, and nothing of `expect`', () => {
   const bootstrap = { mode: 'expect', expect: 5 } as const
   const told = tell(
     inputOf(new Site(1), { bootstrap, connected: [], refused: [refusal(node(7), 'TokenRotated')] }),
   )
-  expect(told).toMatch(/^AccessGranted: This machine's token has ended.*`muster token show`/)
+  expect(told).toMatch(/^AccessGranted: This machine's token is no longer valid.*`muster token show`/)
   expect(told).not.toMatch(/expect|cable|muster admit/)
 })

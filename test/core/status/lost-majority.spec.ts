@@ -17,9 +17,9 @@ it('no worker takes over, and nobody is removed, while most voters are lost: als
   const reset = inputOf(site, { self, k3s: { ...k3s, members: [own] } })
   expect(condition(reset, 'EtcdQuorum')?.status).toBe('true')
   expect(condition(reset, 'EtcdRedundant')?.status).toBe('false')
-  expect(tell(reset)).not.toContain('takes over')
+  expect(tell(reset)).not.toContain('promoted')
   expect(tell(reset)).not.toContain('muster remove')
-  expect(tell(reset)).toContain('A majority that is permanently lost is not replaced')
+  expect(tell(reset)).toContain('permanently lost, muster does not replace it')
 })
 
 /** What is told an hour later. */
@@ -36,7 +36,7 @@ it('after a cut, neither side is told to remove or reset machines that live, and
     const told = tell(inputOf(site, many === 4 ? { connected: [] } : {}))
     expect(told).not.toMatch(/muster (remove|reset)/)
     expect(told.split('\n')[0]).toMatch(
-      many === 4 ? /look here first: the cable/ : /network to (it|them) may be cut/,
+      many === 4 ? /check it first: cable/ : /check (the )?cables, switches and firewalls/,
     )
   }
 })
@@ -44,14 +44,14 @@ it('after a cut, neither side is told to remove or reset machines that live, and
 it('the last of three servers is pointed to recovery, also when the removal of the others is requested', () => {
   const site = running(3)
   for (const id of [node(2), node(3)]) site.set(id, { liveness: 'dead' })
-  expect(tell(inputOf(site, { connected: [] }))).toContain('"When machines are lost" in docs/operating.md')
+  expect(tell(inputOf(site, { connected: [] }))).toContain('docs/recovery.md')
 
   const larger = running(4)
   const [self = '', ...lost] = larger.servers()
   for (const id of lost) larger.set(id, { liveness: 'dead' })
   const told = tell(inputOf(larger, { self, ordered: lost }))
-  expect(told).toContain('"When machines are lost"')
-  expect(told).not.toMatch(/removal/)
+  expect(told).toContain('docs/recovery.md')
+  expect(told).not.toMatch(/removal/i)
 })
 
 it('a machine that was installed again is taken for the same one, unless many have its name', () => {
@@ -68,7 +68,7 @@ it('a machine that was installed again is taken for the same one, unless many ha
   }
   const view = named(site.view(), again)
   expect(tell(inputOf(site, { view }))).toMatch(
-    /Was host-\S+ installed again, as host-\S+\? Then `muster remove host-\S+ --key FILE` frees its old place/,
+    /If host-\S+ was reinstalled as host-\S+, remove the old node with `muster remove host-\S+ --key FILE`/,
   )
   expect(tell(inputOf(site, { view: named(view, third || node(1)) }))).not.toContain('muster remove')
 })
@@ -84,14 +84,16 @@ it('a removal is recommended until it is ordered', () => {
   expect(long(inputOf(site))).toMatch(/`muster remove host-\S+ --key FILE`/)
   const ordered = tell(inputOf(site, { ordered: [first] }))
   expect(ordered).not.toContain('muster remove')
-  expect(ordered).toContain('Their removal is requested')
+  expect(ordered).toContain('Removal is requested')
   site.set(second, { liveness: 'dead' })
-  expect(long(inputOf(site, { ordered: [first] }))).toMatch(/If host-\S+ is gone for good, `muster remove/)
+  expect(long(inputOf(site, { ordered: [first] }))).toMatch(
+    /If host-\S+ is permanently gone, remove it with `muster remove/,
+  )
 })
 
 it('a removed server says that it joins again, and not that its k3s is stopped', () => {
   const site = running(3)
-  const note = 'etcd removed this member: joining again a minute later'
+  const note = 'etcd removed this member: rejoining in a minute'
   const view = edited(site.view(), node(1), { phase: 'k3s-joining', note })
   const stopped = { ...k3s, unit: 'stopped', ready: false, apiAnswers: false, tombstone: true } as const
   expect(tell(inputOf(site, { view, k3s: stopped }))).toContain(`as control-plane: ${note}.`)

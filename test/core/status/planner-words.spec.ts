@@ -34,7 +34,7 @@ describe('the next plan is awaited', () => {
         site.kill(node(3))
         return site
       },
-      /^host-aad is silent, and no healthy machine can take its place\.$/,
+      /^host-aad is unreachable, and no healthy node can replace it\.$/,
     ],
     [
       'a server has halted',
@@ -43,7 +43,7 @@ describe('the next plan is awaited', () => {
         site.set(node(3), { phase: 'stopped' })
         return site
       },
-      /^host-aad has halted: /,
+      /^k3s has halted on host-aad: /,
     ],
     [
       'no address is left',
@@ -73,7 +73,7 @@ describe('the next plan is awaited', () => {
     const next = site.next()
     const planning = next.kind === 'nothing' ? next.waits : []
     expect(statusOf(inputOf(site, { planning })).waiting).toMatchObject([
-      { for: 'next plan', message: expect.stringMatching(/10\.9\.9\.9.*Remove it by hand/) },
+      { for: 'next plan', message: expect.stringMatching(/10\.9\.9\.9.*Remove it manually/) },
     ])
   })
 
@@ -90,7 +90,7 @@ describe('the next plan is awaited', () => {
     expect(planned(site).waiting).toMatchObject([
       {
         for: 'next plan',
-        message: expect.stringMatching(/2 servers are an even number: waiting for one more/),
+        message: expect.stringMatching(/servers \(2\) is even: waiting for another/),
       },
     ])
   })
@@ -103,11 +103,11 @@ describe('a majority that is missing', () => {
     for (const id of voters) site.set(id, { liveness: 'dead' })
     const lines = why(statusOf(inputOf(site)), 0)
     expect(lines[0]).toMatch(
-      /^MembersHeard: Nothing is heard of host-\S+, host-\S+\. The network to them may be cut/,
+      /^MembersHeard: host-\S+, host-\S+ are unreachable\. Check that they are powered on/,
     )
-    expect(lines[1]).toMatch(/^VotersQuorum: This node hears only 1 of 3 voters/)
+    expect(lines[1]).toMatch(/^VotersQuorum: Only 1 of 3 voters/)
     // The same advice is given once.
-    expect(lines.filter((line) => line.includes('may be cut'))).toHaveLength(1)
+    expect(lines.filter((line) => line.includes('are powered on'))).toHaveLength(1)
   })
 })
 
@@ -123,13 +123,13 @@ describe('a server that is missing', () => {
     expect(condition(inputOf(site), 'EtcdRedundant')).toMatchObject({
       status: 'false',
       message: expect.stringMatching(
-        /^Without host-\S+, etcd cannot tolerate another loss: 2 of 3 servers are left\.$/,
+        /^etcd loses quorum if one more server fails: 2 of 3 servers are healthy; down: host-\S+\.$/,
       ),
-      hint: 'A worker takes over by itself, from a silent server after 5 minutes.',
+      hint: 'A worker is promoted automatically once a server has been unreachable for 5 minutes.',
     })
     expect(why(statusOf(inputOf(site, { self: outsider as NodeId })), 0)).toEqual([
-      expect.stringMatching(/^MembersHeard: Nothing is heard of host-\S+\. The network to it may be cut/),
-      expect.stringMatching(/^EtcdRedundant: Without .* `muster why` on host-\S+ says/),
+      expect.stringMatching(/^MembersHeard: host-\S+ is unreachable\. Check that it is powered on/),
+      expect.stringMatching(/^EtcdRedundant: etcd loses quorum .* `muster why` on host-\S+ to see/),
     ])
   })
 
@@ -139,7 +139,7 @@ describe('a server that is missing', () => {
     site.set(server, { phase: 'k3s-starting' })
     expect(condition(inputOf(site), 'EtcdRedundant')).toMatchObject({
       status: 'false',
-      hint: expect.stringMatching(/^`muster why` on host-\S+ says why its k3s is not ready\.$/),
+      hint: expect.stringMatching(/^Run `muster why` on host-\S+ to see why its k3s is not ready\.$/),
     })
     expect(condition(inputOf(site, { self: server }), 'EtcdRedundant')).toMatchObject({ hint: '' })
     site.set(server, { phase: 'k3s-outdated' })

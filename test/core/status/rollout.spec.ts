@@ -71,7 +71,7 @@ it('names the machine that restarts, and the next one', () => {
   expect(state).toBe('going')
   const next = site.name(machines.find(({ progress }) => progress === 'ready')!.nodeId)
   expect(message).toBe(
-    `${next} is next to restart for image 0.3.0. It waits until ${site.name(first)} has restarted.`,
+    `Rolling out image 0.3.0. Next to reboot: ${next}. Waiting until ${site.name(first)} has rebooted.`,
   )
   expect(machines.find(({ nodeId }) => nodeId === first)?.progress).toBe('restarting')
   const own = ownRollout(inputOf(site))
@@ -80,7 +80,7 @@ it('names the machine that restarts, and the next one', () => {
   expect(site.news).toMatchObject({
     state: 'done',
     reason: 'Done',
-    message: 'All machines have image 0.3.0.',
+    message: 'All nodes run image 0.3.0.',
   })
 })
 
@@ -90,13 +90,13 @@ describe('what a roll-out waits for', () => {
       'the window',
       { pace: { ...settings.pace, window: { from: 1_320, until: 240 } } },
       (site) => (site.clock = 12 * 3_600),
-      'It waits for 22:00 UTC.',
+      'Waiting for the reboot window at 22:00 UTC.',
     ],
     [
       'the check',
       { pace: { ...settings.pace, check: 'false' } },
       () => undefined,
-      'It waits for the check on $0.',
+      'Waiting for the pre-reboot check on $0.',
     ],
     [
       'a check that fails',
@@ -107,7 +107,7 @@ describe('what a roll-out waits for', () => {
         const rollout = writeShown({ serial: 1, state: 'ready', detail: '' })
         site.set(site.servers()[0]!, { specKeys: { rollout, check } })
       },
-      'It waits for the check on $0, which fails: no answer.',
+      'Waiting for the pre-reboot check on $0, which fails: no answer.',
     ],
     [
       'a server that is not well',
@@ -116,7 +116,7 @@ describe('what a roll-out waits for', () => {
         site.show(site.servers()[0]!, 'getting')
         site.set(site.servers()[0]!, { phase: 'k3s-starting' })
       },
-      'It waits until $0 is ready: etcd could not miss another server.',
+      "Waiting until $0 is ready: rebooting another server would put etcd's quorum at risk.",
     ],
     [
       'the image itself',
@@ -124,7 +124,7 @@ describe('what a roll-out waits for', () => {
       (site) => {
         for (const id of nodes(5)) site.show(id, 'getting', '40 %')
       },
-      'It waits until $1, $2, $0 have received it.',
+      'Waiting until $1, $2, $0 have downloaded it.',
     ],
   ])('is %s', (_, change, edit, expected) => {
     const site = new Rolling(change)
@@ -134,7 +134,7 @@ describe('what a roll-out waits for', () => {
       site.name(site.servers()[Number(index)]!),
     )
     const { message } = rolloutNews({ ...inputOf(site), clock: site.clock })
-    expect(message.replace(/^\S+ is next to restart for image 0.3.0. /, '')).toBe(named)
+    expect(message.replace(/^Rolling out image 0\.3\.0\. Next to reboot: \S+\. /, '')).toBe(named)
   })
 })
 
@@ -149,16 +149,16 @@ describe('a failure', () => {
     expect(condition(input, 'RolledOut')).toMatchObject({
       status: 'false',
       reason: 'Halted',
-      message: `The roll-out of image 0.3.0 is halted, since it failed on ${failed}: k3s did not become ready.`,
-      hint: expect.stringContaining(`\`muster upgrade resume --without ${failed} --key FILE\``),
+      message: `The rollout of image 0.3.0 is halted. It failed on ${failed}: k3s did not become ready.`,
+      hint: expect.stringContaining(`\`muster rollout resume --without ${failed} --key FILE\``),
     })
   })
 
   it('is what the node waits for', () => {
     const status = statusOf(input)
     expect(status.waiting).toMatchObject([{ for: 'roll-out', have: 0, need: 5 }])
-    const lines = why(status, input.now).filter((line) => line.includes('roll-out'))
-    expect(lines).toEqual([expect.stringContaining('`muster upgrade abort --key FILE` ends it.')])
+    const lines = why(status, input.now).filter((line) => line.includes('rollout'))
+    expect(lines).toEqual([expect.stringContaining('cancel with `muster rollout abort --key FILE`.')])
   })
 })
 
@@ -176,14 +176,14 @@ it('names machines that are off, that cannot have it, and that somebody else upg
   site.set(two, { liveness: 'dead', since: site.now })
   expect(site.news).toMatchObject({
     state: 'done',
-    message: `The other machines have image 0.3.0. ${site.name(two)} is off: it follows after the next start. ${site.name(one)} is not from an image.`,
+    message: `The other nodes run image 0.3.0. ${site.name(two)} is offline and will be updated when back online. ${site.name(one)} is skipped: not installed from a muster image.`,
   })
   site.set(two, { liveness: 'alive', since: site.now })
   site.show(two, 'unable', 'no room.')
   expect(site.news).toMatchObject({
     state: 'done',
     reason: 'SomeCannot',
-    message: expect.stringContaining(`${site.name(two)} cannot have it: no room.`),
+    message: expect.stringContaining(`${site.name(two)} failed: no room.`),
   })
   site.show(site.servers()[0]!, 'unable', 'no room')
   site.show(two, 'ready')
@@ -202,6 +202,6 @@ it('does not say of a machine that gave its turn back that it lacks the image', 
   expect(site.news).toMatchObject({
     state: 'going',
     reason: 'TurnUnused',
-    message: `${name} is next to restart for image 0.3.0. It waits a while, since ${name} could not use the last turn.`,
+    message: `Rolling out image 0.3.0. Next to reboot: ${name}. Waiting to retry: ${name} could not reboot at the last attempt.`,
   })
 })

@@ -22,7 +22,7 @@ it('names those from whom nothing comes through the overlay although they are co
   expect(readiness([peer(2, true), peer(3, false)])).toMatchObject({
     status: 'false',
     reason: 'Silent',
-    message: 'Nothing arrives over the overlay from host-aac, although connected.',
+    message: 'No overlay traffic arrives from host-aac, although the peer connection is up.',
     hint: expect.stringContaining('UDP'),
   })
   expect(readiness([peer(2, true), peer(3, false)], [node(3)])).toMatchObject({ status: 'true' })

@@ -47,14 +47,14 @@ describe('waits', () => {
     expect(wait).toMatchObject({ for: 'machines', have: 2, need: 5, retryAt: site.now + 900 })
     expect(wait?.missing).toEqual([expect.stringContaining('host-'), '2 unknown'])
     expect(wait?.message).toMatch(
-      /^Waiting for machines \(expect: 5\): 2 of 5 are here; silent now: host-.*; 2 not found yet\.$/,
+      /^Waiting for nodes \(expect: 5\): 2 of 5 found; unreachable: host-.*; 2 not discovered yet\.$/,
     )
   })
 
   it('tell a machine that was found from one that was never heard of', () => {
     const input = inputOf(new Site(3), { bootstrap: { mode: 'expect', expect: 5 }, identitiesSeen: 4 })
     expect(statusOf(input).waiting[0]?.message).toMatch(
-      /3 of 5 are here; 1 found, but not connected.*; 1 not found yet/,
+      /3 of 5 found; 1 discovered but not connected.*; 1 not discovered yet/,
     )
   })
 
@@ -64,7 +64,7 @@ describe('waits', () => {
     const view = edited(own, node(3), { specHash: '22'.repeat(32) })
     const founding = { for: 'machines', have: 2, need: 3, missing: [], message: '' }
     const [wait] = statusOf(inputOf(site, { view, founding })).waiting
-    expect(wait?.message).toMatch(/2 of 3 are here; here, but with other settings: host-/)
+    expect(wait?.message).toMatch(/2 of 3 found; different settings: host-/)
     expect(wait?.missing).toEqual([expect.stringContaining('host-')])
   })
 
@@ -94,7 +94,7 @@ describe('waits', () => {
     ]
     const [wait] = statusOf(inputOf(new Site(3), { following })).waiting
     expect(wait).toMatchObject({ for: 'voters', have: 1, need: 2 })
-    expect(wait?.message).toMatch(/Cluster eeeeeeee .*generation 7.*not heard: host-/)
+    expect(wait?.message).toMatch(/cluster eeeeeeee .*generation 7.*no answer from host-/)
   })
 
   it('say that a cluster was heard of, and that nobody who knows it is here', () => {
@@ -154,14 +154,22 @@ describe('waits', () => {
     site.certify(granted.plan)
     const team = site.chain().grant?.team ?? []
     const [initialiser = '', ...others] = team
-    const own = edited(site.view(), initialiser, { phase: 'k3s-joining', note: 'etcd has 1 of 3 voters' })
+    const own = edited(site.view(), initialiser, {
+      phase: 'k3s-joining',
+      note: 'etcd has 1 of 3 voting members',
+    })
     const { waiting } = statusOf(inputOf(site, { view: own, self: initialiser }))
     expect(waiting).toMatchObject([{ for: 'first servers', have: 1, need: team.length }])
     expect(waiting[0]?.missing).toHaveLength(others.length)
-    expect(waiting[0]?.message).toContain('etcd has 1 of 3 voters')
+    expect(waiting[0]?.message).toContain('etcd has 1 of 3 voting members')
     const all = others.reduce((view, id) => edited(view, id, { phase: 'k3s-joining' }), own)
     expect(statusOf(inputOf(site, { view: all, self: initialiser })).waiting).toMatchObject([
-      { for: 'first servers', have: team.length, missing: [], message: expect.stringMatching(/certified/) },
+      {
+        for: 'first servers',
+        have: team.length,
+        missing: [],
+        message: expect.stringMatching(/voters to confirm/),
+      },
     ])
   })
 
@@ -171,19 +179,19 @@ describe('waits', () => {
     site.set(node(3), { liveness: 'dead' })
     const status = statusOf(inputOf(site))
     expect(status.waiting).toMatchObject([{ for: 'voters', have: 1, need: 2 }])
-    expect(why(status, 0)[0]).toMatch(/^VotersQuorum: .*It hears none of the others, so look here first/)
+    expect(why(status, 0)[0]).toMatch(/^VotersQuorum: .*cannot reach any other, so check it first/)
   })
 
   it('name the journal where k3s takes long: a refusal by a server is told nowhere else', () => {
     const status = statusOf(inputOf(running(), { k3s: { ...k3s, ready: false, unit: 'starting' } }))
     const after = (ms: number): string => why(status, (status.waiting[0]?.since ?? 0) + ms).join('\n')
     expect(after(60_000)).not.toContain('journalctl')
-    expect(after(600_000)).toContain('`journalctl -u k3s` says what it waits for')
+    expect(after(600_000)).toContain('See `journalctl -u k3s`')
   })
 
   it('name the restart that new flags wait for', () => {
     const site = running()
-    const note = 'ready with the flags of an older spec: restarts after h1'
+    const note = 'ready with outdated flags: restarts after h1'
     const view = edited(site.view(), node(1), { phase: 'k3s-outdated', note })
     expect(statusOf(inputOf(site, { view })).waiting).toMatchObject([
       { for: 'restart', message: `k3s is ${note}.` },
@@ -220,7 +228,7 @@ describe('conditions', () => {
 
   it.each<[string, string, string, Partial<StatusInput>, RegExp]>([
     ['PeersFound', 'false', 'NoLink', { linkUp: false, connected: [] }, /link/],
-    ['PeersFound', 'false', 'Disconnected', { connected: [] }, /None of 2 known peers/],
+    ['PeersFound', 'false', 'Disconnected', { connected: [] }, /None of the 2 known peers/],
     ['PeersFound', 'true', 'Connected', {}, /^Connected to 2 of 2 known peers\.$/],
     [
       'PeersFound',
@@ -234,7 +242,7 @@ describe('conditions', () => {
       'false',
       'ForeignNetwork',
       { refused: [{ peer: undefined, address: '/ip4/10.0.0.9', code: 'ForeignNetwork', detail: '' }] },
-      /^Refused: 10\.0\.0\.9 has another network token\.$/,
+      /^Refused: 10\.0\.0\.9 has a different network token\.$/,
     ],
     [
       'PeersTrusted',
@@ -264,7 +272,13 @@ describe('conditions', () => {
       { clusterObstacle: { reason: 'AddressOverlap', message: 'overlaps 10.144.7.0/24', hint: 'change' } },
       /10\.144\.7/,
     ],
-    ['Chartered', 'false', 'TooManyIdentities', { identitiesSeen: 6 }, /6 identities.*does not vote/],
+    [
+      'Chartered',
+      'false',
+      'TooManyIdentities',
+      { identitiesSeen: 6 },
+      /6 node identities.*refuses to bootstrap/,
+    ],
     [
       'NoFork',
       'false',

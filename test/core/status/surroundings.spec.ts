@@ -15,12 +15,12 @@ function onNetwork(network: string): StatusInput {
 }
 
 it.each([
-  ['10.42.0.23/24', 'network of pods'],
-  ['10.43.7.1/24', 'network of services'],
+  ['10.42.0.23/24', 'pod network'],
+  ['10.43.7.1/24', 'service network'],
   ['10.144.0.9/24', 'overlay prefix'],
 ])('a LAN that moves to %s overlaps the %s', (network, what) => {
   expect(tell(onNetwork(network))).toMatch(
-    new RegExp(`^AddressFree: The ${what} \\S+ overlaps ${network}.* Give`),
+    new RegExp(`^AddressFree: The ${what} \\S+ overlaps ${network}.* Renumber`),
   )
 })
 

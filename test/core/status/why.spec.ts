@@ -65,7 +65,7 @@ describe('why', () => {
     expect(condition(inputOf(site, crashing), 'K3sReady')?.reason).toBe('CrashLooping')
     const linesOf = (self: string): string =>
       why(statusOf(inputOf(site, { ...crashing, self })), 0).join('\n')
-    expect(linesOf(node(1))).toContain('K3sReady: k3s exits again and again')
+    expect(linesOf(node(1))).toContain('K3sReady: k3s is crash-looping')
     expect(linesOf(node(1))).toContain('`journalctl -u k3s`')
     expect(linesOf(worker ?? '')).toContain('`journalctl -u k3s-agent`')
   })
@@ -102,7 +102,7 @@ describe('why', () => {
     buildStatus({ ...input, now: 1_000 }, log)
     const lines = why(buildStatus({ ...input, now: 61_000, discoveryAt: 62_000 }, log), 61_000)
     expect(lines[0]).toMatch(
-      /^Waiting for machines .*2 not found yet\. \(for 60s, next try in 1s\) Are they switched on/,
+      /^Waiting for nodes .*2 not discovered yet\. \(for 60s, retry in 1s\) Check that they are powered on/,
     )
     expect(lines[1]).toMatch(/^PeersFound: /)
     expect(lines.join(' ')).not.toMatch(/OverlayReady|tun/)

@@ -303,7 +303,7 @@ describe('the key schedule', () => {
     expect(fingerprint(plain, primitives)).toMatchInlineSnapshot(`"4038-3b80-2ceb"`)
   })
 
-  it('keeps what a network was founded with, however often it gets a new secret', () => {
+  it('keeps its ID, IPv6 prefix and overlay key, however often it gets a new secret', () => {
     const founded = keysOf(plain, primitives)
     const second = rotated(plain, new Uint8Array(32).fill(2), primitives)
     const third = rotated(second, new Uint8Array(32).fill(3), primitives)
