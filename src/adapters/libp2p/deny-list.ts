@@ -2,6 +2,12 @@ import type { NodeId } from '../../core/model/ids.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import type { RefusalCode } from '../../core/ports.ts'
 
+/**
+ * How long after a connection that did not become a link only muster itself may dial that peer. libp2p redials the DHT's
+ * neighbours the moment they disconnect, and a refused connection counts as a success there, so it would never stop.
+ */
+const coolDownMs = 5_000
+
 interface Bar {
   readonly code: RefusalCode
   readonly detail: string
@@ -13,6 +19,7 @@ interface Bar {
 export class DenyList {
   readonly #bars = new Map<NodeId, Bar>()
   readonly #told = new Map<string, number>()
+  readonly #failedAtMs = new Map<NodeId, number>()
   readonly #minMs: number
   readonly #maxMs: number
   readonly #reportMs: number
@@ -31,6 +38,16 @@ export class DenyList {
     this.#forget(this.#bars)
     this.#bars.set(peer, { code, detail, untilMs: nowMs + lastsMs, lastsMs })
     return lastsMs
+  }
+
+  /** Records that a connection with this peer did not become a link. */
+  noteFailure(peer: NodeId, nowMs: number): void {
+    this.#forget(this.#failedAtMs)
+    this.#failedAtMs.set(peer, nowMs)
+  }
+
+  failedRecently(peer: NodeId, nowMs: number): boolean {
+    return nowMs < (this.#failedAtMs.get(peer) ?? Number.NEGATIVE_INFINITY) + coolDownMs
   }
 
   /** Why and for how long a peer is barred, or undefined. */

@@ -26,6 +26,8 @@ export interface HostHooks {
   readonly announced: (address: Multiaddr) => boolean
   /** False for addresses inside the overlay, and for this host itself. */
   readonly usable: (address: Multiaddr) => boolean
+  /** False for a peer that libp2p must not dial now. */
+  readonly mayDial: (peer: string) => boolean
 }
 
 /** The libp2p host and what it listens on. */
@@ -90,6 +92,7 @@ export async function startHost(
     // Pings every connection every 10 s, each on a new stream: 64 kbit/s with a hundred peers.
     connectionMonitor: { enabled: false },
     connectionGater: {
+      denyDialPeer: (peer) => !hooks.mayDial(peer.toString()),
       denyDialMultiaddr: (address) => !hooks.usable(address),
       denyInboundConnection: (connection) => !hooks.usable(connection.remoteAddr),
     },

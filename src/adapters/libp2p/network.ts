@@ -82,6 +82,8 @@ class Libp2pNetwork implements Network {
   /** Remembered peers, and static ones whose address names them: they are tried for ever. */
   readonly #named: ReadonlySet<NodeId>
   readonly #own: OwnLinks
+  /** Peers that the `Reconnector` is dialling. It has a backoff of its own. */
+  readonly #dialling = new Set<string>()
   #host: Host | undefined
   #discovery: Discovery | undefined
   /** Stored, because the core sets it only once, possibly before `#discovery` exists. */
@@ -124,6 +126,7 @@ class Libp2pNetwork implements Network {
       linkCount: () => this.#book.connectedCount,
       refused: (peer, address, code, detail) => this.#onRefused(peer, address, code, detail),
       failed: (peer, detail) => {
+        this.#refusals.noteFailure(peer, performance.now())
         const record = this.#book.get(peer)
         if (record !== undefined) record.lastError = detail
       },
@@ -147,6 +150,8 @@ class Libp2pNetwork implements Network {
         ),
         announced: (address) => this.#own.isOwn(address),
         usable: (address) => this.#own.isUsable(address),
+        mayDial: (peer) =>
+          this.#dialling.has(peer) || !this.#refusals.failedRecently(peer, performance.now()),
       },
       this.#logger,
     ))
@@ -330,6 +335,7 @@ class Libp2pNetwork implements Network {
     if (stranger && this.#strangerDials >= this.#limits.strangerDialsMax) return false
     if (stranger) this.#strangerDials++
     const { dialTimeoutMs } = this.#limits
+    this.#dialling.add(key)
     try {
       if (record === undefined) await this.#dialAnonymous(key, AbortSignal.timeout(dialTimeoutMs))
       else if (this.#host !== undefined) await dialPeer(this.#host.libp2p, record, dialTimeoutMs)
@@ -341,6 +347,7 @@ class Libp2pNetwork implements Network {
       }
       this.#logger.debug({ to: key, error: describe(error) }, 'a dial failed')
     } finally {
+      this.#dialling.delete(key)
       if (stranger) this.#strangerDials--
     }
     return true
@@ -463,6 +470,7 @@ class Libp2pNetwork implements Network {
 
   #onRefused(peer: NodeId | undefined, address: string, code: RefusalCode, detail: string): void {
     if (this.#stopping) return
+    if (peer !== undefined) this.#refusals.noteFailure(peer, performance.now())
     const record = peer === undefined ? undefined : this.#book.get(peer)
     if (record !== undefined) record.lastError = `${code}: ${detail}`
     const who = peer ?? multiaddrHost(address) ?? address

@@ -1,5 +1,6 @@
 // Proves that strangers, other versions and misbehaving members are refused with the right reason, with real hosts.
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
@@ -178,6 +179,27 @@ describe.skipIf(!canNetns).concurrent('turning away (skipped without root and ne
       expect(await a.event('peer-down')).toMatchObject({ reason: expect.stringContaining('Replay') })
       expect(await b.event('peer-refused')).toMatchObject({ code: 'Replay', peer: a.id })
       expect(a.seen('peer-up')).toHaveLength(1)
+    }))
+
+  it('backs off from a refused peer although the DHT wants to stay connected to it', () =>
+    withPair(async (lab) => {
+      const discovery = only('dht')
+      const a = await startHost(lab.host(0), 0, { discovery, staticPeers: ['/ip4/10.9.0.9/tcp/4710'] })
+      const b = await startHost(lab.host(1), 1, { discovery, staticPeers: [victim] })
+      await a.event('peer-up')
+      // Every five seconds the DHT marks its neighbours as peers that libp2p must reconnect to.
+      await delay(7_000)
+      const connections = (): number => {
+        const counters = execFileSync('ip', ['netns', 'exec', lab.host(1).name, 'cat', '/proc/net/snmp'])
+        const [, dialled, accepted] = /^Tcp:(?: -?\d+){4} (\d+) (\d+)/m.exec(String(counters))!
+        return Number(dialled) + Number(accepted)
+      }
+      const before = connections()
+      a.tell({ do: 'door', door: { banned: [b.id], members: [] } })
+      await b.event('peer-refused')
+      await delay(6_000)
+      expect(connections() - before).toBeGreaterThan(0)
+      expect(connections() - before).toBeLessThan(12)
     }))
 
   it('says which port is taken', () =>
