@@ -44,7 +44,7 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
         !world.network.linksOf(index).includes(victim.index) &&
         overlay?.peers.some((peer) => peer.id === id) !== true,
     )
-  if (!waitUntil(time, cutOffWithinMs, isCutOff))
+  if (!waitUntil(time, world.network.lossLeftMs + cutOffWithinMs, isCutOff))
     return broken(`a banned node still has a link or a route ${cutOffWithinMs / 1_000} s later`)
   if (lacksSpare) return serverIsReinstalled(site, time, victim, id)
   const isOut = (): boolean => {

@@ -299,6 +299,9 @@ export class Gatekeeper {
     const settings = accessSettingsOf(accessOf(plan.body))
     if (sameData({ ...settings, ...step(settings) }, settings)) {
       this.#steps.shift()
+      // `operator remove` ends by admitting the members again, with the key that is left.
+      if (settings.admission !== 'open' && !settings.operators.includes(this.firstKey.id))
+        for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, desk)
       this.#stepTakenAt = Number.NEGATIVE_INFINITY
       return
     }
@@ -376,7 +379,8 @@ export class Gatekeeper {
     if (isClosed && this.#wasHasty && desk !== undefined && newest !== undefined)
       for (const { nodeId } of newest.body.assignments) this.#letIn(nodeId, desk)
     // The order may be given on the machine itself or on another one.
-    if (isClosed) this.#letIn(id, machine.index % 2 === 0 ? machine : (desk ?? machine))
+    if (isClosed)
+      this.#letIn(id, machine.index % 2 === 0 && planOf(machine) === undefined ? machine : (desk ?? machine))
   }
 
   /** Before there is a cluster, a voucher is enough, unless a node reports that it is used up or expired. */

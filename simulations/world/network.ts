@@ -220,6 +220,11 @@ export class SimulatedNetwork {
     this.#deafUntil = this.#timeline.now + forMs
   }
 
+  /** How much longer most signed statements are lost. */
+  get lossLeftMs(): number {
+    return Math.max(0, this.#deafUntil - this.#timeline.now)
+  }
+
   /** Sends a message to an identity. `raw`: it may be invalid, so the receiver's codec judges it. */
   send(from: number, id: NodeId, message: Message, raw = false): void {
     const to = this.#linkTo(from, id)

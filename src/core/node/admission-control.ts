@@ -10,6 +10,7 @@ import type { MemberRecord, MembershipView, SignedRecord } from '../model/member
 import type { Message } from '../model/message.ts'
 import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
+import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
@@ -88,6 +89,12 @@ export class AdmissionControl {
     this.#context = context
     this.#sources = sources
     this.#blocked = new BlockedAddresses(context)
+  }
+
+  /** Whether this node has a place in its plan. One that got a plan while admission was open may have none. */
+  get #isAssigned(): boolean {
+    const plan = this.#plan
+    return plan !== undefined && assignmentOf(plan.body, this.#context.init.self) !== undefined
   }
 
   get #plan(): ClusterPlan | undefined {
@@ -249,7 +256,7 @@ export class AdmissionControl {
 
   /** Takes note if a message says that the operator has not let this machine in. */
   turnedAway(message: Message): void {
-    if (message.kind !== 'refuse' || this.#plan !== undefined) return
+    if (message.kind !== 'refuse' || this.#isAssigned) return
     const faults = Object.keys(refusalReasons) as PassFault[]
     this.#refusal = faults.find((fault) => refusalReasons[fault] === message.reason) ?? this.#refusal
   }
@@ -375,7 +382,7 @@ export class AdmissionControl {
     const { init, moment } = this.#context
     const { self, crypto } = init
     const refused = this.isClosed ? withoutPlace(this.#plan, members, init, moment.clock) : []
-    const refusal = this.#plan === undefined ? this.#refusal : undefined
+    const refusal = this.#isAssigned ? undefined : this.#refusal
     // A node that has left stays connected until its agent is stopped, and does not ask to join.
     const asking = [...this.#guests].filter(([, { record }]) => record?.left !== true)
     const guests = asking.map(([nodeId, { record, since }]): WaitingGuest => {

@@ -147,7 +147,7 @@ export class Statements {
     // If this node is behind, the request comes again: it is repeated until a plan applies it.
     if (this.#isStale(statement)) return false
     if (this.#returned.isOld(statement) || isShown(statement, this.#recordOf)) return false
-    const outcome = this.#book.add(signed, this.#scope())
+    const outcome = this.#book.add(signed, this.#scopeOf(statement))
     if (outcome === 'forged') {
       this.#context.outbox.cutOff(from, 'a forged statement')
     }
@@ -207,7 +207,7 @@ export class Statements {
     const refusal = refuseRequest(signed.statement, plan, view, isForced)
     if (refusal !== undefined) return { accepted: false, ...refusal }
     if (this.#isStale(signed.statement)) return staleRequest
-    const outcome = this.#book.add(signed, this.#scope())
+    const outcome = this.#book.add(signed, this.#scopeOf(signed.statement))
     if (outcome === 'forged' || typeof outcome === 'object') {
       const flaw = outcome === 'forged' ? 'a forged signature' : outcome.flaw
       const message = `the request is not valid here: ${flaw}`
@@ -353,6 +353,12 @@ export class Statements {
     this.#repeatedAt = now
     const audience = this.#audience()
     this.repeatTo(plan === undefined ? connected : connected.filter((id) => audience.includes(id)))
+    // Every node acts on a ban before a plan names it, and there may be no majority for a plan.
+    const others = plan === undefined ? [] : connected.filter((id) => !audience.includes(id))
+    for (const signed of this.#book.all().filter(({ statement }) => statement.kind === 'ban'))
+      for (const peer of others)
+        if (this.#connected.has(peer) && this.#mayRead(peer, signed.statement))
+          this.#context.outbox.send(peer, { kind: 'statement', signed })
   }
 
   #testifyUnder(plan: ClusterPlan, membership: MembershipView, connected: readonly NodeId[]): void {
@@ -494,6 +500,20 @@ export class Statements {
     const header = this.#history.plan?.header
     const all = sortedIds([...(header?.voters ?? []), ...(header?.grant?.team ?? [])])
     return all.filter((id) => id !== this.#context.init.self)
+  }
+
+  /**
+   * A node without an assignment gets no newer plans until it is admitted, so its plan may lack the current operator key.
+   * It therefore also accepts its own join ticket from the key in its token. The members check the ticket themselves.
+   */
+  #scopeOf(statement: Statement): StatementScope {
+    const scope = this.#scope()
+    const { self, operatorKey } = this.#context.init
+    const body = this.#history.plan?.body
+    const isOwnTicket = statement.kind === 'admit' && statement.subject === self
+    if (!isOwnTicket || body === undefined || assignmentOf(body, self) !== undefined) return scope
+    const isUnknown = operatorKey !== 'none' && operatorKey !== body.operatorKey
+    return isUnknown ? { ...scope, operators: [...scope.operators, operatorKey] } : scope
   }
 
   #scope(): StatementScope {

@@ -81,7 +81,7 @@ export function planTrusted({ refusedPlan }: StatusInput): readonly ConditionDra
 
 /** Whether this machine has the token, and is not let in. */
 export function isOutside({ door, plan }: StatusInput): boolean {
-  return door.fault !== undefined || (plan === undefined && (!door.isLetIn || door.isTurnedAway))
+  return door.fault !== undefined || door.isTurnedAway || (plan === undefined && !door.isLetIn)
 }
 
 /** The wait of a machine that nobody has let in. */

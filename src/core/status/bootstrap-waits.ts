@@ -42,7 +42,12 @@ function confirmations(input: StatusInput): readonly WaitingDraft[] {
   const name = namesOf(input)
   return input.following.map(({ clusterId, generation, have, need, missing }) => {
     const silent = missing.map(name)
-    const message = `Found existing cluster ${clusterId.slice(0, 8)} (generation ${generation}). This node joins once ${need} of its voters confirm it; no answer from ${listed(silent)}.`
+    const unproven = input.door.guests.filter(({ nodeId }) => missing.includes(nodeId))
+    const cause =
+      unproven.length === 0
+        ? `no answer from ${listed(silent)}.`
+        : `${listed(unproven.map(({ hostname, nodeId }) => hostname || name(nodeId)))} answered, but without a join ticket from the operator key in this node's token. If that is your cluster, run \`muster admit HOSTNAME --key FILE\` with that key on each of those nodes.`
+    const message = `Found existing cluster ${clusterId.slice(0, 8)} (generation ${generation}). This node joins once ${need} of its voters confirm it; ${cause}`
     return waitFor('voters', message, { have: have.length, need, missing: silent })
   })
 }

@@ -328,3 +328,62 @@ describe('who may join', () => {
     expect(cluster.hosts.map(({ secrets }) => secrets)).toEqual([[second], [second], undefined])
   })
 })
+
+describe('a request that no plan can carry yet', () => {
+  it('reaches a worker although the first message to it is lost', () => {
+    const cluster = site(4, () => ({}), 4)
+    expect(cluster.run(120_000, () => isActiveOn(cluster, 0, 1, 2, 3))).toBe(true)
+    cluster.run(30_000)
+    const { voters } = planOf(cluster)!.header
+    const [asked, banned, off] = cluster.hosts.filter(({ id }) => voters.includes(id))
+    const worker = cluster.hosts.find(({ id }) => !voters.includes(id))!
+    cluster.kill(off!.index)
+    const handle = worker.node!.handle.bind(worker.node)
+    const lostUntil = cluster.now + 100
+    worker.node!.handle = (input, now) => {
+      if (input.kind !== 'message' || now > lostUntil) handle(input, now)
+    }
+    order(cluster, asked!.index, { kind: 'ban', subjects: [banned!.id] }, { isForced: true })
+    cluster.run(100)
+    expect(worker.banned).toEqual([])
+    cluster.run(4_000)
+    expect(worker.banned).toEqual([banned!.id])
+  })
+})
+
+describe('a machine that has a plan and no place in it when admission closes', () => {
+  it('says that it waits to be admitted, and takes a ticket from a key that replaced the one in its plan', () => {
+    const secondKey = 'e1'.repeat(32)
+    let fileKey = operatorKey
+    const cluster = three((index) => (index === 3 ? { operatorKey: fileKey } : {}), 4)
+    // It went off before any plan took it in.
+    const { chain, disk } = cluster.hosts[0]!
+    cluster.hosts[3]!.chain = [...chain]
+    cluster.hosts[3]!.disk.set('plan', disk.get('plan'))
+
+    const change = (settings: object, signer: string): void => {
+      const current = accessSettingsOf(accessIn(cluster))
+      const request = {
+        ...current,
+        ...settings,
+        serial: accessIn(cluster).serial + 1,
+        bases: [digestIn(cluster)],
+      }
+      expect(order(cluster, 0, { kind: 'access', ...request }, {}, signer)).toMatchObject({
+        reason: 'HandedToVoters',
+      })
+      cluster.run(10_000)
+    }
+    change({ admission: 'approve', operators: [secondKey, operatorKey] }, operatorKey)
+    change({ operators: [secondKey] }, secondKey)
+    fileKey = secondKey
+    cluster.start(3)
+    cluster.run(20_000)
+    expect(members(cluster)).toEqual([0, 1, 2])
+    expect(cluster.view(3).door.isTurnedAway).toBe(true)
+
+    order(cluster, 0, { kind: 'admit', subject: virtualId(3), serial: 2_000 }, {}, secondKey)
+    expect(cluster.run(60_000, () => members(cluster, 3).includes(3))).toBe(true)
+    expect(cluster.view(3).door.isTurnedAway).toBe(false)
+  })
+})

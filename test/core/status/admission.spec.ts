@@ -66,3 +66,15 @@ it('a member says who waits outside, what to compare, and what to do about stran
   )
   expect(why(statusOf(two), two.now)[0]).toMatch(/valid until 1970-01-02 .* clock shows 1970-01-03 /)
 })
+
+it('a node that got a plan before admission closed says that it is not admitted', () => {
+  const input = inputOf(running(), { door: { ...closed, admission: 'open', isTurnedAway: true } })
+  expect(statusOf(input).waiting).toMatchObject([{ for: 'admission' }])
+})
+
+it('a new node says that the voters answer without a join ticket from its key', () => {
+  const following = [{ clusterId: 'c'.repeat(32), generation: 9, have: [], need: 1, missing: [node(7)] }]
+  const door = { ...closed, guests: [guest('edge-7', fingerprint)] }
+  const [wait] = statusOf(inputOf(running(), { door, following, plan: undefined })).waiting
+  expect(wait?.message).toContain('edge-7 answered, but without a join ticket')
+})
