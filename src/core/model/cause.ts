@@ -25,6 +25,14 @@ export type Cause =
  */
 export type WrittenCause = Cause | string
 
+/**
+ * A `WrittenCause` as the library's types show it: a sentence in plans of level 1, a `Cause` from level 2 on. Check
+ * `typeof` before you use it. muster 0.1.0 declared it as `string`, later versions as the union, and only `any` lets
+ * programs for both compile. Inside the core, write it from a `Cause` and read it as a `WrittenCause`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type PlanReason = any
+
 const decisive: Readonly<Partial<Record<Cause['code'], string>>> = {
   'removed-by-order': 'removed by the operator',
   'could-not-join': 'could not join the control plane',

@@ -1,5 +1,5 @@
 import type { Access, JoinTicket } from './access.ts'
-import type { WrittenCause } from './cause.ts'
+import type { PlanReason } from './cause.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec } from './spec.ts'
@@ -41,7 +41,7 @@ export interface NodeAssignment {
   /** Overlay IPv6 (ULA) address without prefix length. */
   readonly address6: string
   /** Why this role; shown by `plan explain`. */
-  readonly reason: WrittenCause
+  readonly reason: PlanReason
 }
 
 /** A node that left or was removed. Its name and address are free once this is certified. */
@@ -49,7 +49,7 @@ export interface Retired {
   readonly nodeId: NodeId
   readonly name: string
   readonly address4: string
-  readonly reason: WrittenCause
+  readonly reason: PlanReason
   /** Where admission is not open, it comes in again only with a pass of a higher serial. From level 2 on. */
   readonly after?: number
 }

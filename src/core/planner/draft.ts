@@ -119,9 +119,9 @@ export function withTeam(
   return assignments.map((assignment) => {
     if (team.includes(assignment.nodeId)) {
       const code = assignment.nodeId === team[0] ? 'initialiser' : 'team'
-      return { ...assignment, role: 'control-plane', reason: { code } }
+      return { ...assignment, role: 'control-plane', reason: { code } satisfies Cause }
     }
     if (assignment.role === 'worker') return assignment
-    return { ...assignment, role: 'worker', reason: { code: 'not-in-team' } }
+    return { ...assignment, role: 'worker', reason: { code: 'not-in-team' } satisfies Cause }
   })
 }

@@ -1,3 +1,4 @@
+import type { Cause } from '../model/cause.ts'
 import { allocate4 } from '../addresses/allocate.ts'
 import { address6 } from '../addresses/prefix.ts'
 import type { Crypto } from '../model/crypto.ts'
@@ -62,7 +63,7 @@ export function enrol(
       name,
       address4,
       address6: address6(roster.prefix6, addressDigest(nodeId, crypto)),
-      reason: { code: former === undefined ? 'joined' : 'returned' },
+      reason: { code: former === undefined ? 'joined' : 'returned' } satisfies Cause,
     })
   }
   const served = new Set(added.map((assignment) => assignment.nodeId))

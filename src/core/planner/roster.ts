@@ -1,3 +1,4 @@
+import type { Cause } from '../model/cause.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
@@ -64,7 +65,9 @@ function retire(desk: PlanningContext, draft: Draft): Draft {
     result = {
       ...result,
       assignments: result.assignments.filter((one) => one.nodeId !== nodeId),
-      retired: [...result.retired, { nodeId, name, address4, reason: { code: cause } }].slice(-retiredMax),
+      retired: [...result.retired, { nodeId, name, address4, reason: { code: cause } satisfies Cause }].slice(
+        -retiredMax,
+      ),
       evidence,
       done: [...result.done, { code: 'node-retired', name, address4, cause }],
     }
