@@ -1,3 +1,4 @@
+import type { ReasonOf } from '../model/condition-catalogue.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
 import type {
@@ -132,7 +133,7 @@ function barredFrom(
   context: AcceptorContext,
 ): RefuseMessage | undefined {
   const { electorate, self } = context
-  const no = (reason: string, message: string): RefuseMessage =>
+  const no = (reason: ReasonOf<'Chartered'>, message: string): RefuseMessage =>
     refusal(register, ballot, { ok: false, reason, message })
 
   if (ballot.proposer !== from) return no('NotTheProposer', 'the ballot names another proposer')

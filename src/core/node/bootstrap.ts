@@ -1,3 +1,4 @@
+import type { ReasonOf } from '../model/condition-catalogue.ts'
 import type { Verdict } from '../consensus/acceptor.ts'
 import { autoMinimum, charterTerms, mayVoteUnder, sameSetting } from '../consensus/terms.ts'
 import type { NodeId } from '../model/ids.ts'
@@ -149,7 +150,7 @@ export function admitBootstrap(
   proposer: NodeId,
 ): Verdict {
   const { setting, self, durable, planHeard, holdMs } = situation
-  const no = (reason: string, message: string, view?: readonly NodeId[]): Verdict =>
+  const no = (reason: ReasonOf<'Chartered'>, message: string, view?: readonly NodeId[]): Verdict =>
     view === undefined ? { ok: false, reason, message } : { ok: false, reason, message, view }
 
   if (!durable) return no('NotInstalled', 'a machine booted from install media does not vote')
@@ -185,7 +186,9 @@ export function admitBootstrap(
 }
 
 /** A node that has seen 2q identities refuses: it is safe only while 2q > M. `auto` has a limit of its own. */
-function tooMany(situation: BootstrapSituation): { reason: string; message: string } | undefined {
+function tooMany(
+  situation: BootstrapSituation,
+): { reason: ReasonOf<'Chartered'>; message: string } | undefined {
   const { setting } = situation
   if (setting.mode === 'auto') {
     const known = countedIdentities(situation).length

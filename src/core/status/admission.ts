@@ -4,7 +4,7 @@ import { shortId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
 import type { PassFault } from '../planner/notes.ts'
 import { clockHint, expirySentence } from '../planner/voucher-expiry.ts'
-import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
+import { type ConditionDraft, draft, relayed, waitFor, type WaitingDraft } from './condition-log.ts'
 import { lockoutOf } from './lockout.ts'
 import { counted, listed } from './phrases.ts'
 import type { StatusInput } from './types.ts'
@@ -67,9 +67,8 @@ export function planTrusted({ refusedPlan }: StatusInput): readonly ConditionDra
   if (refusedPlan === undefined) return []
   const { clusterId, generation, from, reason, message } = refusedPlan
   return [
-    draft(
+    relayed(
       'PlanTrusted',
-      'false',
       reason,
       `This node rejected plan generation ${generation} of cluster ${clusterId.slice(0, 8)}, received from ${shortId(from)}: ${message}.`,
       reason === 'OpenCluster'

@@ -1,3 +1,4 @@
+import type { ConditionType, ReasonOf } from '../model/condition-catalogue.ts'
 import type { Condition, Waiting } from '../model/condition.ts'
 import type { Instant } from '../model/ids.ts'
 
@@ -7,14 +8,22 @@ export type ConditionDraft = Omit<Condition, 'since'>
 export type WaitingDraft = Omit<Waiting, 'since'>
 
 /** Makes a condition; it has no hint if there is nothing to do. */
-export function draft(
-  type: string,
+export function draft<Type extends ConditionType>(
+  type: Type,
   status: ConditionDraft['status'],
-  reason: string,
+  reason: ReasonOf<Type>,
   message: string,
   hint = '',
 ): ConditionDraft {
   return { type, status, reason, message, hint }
+}
+
+/**
+ * Makes a false condition whose reason was made elsewhere: by another part of the core, an adapter or a peer. The core's
+ * parts check their reasons against the catalogue where they make them.
+ */
+export function relayed(type: ConditionType, reason: string, message: string, hint: string): ConditionDraft {
+  return { type, status: 'false', reason, message, hint }
 }
 
 /** Makes a wait for one thing, unless `more` says how many, who is missing, or when the next try is. */

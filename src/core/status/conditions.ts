@@ -16,7 +16,7 @@ import {
   hostnameUnique,
   specAgreed,
 } from './agreement.ts'
-import { type ConditionDraft, draft } from './condition-log.ts'
+import { type ConditionDraft, draft, relayed } from './condition-log.ts'
 import { etcdQuorum, etcdRedundant } from './etcd.ts'
 import { isAboutSelf, lockoutOf } from './lockout.ts'
 import { rolledOut } from './rollout.ts'
@@ -47,6 +47,8 @@ const ofMembers: ReadonlySet<string> = new Set([
   'EtcdRedundant',
 ])
 
+const notAMember = draft('MembersHeard', 'unknown', 'NotAMember', 'This node is not a member of the cluster.')
+
 /** All conditions of a node, in the order in which they matter on its way to a ready k3s. */
 export function conditionsOf(input: StatusInput): readonly ConditionDraft[] {
   const conditions = judgeAll(input)
@@ -56,7 +58,7 @@ export function conditionsOf(input: StatusInput): readonly ConditionDraft[] {
   if (!hasLeft && !isOutside(input)) return conditions
   return conditions.map((one) =>
     ofMembers.has(one.type) || (hasLeft && one.type === 'PeersFound')
-      ? draft(one.type, 'unknown', 'NotAMember', 'This node is not a member of the cluster.')
+      ? { ...notAMember, type: one.type }
       : one,
   )
 }
@@ -178,7 +180,8 @@ function refusedPeers({ refused, view, door, connected }: StatusInput): StatusIn
 
 function peersTrusted(input: StatusInput): ConditionDraft {
   const refused = refusedPeers(input)
-  if (refused.length === 0) return draft('PeersTrusted', 'true', 'NoneRefused', 'No peer was refused.')
+  const [first] = refused
+  if (first === undefined) return draft('PeersTrusted', 'true', 'NoneRefused', 'No peer was refused.')
   const name = namesOf(input)
   const known = membersById(input.view)
   const lines = refused.map(({ peer, address, code, detail }) => {
@@ -197,13 +200,7 @@ function peersTrusted(input: StatusInput): ConditionDraft {
       : codes.has('NotAdmitted')
         ? 'If a machine has an old token, give it the one that `muster token show` prints on a cluster node.'
         : 'Check these machines: they violate the protocol or are not admitted.'
-  return draft(
-    'PeersTrusted',
-    'false',
-    refused[0]?.code ?? 'Refused',
-    `Refused: ${listed([...new Set(lines)], 3)}.`,
-    hint,
-  )
+  return draft('PeersTrusted', 'false', first.code, `Refused: ${listed([...new Set(lines)], 3)}.`, hint)
 }
 
 function chartered(input: StatusInput): ConditionDraft {
@@ -223,13 +220,12 @@ function chartered(input: StatusInput): ConditionDraft {
   if (crowd !== undefined) return crowd
   if (input.clusterObstacle !== undefined) {
     const { reason, message, hint } = input.clusterObstacle
-    return draft('Chartered', 'false', reason, sentence(message), hint)
+    return relayed('Chartered', reason, sentence(message), hint)
   }
   const [refusal] = consensus.refusals
   if (refusal !== undefined) {
-    return draft(
+    return relayed(
       'Chartered',
-      'false',
       refusal.reason,
       `${namesOf(input)(refusal.voter)} refuses to vote: ${refusal.message}.`,
       refusal.reason === 'TooManyIdentities'
@@ -393,7 +389,7 @@ function k3sReady(input: StatusInput): ConditionDraft {
   const halt = k3sHalt(input)
   // Comes before `ready`: the k3s that runs here may be ready, but not belong to this cluster.
   if (halt !== undefined)
-    return draft('K3sReady', 'false', halt.reason, `k3s has halted: ${halt.message}.`, halt.hint)
+    return relayed('K3sReady', halt.reason, `k3s has halted: ${halt.message}.`, halt.hint)
   // Before its start, the role is not known here, and k3s halts if it matters.
   const hasStarted = k3s.unit !== 'absent' && k3s.unit !== 'stopped'
   const conflict = hasStarted ? k3s.conflicts?.[k3s.runsAgent ? 'agent' : 'server'] : undefined
@@ -411,7 +407,7 @@ function k3sReady(input: StatusInput): ConditionDraft {
   }
   if (k3s.trouble !== undefined) {
     const { reason, message, hint } = k3s.trouble
-    return draft('K3sReady', 'false', reason, `${message}.`, hint)
+    return relayed('K3sReady', reason, `${message}.`, hint)
   }
   const journal = `\`journalctl -u ${role === 'worker' ? 'k3s-agent' : 'k3s'}\``
   if (k3s.crashLooping) {

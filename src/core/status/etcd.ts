@@ -87,7 +87,12 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const { plan, self, view } = input
   const quorum = etcdQuorum(input)
   if (plan === undefined || quorum.status !== 'true')
-    return draft('EtcdRedundant', 'unknown', quorum.reason, 'Not checked while etcd has no quorum.')
+    return draft(
+      'EtcdRedundant',
+      'unknown',
+      quorum.status === 'false' ? 'NoQuorum' : 'NotActive',
+      'Not checked while etcd has no quorum.',
+    )
   const { header, body } = plan.plan
   const members = membersById(view)
   const servers = votingServers(input, plan.plan)

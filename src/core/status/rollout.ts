@@ -1,3 +1,4 @@
+import type { ReasonOf } from '../model/condition-catalogue.ts'
 import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { changeOf } from '../model/plan.ts'
@@ -18,7 +19,7 @@ export interface RolloutNews {
   /** `done`: every machine that can have the release now has it. */
   readonly state: 'none' | 'going' | 'waiting' | 'paused' | 'halted' | 'done'
   /** CamelCase word for programs. */
-  readonly reason: string
+  readonly reason: ReasonOf<'RolledOut'>
   /** Who is next, and what it waits for. */
   readonly message: string
   /** What to do; empty: nothing. */
@@ -154,7 +155,7 @@ function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | und
 }
 
 interface Until {
-  readonly reason: string
+  readonly reason: ReasonOf<'RolledOut'>
   /** What follows `waits `. */
   readonly text: string
   /** It goes on by itself, as it should. */

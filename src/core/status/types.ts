@@ -1,3 +1,4 @@
+import type { ReasonOf } from '../model/condition-catalogue.ts'
 import type { Condition, Waiting } from '../model/condition.ts'
 import type { Admission } from '../model/access.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
@@ -17,7 +18,7 @@ export interface RefusedPeer {
   readonly peer: NodeId | undefined
   readonly address: string
   /** CamelCase word for programs, for example `ForeignNetwork` or `Clone`. */
-  readonly code: string
+  readonly code: ReasonOf<'PeersTrusted'>
   readonly detail: string
 }
 
@@ -75,7 +76,7 @@ export interface StatusInput {
   readonly refused: readonly RefusedPeer[]
   /** Undefined: trusted. Otherwise why this identity is in quarantine. */
   readonly quarantine:
-    | { readonly reason: string; readonly message: string; readonly hint: string }
+    | { readonly reason: ReasonOf<'IdentityTrusted'>; readonly message: string; readonly hint: string }
     | undefined
   readonly plan: CertifiedPlan | undefined
   /** Machines that the operator ordered out of the cluster. */

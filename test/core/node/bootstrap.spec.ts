@@ -87,7 +87,7 @@ describe('a voter at the birth', () => {
 
 it.each([
   [three, 'ten minutes'],
-  [auto, 'restarted'],
+  [auto, 'its agent restarts'],
 ])('a machine that heard of a cluster offers none, and says until when: %j', (setting, until) => {
   expect(offerBootstrap(situation(ids.slice(0, 3), { setting, planHeard: true }))).toMatchObject({
     kind: 'waiting',

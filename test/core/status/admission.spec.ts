@@ -38,7 +38,7 @@ it.each([
 
 it('a member says what a machine with an old token needs', () => {
   const detail = 'the token is an old one: this network has a new secret'
-  const refused = [{ peer: node(2), address: '', code: 'NotAdmitted', detail }]
+  const refused = [{ peer: node(2), address: '', code: 'NotAdmitted', detail }] as const
   expect(condition(inputOf(running(), { refused }), 'PeersTrusted')?.status).toBe('true')
   expect(condition(inputOf(running(), { refused, connected: [] }), 'PeersTrusted')).toMatchObject({
     message: expect.stringContaining(detail),

@@ -1,13 +1,14 @@
 // Proves that a ban and a rotated token are named for what they are, on both sides, and that nothing sends the reader to
 // cables, to `expect`, or to give a banned machine the token.
 import { expect, it } from 'vitest'
+import type { RefusalCode } from '../../../src/core/model/peer.ts'
 import type { StatusInput } from '../../../src/core/status/types.ts'
 import { why } from '../../../src/core/status/why.ts'
 import { Site, node } from '../planner/site.ts'
 import { condition, inputOf, running, statusOf } from './support.ts'
 
 const tell = (input: StatusInput): string => why(statusOf(input), 0).join('\n')
-const refusal = (peer: string, code: string) => ({ peer, address: '', code, detail: '' })
+const refusal = (peer: string, code: RefusalCode) => ({ peer, address: '', code, detail: '' })
 
 /** What node 1 sees when it has banned these of three servers. */
 function afterBan(...banned: readonly string[]): StatusInput {

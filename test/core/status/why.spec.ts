@@ -80,7 +80,7 @@ describe('why', () => {
 
   it('puts the gravest first and says each thing once', () => {
     const clusterObstacle = { reason: 'AddressOverlap', message: 'overlaps.', hint: 'Change it.' }
-    const quarantine = { reason: 'HardwareDiffers', message: 'another board.', hint: 'Wait.' }
+    const quarantine = { reason: 'HardwareDiffers', message: 'another board.', hint: 'Wait.' } as const
     const lines = why(statusOf(inputOf(new Site(3), { clusterObstacle, quarantine })), 0)
     expect(lines.slice(0, 2)).toEqual([
       'IdentityTrusted: another board. Wait.',

@@ -1,0 +1,39 @@
+import { type ConditionCase, conditionCatalogue } from '../../src/core/model/condition-catalogue.ts'
+
+interface Entry {
+  readonly meaning: string
+  readonly cases: readonly ConditionCase[]
+}
+
+/** docs/conditions.md, from the catalogue in src/core/model/condition-catalogue.ts. */
+export function conditionsPage(): string {
+  const entries = Object.entries<Entry>(conditionCatalogue)
+  return [
+    '# Conditions',
+    '',
+    '<!-- Generated from src/core/model/condition-catalogue.ts by `npm run docs`. -->',
+    '',
+    'Each node reports conditions, as Kubernetes objects do. `muster get conditions` lists them, and `muster why` explains',
+    'those that are false, most important first. `true` is healthy; `unknown` means in progress or not applicable.',
+    '',
+    'A condition describes what one node sees, so nodes on two sides of a network fault disagree. In scripts, match on type,',
+    'status and reason: messages and hints may change. To start from a symptom, see [Troubleshooting](troubleshooting.md).',
+    '',
+    entries.map(([type]) => `[${type}](#${type.toLowerCase()})`).join(' · '),
+    '',
+    ...entries.flatMap(([type, { meaning, cases }]) => [
+      `## ${type}`,
+      '',
+      meaning,
+      '',
+      '| status | reason | cause | what to do |',
+      '|---|---|---|---|',
+      ...cases.map(row),
+      '',
+    ]),
+  ].join('\n')
+}
+
+function row({ status, reasons, cause, action = '' }: ConditionCase): string {
+  return `| ${status} | ${reasons.map((reason) => `\`${reason}\``).join(', ')} | ${cause} | ${action} |`
+}

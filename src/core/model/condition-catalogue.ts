@@ -1,0 +1,1051 @@
+// Every condition that a node can report, with all its reasons. docs/conditions.md is generated from this file, and
+// `draft` accepts only the types and reasons that are listed here. Texts are Markdown.
+
+/** One row of a condition's table: reasons that share a cause and a remedy. */
+export interface ConditionCase {
+  readonly status: 'true' | 'false' | 'unknown'
+  readonly reasons: readonly string[]
+  readonly cause: string
+  /** Left out: there is nothing to do. */
+  readonly action?: string
+}
+
+export type ConditionType = keyof typeof conditionCatalogue
+
+/** The reasons that a condition of this type can have. */
+export type ReasonOf<Type extends ConditionType> =
+  (typeof conditionCatalogue)[Type]['cases'][number]['reasons'][number]
+
+/** In the order of `muster get conditions`. */
+export const conditionCatalogue = {
+  IdentityTrusted: {
+    meaning: "Whether this machine is the only one that uses this node's key, and its disk is up to date.",
+    cases: [
+      { status: 'true', reasons: ['Trusted'], cause: 'No other machine is known to use the key.' },
+      {
+        status: 'false',
+        reasons: ['HardwareDiffers'],
+        cause:
+          'The disk was moved to another machine or cloned. The node is quarantined: it does not vote or start k3s.',
+        action:
+          'Wait: the quarantine ends if the original machine stays offline, and a clone gets a new key if the original is online. If you know that the original is gone, run `muster identity keep --key FILE`.',
+      },
+      {
+        status: 'false',
+        reasons: ['RolledBackDisk'],
+        cause:
+          'The disk was restored from a snapshot or backup. Other voters remember votes that it lacks, so the node no longer votes.',
+        action: 'Run `muster reset --level factory`. The machine leaves the cluster and joins as a new node.',
+      },
+    ],
+  },
+  AccessGranted: {
+    meaning: 'Whether the cluster accepts connections from this node. Shown only when it does not.',
+    cases: [
+      {
+        status: 'false',
+        reasons: ['Banned'],
+        cause: 'The operator ran `muster ban` for this node. A ban is permanent.',
+        action: 'To reuse the machine, run `muster reset --level factory --force`. It joins as a new node.',
+      },
+      {
+        status: 'false',
+        reasons: ['TokenRotated'],
+        cause: 'The token was rotated, and this machine has only the old one.',
+        action:
+          'Put the output of `muster token show` on a cluster node into the configuration, and reboot. Rebuild install media that have the old token.',
+      },
+    ],
+  },
+  Departed: {
+    meaning: 'Whether this node has left the cluster. Shown only after `muster leave`.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Retired'],
+        cause: 'The node has left. Its name and address are released.',
+        action: 'Stop the agent, or run `muster leave --cancel` to rejoin.',
+      },
+      {
+        status: 'false',
+        reasons: ['Leaving'],
+        cause: 'The node is still in the plan. A server stays until another node has replaced it.',
+        action: 'Keep the agent running. If nothing happens, run `muster why` on a server.',
+      },
+      {
+        status: 'false',
+        reasons: ['Ending'],
+        cause: 'The node is out of the plan. It is stopping k3s and deleting its cluster credentials.',
+        action: 'Keep the agent running.',
+      },
+    ],
+  },
+  PeersFound: {
+    meaning: 'Whether this node is connected to at least one peer.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Connected'],
+        cause: 'At least one peer is connected. In a large cluster, a node does not connect to every other.',
+      },
+      { status: 'true', reasons: ['Single'], cause: 'This is a single-node cluster.' },
+      {
+        status: 'false',
+        reasons: ['NoLink'],
+        cause: 'No network interface is up.',
+        action: 'Check the cable, the switch port and the IP address.',
+      },
+      {
+        status: 'false',
+        reasons: ['Alone'],
+        cause: 'No other node with this token has been discovered.',
+        action:
+          "Check that all nodes have the same token and that the firewall allows muster's port. Without multicast, list a node under `muster.peers`.",
+      },
+      {
+        status: 'false',
+        reasons: ['Disconnected'],
+        cause: 'Peers are known, but none is reachable.',
+        action:
+          "Check this machine's cable, switch port, IP address and firewall, then whether the others are powered on.",
+      },
+      {
+        status: 'false',
+        reasons: ['Refused'],
+        cause: 'The cluster refuses this node.',
+        action: 'See [AccessGranted](#accessgranted).',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  MembersHeard: {
+    meaning: 'Whether all nodes of the cluster are reachable from this one.',
+    cases: [
+      { status: 'true', reasons: ['AllHeard'], cause: 'Every node is reachable.' },
+      {
+        status: 'false',
+        reasons: ['Silent'],
+        cause: 'Some nodes are powered off or cut off from the network. muster cannot tell which.',
+        action:
+          'Check power first, then cables, switches and firewalls. If a node is permanently gone or was reinstalled, run `muster remove NAME --key FILE`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Alone'],
+        cause: 'This node cannot reach any other, so the fault may be its own.',
+        action: 'See [PeersFound](#peersfound).',
+      },
+      { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  PeersTrusted: {
+    meaning: 'Whether this node has refused any peer recently. Most refusals are forgotten after an hour.',
+    cases: [
+      { status: 'true', reasons: ['NoneRefused'], cause: 'No peer was refused.' },
+      {
+        status: 'false',
+        reasons: ['ForeignNetwork'],
+        cause: 'A machine on this network has a different token.',
+        action: "If it should join, give it this cluster's token. Otherwise ignore it.",
+      },
+      {
+        status: 'false',
+        reasons: ['ProtocolVersion'],
+        cause: 'A peer runs a version of muster that is incompatible with this one.',
+        action: 'Upgrade muster on the older node.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotAdmitted', 'Banned', 'TokenRotated'],
+        cause: 'A machine is banned, or has a token that was rotated.',
+        action: 'If it should join, give it the output of `muster token show`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Garbage', 'Flood', 'Replay'],
+        cause: 'A peer sent invalid, too many or replayed messages, and was disconnected.',
+        action: "Read that machine's log. If it is not yours, ban it and run `muster token rotate`.",
+      },
+      {
+        status: 'false',
+        reasons: ['Clone'],
+        cause: 'Two machines use the same node key, usually because a disk was cloned.',
+        action:
+          'See [IdentityTrusted](#identitytrusted) on both. Reset the copy with `muster reset --level factory --force`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Equivocation'],
+        cause: 'A voter cast a forged vote, or two conflicting ones. Its votes are ignored.',
+        action: 'Inspect that machine: it is cloned, corrupt or compromised. If in doubt, ban it.',
+      },
+    ],
+  },
+  Admission: {
+    meaning: 'Who may join, and whether any machine is waiting to be admitted.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Open'],
+        cause: 'Any machine with the token can join.',
+        action: 'To restrict this, see `muster admission --help`.',
+      },
+      {
+        status: 'true',
+        reasons: ['Guarded'],
+        cause: 'Only admitted machines can join, and none is pending.',
+      },
+      {
+        status: 'false',
+        reasons: ['MachinesWait'],
+        cause:
+          'A machine has the token, but is not admitted, was removed earlier, or has an expired or used-up voucher.',
+        action:
+          "Compare the fingerprint with the machine's console, then run `muster admit FINGERPRINT --key FILE`. If you do not recognise it, run `muster token rotate`.",
+      },
+    ],
+  },
+  PlanTrusted: {
+    meaning:
+      "Whether the newest plan passes this node's own checks. Shown only when the node has rejected a plan that a majority of the voters signed.",
+    cases: [
+      {
+        status: 'false',
+        reasons: ['OpenCluster'],
+        cause:
+          "The cluster admits any machine with the token, but this machine's configuration requires restricted admission.",
+        action:
+          "Restrict the cluster with `muster admission`, or remove `admission` and `voucher` from this machine's configuration.",
+      },
+      {
+        status: 'false',
+        reasons: ['OperatorKeyDiffers', 'PrefixDiffers', 'BootstrapDiffers', 'NotLetIn'],
+        cause:
+          "The cluster does not match this machine's token and configuration, or a machine that is not admitted helped to bootstrap it.",
+        action:
+          'Check that this machine has the right token and configuration. If it does, someone else has bootstrapped a cluster with your token: use a new one.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'AccessChanged',
+          'AccessForm',
+          'AccessMissing',
+          'AccessOrders',
+          'BanUnordered',
+          'Banned',
+          'NoOperator',
+          'NoPass',
+          'PassForged',
+          'PassUsed',
+          'RetiredPass',
+          'VoucherFull',
+        ],
+        cause:
+          "The plan admits or bans a node, or changes the admission settings, without the operator's signature.",
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'ProvenanceChanged',
+          'ProvenanceForged',
+          'ProvenanceKind',
+          'ProvenanceMissing',
+          'RequestStale',
+          'SerialUsed',
+          'SpecFrozen',
+          'SpecUnordered',
+          'Frozen',
+        ],
+        cause:
+          'The plan changes settings that the operator did not sign, or that cannot change after bootstrap.',
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'RolloutChanged',
+          'RolloutEarly',
+          'RolloutMissing',
+          'RolloutOrders',
+          'TurnHalted',
+          'TurnOfNewServer',
+          'TurnOfServers',
+          'TurnOfVoters',
+          'TurnPhase',
+          'TurnTwice',
+        ],
+        cause:
+          "The plan changes a rollout without the operator's signature, or reboots nodes when that is not safe.",
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'ChangeMember',
+          'ChangeNotDone',
+          'ChangePhase',
+          'DemotedUnproven',
+          'EtcdUnknown',
+          'EvenControlPlane',
+          'GivenUpUnproven',
+          'NotAWorker',
+          'OneChange',
+          'RemovedUnproven',
+          'ReturnUnproven',
+          'RoleWithoutChange',
+          'TooManyServers',
+        ],
+        cause: 'The plan adds or removes a server without the required evidence, or more than one at a time.',
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'Address6',
+          'AddressOutside',
+          'AddressReused',
+          'AddressTwice',
+          'AssignmentsNotSorted',
+          'NameForm',
+          'NameTwice',
+          'NodeLost',
+          'NotSticky',
+          'RemovalUnordered',
+          'RetiredAndAssigned',
+          'RetiredServer',
+          'RetiredUnknown',
+          'RetiredUnproven',
+          'RosterSize',
+        ],
+        cause:
+          'The plan has invalid or duplicate node names or addresses, or removes a node without the required evidence.',
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'ActivationOnly',
+          'CaHash',
+          'CaHashChanged',
+          'CaHashPhase',
+          'GrantChanged',
+          'GrantNotStalled',
+          'GrantNumber',
+          'GrantPhase',
+          'InitialiserNotVoter',
+          'NotACharter',
+          'NotReady',
+          'PhaseOrder',
+          'TeamRoles',
+          'TeamSize',
+        ],
+        cause: "The plan skips or repeats a bootstrap step, or changes the cluster's CA.",
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'BodyHash',
+          'ClusterId',
+          'EvidenceCount',
+          'EvidenceForeign',
+          'EvidenceForged',
+          'EvidenceKind',
+          'EvidenceOrder',
+          'FormTooNew',
+          'Generation',
+          'Identity',
+          'LevelLowered',
+          'ParentHash',
+          'VoterCount',
+          'VoterNotAssigned',
+          'VotersDropped',
+          'VotersNotSorted',
+        ],
+        cause:
+          'The plan is malformed, does not follow from the previous one, or has an invalid set of voters.',
+        action: 'Inspect the voters: they are faulty or compromised. Ban any that are not yours.',
+      },
+    ],
+  },
+  HostnameUnique: {
+    meaning: "Whether no other node has this machine's hostname.",
+    cases: [
+      { status: 'true', reasons: ['Unique'], cause: 'The hostname is unique.' },
+      {
+        status: 'false',
+        reasons: ['HostnameShared'],
+        cause: 'Several machines have the same hostname. Their node names get a suffix from the node ID.',
+        action: 'Nothing. For shorter names, set unique hostnames before the machines join.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  SpecAgreed: {
+    meaning: 'Whether all nodes have the same cluster settings in their configuration files.',
+    cases: [
+      { status: 'true', reasons: ['Equal'], cause: 'The settings match.' },
+      {
+        status: 'false',
+        reasons: ['SpecDiffers'],
+        cause:
+          'The message lists the keys and nodes that differ. Before bootstrap, such nodes do not form a cluster together. Afterwards, the plan applies and the files are ignored.',
+        action:
+          'Give all nodes the same file with `muster config apply`. To change a running cluster, use `muster spec set`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotLetIn'],
+        cause: 'This machine is not admitted yet.',
+        action: 'See [Admission](#admission).',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  AllUpgraded: {
+    meaning: 'Whether the cluster uses the newest protocol level that this muster supports.',
+    cases: [
+      { status: 'true', reasons: ['HighestLevel'], cause: 'All nodes support it.' },
+      {
+        status: 'unknown',
+        reasons: ['OlderMachines'],
+        cause:
+          'Some nodes run an older muster, or have not been reachable since this node started. The cluster works, without the newer features.',
+        action: 'Upgrade muster on the nodes that the message lists.',
+      },
+      { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
+    ],
+  },
+  RolledOut: {
+    meaning:
+      'Whether all nodes run the image and configuration of the last rollout. `muster rollout status` shows each node.',
+    cases: [
+      { status: 'true', reasons: ['NothingOrdered'], cause: 'There is no rollout.' },
+      {
+        status: 'true',
+        reasons: ['Done'],
+        cause: 'Every online node is up to date. Offline nodes are updated when they return.',
+      },
+      {
+        status: 'false',
+        reasons: ['Halted'],
+        cause: 'A node failed its health check and rolled back. No other node reboots.',
+        action:
+          'Roll out a fixed version, skip the node with `muster rollout resume --without NAME --key FILE`, or run `muster rollout abort --key FILE`.',
+      },
+      { status: 'unknown', reasons: ['Getting'], cause: 'Nodes are downloading the image or configuration.' },
+      {
+        status: 'unknown',
+        reasons: ['Next', 'Restarting'],
+        cause: 'A node is about to reboot, or is rebooting.',
+      },
+      { status: 'unknown', reasons: ['Window'], cause: 'Reboots wait for the reboot window.' },
+      { status: 'unknown', reasons: ['Check'], cause: 'The pre-reboot check has not run yet.' },
+      {
+        status: 'unknown',
+        reasons: ['CheckFails'],
+        cause: 'The pre-reboot check fails. The message has its output.',
+        action: 'Fix what the check reports. It is retried automatically.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Paused', 'Stopped'],
+        cause: 'The operator paused the rollout.',
+        action: 'Run `muster rollout resume --key FILE`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotActive', 'ServersChange'],
+        cause: 'The cluster is still bootstrapping, or a server is being added or removed.',
+        action: 'Wait. If nothing happens, run `muster why` on a server.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Servers'],
+        cause: "A server is not ready, so rebooting another would put etcd's quorum at risk.",
+        action: 'Run `muster why` on the server that the message names.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Voters'],
+        cause: 'Voters are offline, and the others would lose quorum if one more rebooted.',
+        action: 'Bring the offline voters back.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['TurnUnused'],
+        cause:
+          'A node could not reboot when it was next: it could not reach the voters, another server was not ready, or its clock was outside the reboot window.',
+        action: 'It retries with backoff. If this repeats, check its network and clock.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotBack'],
+        cause: 'A node rebooted and did not come back.',
+        action:
+          'Check its console. To continue without it, run `muster rollout resume --without NAME --key FILE` for a worker, or `muster remove NAME --key FILE` for a server.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['ServerMissing', 'ServerCannot'],
+        cause: 'A server is offline, or cannot install the update. Workers reboot only after all servers.',
+        action: 'Fix that server, or run `muster rollout resume --without NAME --key FILE`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['SomeCannot'],
+        cause:
+          'The rollout is finished, but some nodes could not install the update, for example because a disk is full or the signature is not trusted.',
+        action: 'Fix what the message reports on those nodes.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  BootstrapAgreed: {
+    meaning: 'Whether all nodes have the same `bootstrap` setting.',
+    cases: [
+      { status: 'true', reasons: ['Equal'], cause: 'The settings match.' },
+      {
+        status: 'true',
+        reasons: ['Settled'],
+        cause: 'They differ, but the cluster is already bootstrapped.',
+      },
+      {
+        status: 'false',
+        reasons: ['BootstrapDiffers'],
+        cause: 'The settings differ. Only nodes with the same setting vote together.',
+        action: 'Set the same `bootstrap` on all nodes, preferably in the token.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotLetIn'],
+        cause: 'This machine is not admitted yet.',
+        action: 'See [Admission](#admission).',
+      },
+    ],
+  },
+  Chartered: {
+    meaning:
+      'Whether the cluster is bootstrapped: the nodes have agreed on an initial plan. If a voter rejects the proposed plan, the reason is one of [PlanTrusted](#plantrusted).',
+    cases: [
+      { status: 'true', reasons: ['Certified'], cause: "This node has the cluster's plan." },
+      {
+        status: 'false',
+        reasons: ['Waiting'],
+        cause: 'Too few nodes are here, or they are still voting.',
+        action: 'Run `muster why` to see which nodes are missing.',
+      },
+      {
+        status: 'false',
+        reasons: ['Bet'],
+        cause:
+          'Bootstrap is `auto` and has not finished. Groups of nodes that cannot reach each other could bootstrap two clusters.',
+        action: 'To rule that out, set `expect: N` on all nodes or in the token.',
+      },
+      {
+        status: 'false',
+        reasons: ['TooManyIdentities'],
+        cause:
+          'At least twice as many nodes have this token as the bootstrap needs, so two clusters could form. Reinstalled machines count again.',
+        action:
+          'Correct `expect` on all machines, or create a new token if the number is part of it. Or reset the machines that remember earlier attempts.',
+      },
+      {
+        status: 'false',
+        reasons: ['TooManyForAuto', 'TooFew'],
+        cause: 'There are too many or too few nodes for `auto`.',
+        action: 'Set `expect` to the number of nodes, on all of them.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotInstalled'],
+        cause: 'The machine runs from install media, and does not vote.',
+        action: 'Install it.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotAVoter'],
+        cause: 'The node is not listed under `bootstrap.voters`.',
+        action: 'Nothing. It joins once those nodes have bootstrapped the cluster.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotLetIn'],
+        cause: 'A node is not admitted, or its voucher is expired or used up.',
+        action: 'Check its clock. Then run `muster admit`, or put a new voucher into the configuration.',
+      },
+      {
+        status: 'false',
+        reasons: ['Banned', 'TokenRotated'],
+        cause: 'An existing cluster refuses this machine.',
+        action: 'See [AccessGranted](#accessgranted).',
+      },
+      {
+        status: 'false',
+        reasons: ['BootstrapDiffers', 'SpecDiffers', 'OperatorKeyDiffers'],
+        cause: 'A voter has a different configuration or operator key.',
+        action: 'Give all machines the same configuration and token.',
+      },
+      {
+        status: 'false',
+        reasons: ['AddressOverlap', 'AddressPoolFull'],
+        cause: "The cluster's networks overlap a local network, or the overlay prefix is too small.",
+        action: 'See [AddressFree](#addressfree).',
+      },
+      {
+        status: 'false',
+        reasons: ['OlderMachines'],
+        cause:
+          'Admission is restricted, but a node runs muster 0.1.0 or a new image that has not passed its health check.',
+        action: 'Upgrade muster on that node, or wait for the health check.',
+      },
+      {
+        status: 'false',
+        reasons: ['PlanHeard'],
+        cause: 'A voter knows of an existing cluster with this token.',
+        action: 'Wait: the nodes join it. If they do not, check that its voters are reachable.',
+      },
+      {
+        status: 'false',
+        reasons: ['RolledBackDisk'],
+        cause: "A voter's disk was restored to an older state.",
+        action: 'See [IdentityTrusted](#identitytrusted) on that node.',
+      },
+      {
+        status: 'false',
+        reasons: [
+          'NoVoters',
+          'VotingNotEnabled',
+          'VoteCheckPending',
+          'ViewNotInList',
+          'WithoutNotOrdered',
+          'HigherPromise',
+          'OtherParent',
+        ],
+        cause: 'A voter is not ready to vote yet, or another node is proposing at the same time.',
+        action: 'Nothing. muster retries automatically.',
+      },
+      {
+        status: 'false',
+        reasons: ['BadTerms', 'BallotLeaps', 'BallotReused', 'NotTheProposer'],
+        cause: 'A voter received an invalid proposal.',
+        action: "If this persists, read the proposer's log: the node is faulty, or not yours.",
+      },
+    ],
+  },
+  NoFork: {
+    meaning: 'Whether only one cluster uses this token.',
+    cases: [
+      { status: 'true', reasons: ['OneCluster'], cause: 'No other cluster is known.' },
+      {
+        status: 'false',
+        reasons: ['TwoClusters'],
+        cause:
+          'Two groups of nodes bootstrapped separately, for example with `auto` on a split network. muster cannot merge them.',
+        action:
+          'Back up the data of one cluster, then run `muster reset --level factory --force` on its machines.',
+      },
+    ],
+  },
+  AddressFree: {
+    meaning:
+      "Whether this node has an overlay address, and the cluster's networks do not overlap its local ones.",
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Assigned'],
+        cause: 'The node has its overlay addresses. They never change.',
+      },
+      {
+        status: 'false',
+        reasons: ['AddressOverlap'],
+        cause:
+          'The overlay, pod or service network overlaps a local network, or the overlay overlaps one of the other two.',
+        action:
+          'Before bootstrap, change `addresses.ipv4`, `k3s.clusterCidr` or `k3s.serviceCidr` on all nodes. Afterwards, renumber the local network.',
+      },
+      {
+        status: 'false',
+        reasons: ['AddressPoolFull'],
+        cause: 'The overlay prefix has too few addresses for all nodes.',
+        action: 'Set a larger `addresses.ipv4` on all nodes.',
+      },
+      { status: 'unknown', reasons: ['NotAssigned'], cause: 'The node is not in a plan yet.' },
+    ],
+  },
+  VotersQuorum: {
+    meaning:
+      "Whether a majority of the voters is reachable. Voters are the nodes, at most seven, that decide changes to the cluster's plan.",
+    cases: [
+      { status: 'true', reasons: ['AllAlive'], cause: 'All voters are reachable.' },
+      {
+        status: 'true',
+        reasons: ['Majority'],
+        cause: 'Some voters are unreachable, but a majority is left.',
+        action: 'See [MembersHeard](#membersheard).',
+      },
+      {
+        status: 'false',
+        reasons: ['NoMajority'],
+        cause:
+          'Too many voters are unreachable or banned. k3s keeps running, but muster cannot add, remove or replace nodes.',
+        action:
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, see [Recovery](recovery.md).',
+      },
+      { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  ClusterActive: {
+    meaning: 'Whether the k3s cluster has been created and accepts all its nodes.',
+    cases: [
+      { status: 'true', reasons: ['Active'], cause: 'The initial servers are ready.' },
+      {
+        status: 'false',
+        reasons: ['NotGranted'],
+        cause: 'The first server has not been chosen yet.',
+        action: 'Check that a reachable voter has a k3s binary and is allowed the control-plane role.',
+      },
+      {
+        status: 'false',
+        reasons: ['Initialising'],
+        cause: 'The first server is creating the cluster.',
+        action:
+          'Wait, or run `muster why` on it. If it makes no progress for `init_timeout`, another node takes over.',
+      },
+      { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
+    ],
+  },
+  OverlayReady: {
+    meaning: 'Whether the encrypted overlay network between the nodes is up.',
+    cases: [
+      { status: 'true', reasons: ['Up'], cause: 'The overlay device has its address.' },
+      {
+        status: 'false',
+        reasons: ['Silent'],
+        cause: 'A peer is connected, but none of its overlay traffic arrives: UDP is being dropped.',
+        action:
+          'Allow the UDP port that the hint names in both directions, and all incoming traffic on `muster0`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Down'],
+        cause: 'The overlay device is still being set up, or cannot be created.',
+        action: 'Give the agent `/dev/net/tun` and `CAP_NET_ADMIN`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotStarted', 'NoAddress'],
+        cause: 'The overlay starts once the node has an address.',
+      },
+    ],
+  },
+  K3sInstalled: {
+    meaning: 'Whether this machine has a working k3s binary.',
+    cases: [
+      { status: 'true', reasons: ['Installed'], cause: 'k3s is installed.' },
+      {
+        status: 'false',
+        reasons: ['Missing'],
+        cause: 'There is no k3s binary, or it does not run.',
+        action:
+          'Install k3s as `/usr/local/bin/k3s`, set `muster.k3s.path`, or boot an image that includes it.',
+      },
+      {
+        status: 'false',
+        reasons: ['SwitchedOff'],
+        cause: '`muster.k3s.enabled` is `false`.',
+        action: 'Remove the key to run k3s on this machine.',
+      },
+      { status: 'unknown', reasons: ['NotObserved'], cause: 'The agent has just started.' },
+    ],
+  },
+  K3sDiskSpace: {
+    meaning: 'Whether the file system with the k3s data has free space.',
+    cases: [
+      { status: 'true', reasons: ['Enough'], cause: 'It is not full.' },
+      {
+        status: 'false',
+        reasons: ['DiskFull', 'NoInodes'],
+        cause: 'It is almost out of space or inodes. The kubelet evicts pods, and etcd may crash.',
+        action: 'Delete unused images (`k3s crictl rmi --prune`), old etcd snapshots, or data in volumes.',
+      },
+      { status: 'unknown', reasons: ['NotObserved'], cause: 'The agent has just started.' },
+    ],
+  },
+  EtcdQuorum: {
+    meaning: 'Whether etcd has quorum, as far as this node can tell. Without it, the Kubernetes API is down.',
+    cases: [
+      { status: 'true', reasons: ['Listed'], cause: 'etcd on this server is responding.' },
+      { status: 'true', reasons: ['ServersAlive'], cause: 'A majority of the servers is reachable.' },
+      {
+        status: 'false',
+        reasons: ['NoQuorum'],
+        cause: 'A majority of the servers is unreachable.',
+        action:
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, see [Recovery](recovery.md).',
+      },
+      { status: 'unknown', reasons: ['NotActive'], cause: 'The k3s cluster has not been created yet.' },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  EtcdWritable: {
+    meaning: 'Whether etcd is free of alarms. An alarm blocks writes in the whole cluster.',
+    cases: [
+      { status: 'true', reasons: ['NoAlarm'], cause: 'etcd has no alarms.' },
+      {
+        status: 'false',
+        reasons: ['NoSpace'],
+        cause: "A member's database has reached its quota.",
+        action:
+          'Run `systemctl restart k3s` on that server, which defragments it and clears the alarm. If it returns, raise `quota-backend-bytes` with `--etcd-arg`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Corrupt'],
+        cause: "A member's data differs from that of the others.",
+        action:
+          'Copy the etcd snapshots off the servers first. Then replace that server and run `etcdctl alarm disarm`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotObserved'],
+        cause: 'This node is a worker, or etcd has no quorum.',
+        action: 'Check the condition on a server.',
+      },
+    ],
+  },
+  EtcdRedundant: {
+    meaning: 'Whether etcd keeps its quorum if one more server fails.',
+    cases: [
+      { status: 'true', reasons: ['Spare'], cause: 'At least one server can fail.' },
+      {
+        status: 'false',
+        reasons: ['NoSpare'],
+        cause: 'Servers are down or not ready, and etcd loses quorum if one more fails.',
+        action:
+          'Bring them back. After `dead_after`, a worker is promoted in place of an unreachable server; add a node if there is none.',
+      },
+      {
+        status: 'false',
+        reasons: ['TwoServers'],
+        cause: 'Only two servers are left, for example after a ban. etcd loses quorum if either fails.',
+        action: 'Add a node that can be a server. It is promoted automatically.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['FewServers'],
+        cause: 'The control plane is too small to tolerate a failure.',
+        action: 'For high availability, run at least three nodes and ask for three servers.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotActive', 'NoQuorum'],
+        cause: 'etcd is not running or has no quorum.',
+        action: 'See [EtcdQuorum](#etcdquorum).',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotAMember'],
+        cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  K3sReady: {
+    meaning: 'Whether k3s on this node is running and ready.',
+    cases: [
+      { status: 'true', reasons: ['Ready'], cause: 'k3s is ready.' },
+      {
+        status: 'false',
+        reasons: ['NotStarted', 'Starting'],
+        cause: 'k3s has not been started yet, or is starting.',
+        action: 'If this takes more than a few minutes, see `journalctl -u k3s` (`k3s-agent` on a worker).',
+      },
+      {
+        status: 'false',
+        reasons: ['CrashLooping', 'Failed'],
+        cause: 'k3s keeps exiting, or its unit has failed. It is restarted automatically.',
+        action: 'See `journalctl -u k3s` (`k3s-agent` on a worker).',
+      },
+      {
+        status: 'false',
+        reasons: ['StepFailed'],
+        cause:
+          'muster could not configure, start or stop k3s. It retries with backoff, up to five minutes apart.',
+        action: 'Fix what the message reports.',
+      },
+      {
+        status: 'false',
+        reasons: ['ForeignConfiguration'],
+        cause: "Another k3s configuration file sets a key that conflicts with muster's.",
+        action: 'Remove the key from the file that the message names.',
+      },
+      {
+        status: 'false',
+        reasons: ['ForeignData'],
+        cause:
+          'The machine has k3s data from another cluster or bootstrap attempt. muster does not touch it.',
+        action: 'Back up what you need from `/var/lib/rancher/k3s`, then move the directory away.',
+      },
+      {
+        status: 'false',
+        reasons: ['CaMismatch'],
+        cause:
+          "The CA on this machine is not the cluster's: it has files of another cluster, or `k3s certificate rotate-ca` was run, which muster does not support.",
+        action: 'Run `muster status` on the servers to see which cluster they belong to.',
+      },
+      {
+        status: 'false',
+        reasons: ['DataUnreachable'],
+        cause: '`/persist` could not be mounted at boot.',
+        action: 'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot.',
+      },
+      {
+        status: 'false',
+        reasons: ['EtcdDataLost'],
+        cause: 'etcd lists this server as a member, but its data is gone.',
+        action: 'Nothing, if etcd has quorum: the old member is removed and the node rejoins.',
+      },
+      {
+        status: 'false',
+        reasons: ['InitialiserLostData'],
+        cause: 'The first server lost its data during bootstrap.',
+        action: 'Nothing. The voters choose another first server.',
+      },
+      {
+        status: 'false',
+        reasons: ['MemberRemoved'],
+        cause: 'The server was removed from etcd, for example by `kubectl delete node`.',
+        action: 'Nothing. It moves its data to a backup and rejoins.',
+      },
+      {
+        status: 'false',
+        reasons: ['NodePasswordRejected'],
+        cause: 'Kubernetes has a Node of this name from another machine or an earlier installation.',
+        action: 'muster deletes the old Node automatically. If it does not, run `kubectl delete node NAME`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Replaced'],
+        cause: 'This node also runs on another machine, which has a newer disk.',
+        action:
+          'To join as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',
+      },
+      {
+        status: 'false',
+        reasons: ['K3sMissing', 'K3sOff'],
+        cause: 'k3s is not installed, or is disabled.',
+        action: 'See [K3sInstalled](#k3sinstalled).',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotObserved', 'NoRole'],
+        cause: 'The agent has just started, or the node has no role yet.',
+      },
+    ],
+  },
+  StateWritable: {
+    meaning: 'Whether the agent can write its state directory.',
+    cases: [
+      { status: 'true', reasons: ['Written'], cause: 'The last write succeeded.' },
+      {
+        status: 'false',
+        reasons: ['CannotWrite'],
+        cause: 'The disk is full, read-only or failing. The node sends nothing until it can write again.',
+        action: 'Free some space or repair the disk.',
+      },
+    ],
+  },
+  ApiAddress: {
+    meaning:
+      'Whether a server holds the virtual IP of the Kubernetes API. Shown only if `muster.k3s.api_address` is set.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Here', 'Elsewhere'],
+        cause: 'This server, or another one, holds the address.',
+      },
+      {
+        status: 'false',
+        reasons: ['Nowhere'],
+        cause:
+          'No server holds the address, or this node cannot reach it. A server holds it only while its API responds.',
+        action: 'Run `muster get conditions` on the servers.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotInCertificate'],
+        cause: "The API server's certificate does not include the address, so clients reject it.",
+        action: 'Add the address to `k3s.tlsSan` with `muster spec set`. The hint has the command.',
+      },
+      {
+        status: 'false',
+        reasons: ['NoInterface'],
+        cause: "No network interface of this server is in the address's network.",
+        action: "Choose an address in the servers' network, or set `muster.k3s.api_interface`.",
+      },
+      {
+        status: 'false',
+        reasons: ['AddressTaken', 'AddressInUse'],
+        cause: "The address is this server's own, or a device outside the cluster uses it.",
+        action: 'Choose a free address outside the DHCP range, the same on all nodes.',
+      },
+      {
+        status: 'false',
+        reasons: ['VrrpIdInUse'],
+        cause: 'Another VRRP group on this network uses the same ID.',
+        action: 'Set `muster.k3s.api_vrrp_id` to a free ID, the same on all nodes.',
+      },
+      {
+        status: 'false',
+        reasons: ['KeepalivedMissing'],
+        cause: 'keepalived is not installed.',
+        action: 'Install it, for example with `apt install keepalived`.',
+      },
+      {
+        status: 'false',
+        reasons: ['KeepalivedFailed'],
+        cause: 'keepalived does not start, or has exited.',
+        action: 'Read its log. The hint has the command.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotRoot'],
+        cause: 'The agent does not run as root.',
+        action: 'Run the agent, or its lab, as root.',
+      },
+      { status: 'unknown', reasons: ['Waiting'], cause: 'The k3s cluster has not been created yet.' },
+    ],
+  },
+} as const
