@@ -62,6 +62,8 @@ describe('the rules', () => {
     { rule: 'layers', path: 'src/config/a.ts', text: "import { run } from '../agent/run.ts'\n" },
     { rule: 'layers', path: 'src/agent/a.ts', text: "import { main } from '../cli/main.ts'\n" },
     { rule: 'layers', path: 'src/agent/a.ts', text: "export const later = () => import('../lab/lab.ts')\n" },
+    { rule: 'layers', path: 'src/os/install/a.ts', text: "import { b } from '../../components/b.ts'\n" },
+    { rule: 'layers', path: 'src/os/boot/a.ts', text: "import { b } from '../../agent/api/b.ts'\n" },
     { rule: 'layers', path: 'src/lab/a.ts', text: "import { Agent } from '../agent/agent.ts'\n" },
     { rule: 'layers', path: 'src/config/a.ts', text: "import type { B } from '../../test/b.ts'\n" },
     { rule: 'layers', path: 'src/config/a.ts', text: "export type B = import('../cli/b.ts').B\n" },

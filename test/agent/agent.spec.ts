@@ -214,7 +214,7 @@ describe('the end of a quarantine', () => {
     ask({ kind: 'identity', verdict: 're-key', reason: 'the original is alive' })
     expect(await agent.failure).toMatchObject({
       code: 'ERR_IDENTITY_CLONED',
-      message: 'This machine uses the key of another machine: the original is alive.',
+      message: 'This machine uses the identity key of another machine: the original is alive.',
     })
     expect(done.filter((what) => what === 'stop' || what === 'abandon')).toEqual(['stop', 'abandon'])
     await agent.stop()

@@ -69,7 +69,7 @@ describe('an agent that cannot start', () => {
       'ERR_TOKEN_TRUNCATED',
       /Copy the whole token again/,
     ],
-    ['a mistyped token', `muster: {token: ${mistyped}}`, 'ERR_TOKEN_CHECKSUM', /do not type it/],
+    ['a mistyped token', `muster: {token: ${mistyped}}`, 'ERR_TOKEN_CHECKSUM', /instead of typing it/],
     ['something else than a token', 'muster: {token: hello}', 'ERR_TOKEN_UNKNOWN', /muster token new/],
     ['no token', 'muster: {control_plane: 3}', 'ERR_TOKEN_MISSING', /on every machine/],
   ])(
@@ -162,7 +162,7 @@ describe('an agent that cannot start', () => {
       const { code, stderr } = await start('forged', `muster: {token: ${token}}`, (place) =>
         chartered(place, networkId),
       )
-      expect(stderr).toContain('does not verify')
+      expect(stderr).toContain('fails verification')
       expect(code).toBe(1)
     },
     90_000 * factor,

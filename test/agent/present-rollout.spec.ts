@@ -92,6 +92,6 @@ it('an order to end a roll-out leaves nothing open on any machine', () => {
       applied: 2,
       image: null,
       state: 'none',
-      message: 'Nothing is rolled out.',
+      message: 'No rollout is in progress.',
     })
 })

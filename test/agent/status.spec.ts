@@ -27,7 +27,7 @@ describe('a machine that does not vote for a charter', () => {
       4,
       { mode: 'tolerate', expect: 3, tolerate: 1, slack: 0 },
       'operator',
-      'The number is in the token: create a new one with `muster token new --expect N --key FILE`',
+      'The number is part of the token: create a new one with `muster token new --expect N --key FILE`',
     ],
   ])('because it %s', (_name, count, bootstrap, awaited, hint) => {
     const cluster = new VirtualCluster({ count, bootstrap, bootstrapDelayMs: 60_000 })
@@ -69,7 +69,7 @@ describe('a machine whose k3s has halted', () => {
       message: expect.stringContaining('it has halted'),
     })
     expect(why(status, view.now)).toContain(
-      'K3sReady: k3s has halted: this machine already has a k3s that is not from this cluster. Save what you need from /var/lib/rancher/k3s, and move the directory away.',
+      'K3sReady: k3s has halted: this machine has k3s data that is not from this cluster. Back up what you need from /var/lib/rancher/k3s, then move the directory away.',
     )
     const running = { ...view, k3sObservation: { ...view.k3sObservation!, ready: true } }
     expect(nodeStatus(running, around, new ConditionLog()).ready).toBe(false)

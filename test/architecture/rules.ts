@@ -41,6 +41,9 @@ const coreVocabulary = new Set(['ports', 'input', 'effect'])
 /** Parts that import at most one another; every layer above the core may use them. */
 const leaves = new Set(['errors', 'system', 'terminal', 'version'])
 
+/** Parts that may import adapters. `site-config` opens the files of the configuration, and parses its token. */
+const compositionRoots = new Set(['components', 'os/wiring', 'site-config'])
+
 /** What each part of `src` may import of the others. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   errors: ['errors'],
@@ -61,17 +64,49 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/releases',
     'os/install',
     'os/boot',
+    'os/wiring',
+    'site-config',
     'components',
   ],
-  agent: ['core', 'config', 'api', 'components', 'agent'],
+  agent: ['core', 'config', 'api', 'site-config', 'components', 'agent'],
   lab: ['core', 'config', 'components', 'api', 'os/model', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/disk': ['core', 'os/model', 'os/ports', 'os/disk'],
   'os/releases': ['core', 'os/model', 'os/ports', 'os/releases'],
-  'os/install': ['core', 'config', 'components', 'os/model', 'os/ports', 'os/releases', 'os/install'],
-  'os/boot': ['core', 'config', 'api', 'components', 'os/model', 'os/ports', 'os/install', 'os/boot'],
-  'os/image': ['core', 'config', 'components', 'os/model', 'os/ports', 'os/boot', 'os/image'],
+  'site-config': [
+    'core',
+    'config',
+    'adapters',
+    'os/model',
+    'os/ports',
+    'os/disk',
+    'os/releases',
+    'site-config',
+  ],
+  'os/wiring': ['core', 'adapters', 'os/ports', 'os/disk'],
+  'os/install': [
+    'core',
+    'config',
+    'site-config',
+    'os/model',
+    'os/ports',
+    'os/releases',
+    'os/wiring',
+    'os/install',
+  ],
+  'os/boot': [
+    'core',
+    'config',
+    'api',
+    'site-config',
+    'os/model',
+    'os/ports',
+    'os/wiring',
+    'os/install',
+    'os/boot',
+  ],
+  'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/boot', 'os/image'],
   cli: [
     'core',
     'config',
@@ -159,8 +194,8 @@ function checkImport(
     broken('layers', `imports ${target}`)
   if (from === undefined) return
   const isAdapter = (part: string): boolean => part === 'adapters' || part === 'os/disk'
-  if (isAdapter(to) && from !== to && from !== 'components') {
-    broken('composition-root', `imports ${target}: only src/components knows adapters`)
+  if (isAdapter(to) && from !== to && !compositionRoots.has(from)) {
+    broken('composition-root', `imports ${target}: only a composition root knows adapters`)
   } else if (!mayImportFile(from, to, target))
     broken('layers', `imports ${target}: ${from} may not import ${to}`)
   if (from === 'adapters' && to === 'adapters' && adapterOf(file.path) !== adapterOf(target)) {
@@ -170,8 +205,8 @@ function checkImport(
 }
 
 function mayImportFile(from: string, to: string, target: string): boolean {
-  // The lab looks at its hosts, and a machine at its agent, as every user does: through the agent's API.
-  if ((from === 'lab' || from === 'os/boot') && target.startsWith('src/agent/api/')) return true
+  // The lab observes its hosts as every user does: through the agent's API.
+  if (from === 'lab' && target.startsWith('src/agent/api/')) return true
   if (leaves.has(to) && from !== 'core' && !leaves.has(from)) return true
   return (mayImport[from] ?? []).includes(to)
 }

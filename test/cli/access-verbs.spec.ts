@@ -86,7 +86,7 @@ Keys that may sign orders: ${operatorKey.publicKey.slice(0, 12)}….
 A voucher for 9 machines, until 2027-01-31: 3 came in.
 
 WAITS OUTSIDE   FINGERPRINT           SINCE   WHY             ID
-edge7           ${print}   60s     is not let in   ${idOf('edge7')}
+edge7           ${print}   60s     is not admitted   ${idOf('edge7')}
 
 Does the console of the machine show the same fingerprint? \`muster admit FINGERPRINT --key FILE\` lets it in.
 `,

@@ -42,7 +42,11 @@ describe('the verbs', () => {
     const isRoot = process.geteuid?.() === 0
     if (isRoot) process.seteuid?.(65_534)
     const ran = await agent.run('status').finally(() => isRoot && process.seteuid?.(0))
-    expect(ran).toMatchObject({ code: 1, stdout: '', stderr: expect.stringMatching(/may not talk.*sudo/s) })
+    expect(ran).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringMatching(/Permission denied.*sudo/s),
+    })
   })
 
   it('status names what is awaited: have, need, who, since when, when next', async () => {
@@ -262,12 +266,12 @@ h2     suspect   waiting     -               -            -      3s      -
       expect(await agent.run(verb)).toMatchObject({
         code: 3,
         stdout: '',
-        stderr: expect.stringContaining('No agent answers'),
+        stderr: expect.stringContaining('Cannot reach the agent'),
       })
     }
     expect(await muster(['why', '--root', '/nowhere'])).toMatchObject({
       code: 3,
-      stderr: expect.stringContaining('No agent answers at /nowhere/run/muster/agent.sock.'),
+      stderr: expect.stringContaining('Cannot reach the agent at /nowhere/run/muster/agent.sock.'),
     })
   })
 
@@ -277,7 +281,7 @@ h2     suspect   waiting     -               -            -      3s      -
       code: 3,
       stdout: '',
       stderr: expect.stringContaining(
-        'Gave up after 0 s: not active; still waiting for machines 2/3, missing h3, for 41s, next try in 3s: Two of three machines are here.\n',
+        'Timed out after 0 s: not active; still waiting for machines 2/3, missing h3, for 41s, next try in 3s: Two of three machines are here.\n',
       ),
     })
     agent.answer({ '/v1/status': statusFixture({ plan }) })
@@ -294,7 +298,9 @@ h2     suspect   waiting     -               -            -      3s      -
     expect(code).toBe(3)
     const line = 'waiting for the agent at /nowhere/run/muster/agent.sock to answer'
     expect(stderr.split(line)).toHaveLength(3)
-    expect(stderr).toMatch(new RegExp(`^${line}\nmuster: Gave up after 1 s: not active; still ${line}\\.\n`))
+    expect(stderr).toMatch(
+      new RegExp(`^${line}\nmuster: Timed out after 1 s: not active; still ${line}\\.\n`),
+    )
     agent.answer({ '/v1/status': statusFixture() })
     expect(await agent.run('wait', 'PeerFound')).toMatchObject({
       code: 2,

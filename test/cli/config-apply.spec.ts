@@ -145,7 +145,10 @@ describe('before anything is sent or signed', () => {
   it('so is any file while a machine has an older muster, and a command without a key', async () => {
     site.change({ level: 1, items: [machine('h1'), machine('h2', { level: 1 })] })
     const text = textOf(', log_level: debug')
-    expect(await apply(text)).toMatchObject({ code: 1, stderr: expect.stringContaining('h2 has an older') })
+    expect(await apply(text)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('an older muster runs on h2'),
+    })
     expect(await site.agent.run('config', 'apply', '--site', file)).toMatchObject({ code: 2 })
     expect(await site.agent.run('config', 'apply')).toMatchObject({ code: 2 })
   })

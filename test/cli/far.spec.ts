@@ -132,7 +132,7 @@ describe('a command about an agent', () => {
     ])
       expect(await muster(words)).toMatchObject({
         code: 3,
-        stderr: expect.stringContaining('No agent answers at far:/run/muster/agent.sock.'),
+        stderr: expect.stringContaining('Cannot reach the agent at far:/run/muster/agent.sock.'),
       })
     vi.stubEnv('MUSTER_SOCKET', agent.socket)
     expect(await muster(['status'], { MUSTER_HOST: 'far' })).toMatchObject({
@@ -168,15 +168,15 @@ describe('a command about an agent', () => {
   const troubles: readonly (readonly [code: string, message: string, make: () => void])[] = [
     [
       'ERR_SSH',
-      'far cannot be reached through ssh: connect to host far port 22: Connection refused.',
+      'Cannot reach far over ssh: connect to host far port 22: Connection refused.',
       () => program(here, 'ssh', 'echo "ssh: connect to host far port 22: Connection refused" >&2; exit 255'),
     ],
     [
       'ERR_SSH',
-      'far cannot be reached through ssh: Host key verification failed.',
+      'Cannot reach far over ssh: Host key verification failed.',
       () => program(here, 'ssh', 'echo "Host key verification failed." >&2; exit 255'),
     ],
-    ['ERR_HOST_MUSTER', 'There is no muster on far.', () => rmSync(join(there, 'node'))],
+    ['ERR_HOST_MUSTER', 'muster is not installed on far.', () => rmSync(join(there, 'node'))],
     ['ERR_HOST_RIGHTS', 'become root on far: sh: ', () => becomeUser()],
     [
       'ERR_HOST_RIGHTS',
@@ -196,9 +196,7 @@ describe('a command about an agent', () => {
     make()
     const ran = await agent.run('status', '--host', 'far')
     expect(ran.code).toBe(1)
-    expect(ran.stderr).toContain(
-      `muster: ${message.startsWith('become') ? 'This user may not ' : ''}${message}`,
-    )
+    expect(ran.stderr).toContain(`muster: ${message.startsWith('become') ? 'Cannot ' : ''}${message}`)
     expect(ran.stderr).toContain(`(${code})`)
   })
 

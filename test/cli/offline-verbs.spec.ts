@@ -72,7 +72,7 @@ describe('token', () => {
     const file = join(directory, 'absent')
     expect(await muster(['token', 'inspect', '--file', file])).toMatchObject({
       code: 4,
-      stderr: expect.stringContaining(`The file ${file} cannot be read: it does not exist (ENOENT).`),
+      stderr: expect.stringContaining(`Cannot read ${file}: it does not exist (ENOENT).`),
     })
   })
 

@@ -44,10 +44,10 @@ Pace: up to 2 workers at once.
 Before each restart: k3s kubectl get nodes
 
 MACHINE   ROLE            IMAGE   STATUS
-h2        control-plane   0.2.0   its restart
-h3        control-plane   0.2.0   its turn: it has everything
-h4        worker          0.2.0   the rest of it: 40 %
-h5        worker          0.2.0   room or help: The boot partition has no room for another entry.
+h2        control-plane   0.2.0   Rebooting
+h3        control-plane   0.2.0   Waiting to reboot
+h4        worker          0.2.0   Downloading (40 %)
+h5        worker          0.2.0   Failed (The boot partition has no room for another entry.)
 h1*       control-plane   0.3.0   nothing
 `,
     })
@@ -59,7 +59,7 @@ h1*       control-plane   0.3.0   nothing
   it('of a machine says what that one waits for', async () => {
     const rollout = { brings: 'image 0.3.0', progress: 'getting', detail: '40 %' } as const
     site.agent.answer({ '/v1/status': statusFixture({ rollout }) })
-    const line = 'Roll-out: image 0.3.0; this machine waits for the rest of it: 40 %\n'
+    const line = 'Roll-out: image 0.3.0: Downloading (40 %)\n'
     expect((await site.agent.run('status')).stdout).toContain(line)
     site.agent.answer({ '/v1/status': statusFixture({ rollout: { ...rollout, progress: 'done' } }) })
     expect((await site.agent.run('status')).stdout).not.toContain('Roll-out')
@@ -133,7 +133,7 @@ describe('an order', () => {
     }
     expect(await site.sign('upgrade', 'pause')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('Another order came after this one: it brings image 0.4.0.'),
+      stderr: expect.stringContaining('A newer rollout replaced this one: it brings image 0.4.0.'),
     })
   })
 })
@@ -161,7 +161,7 @@ describe('who waits for the end', () => {
     expect(await watch('--timeout', '1s')).toMatchObject({
       code: 3,
       stdout: '',
-      stderr: expect.stringContaining('Gave up after 1 s: the roll-out goes on. h3 is next to restart'),
+      stderr: expect.stringContaining('Timed out after 1 s: the roll-out goes on. h3 is next to restart'),
     })
   })
 

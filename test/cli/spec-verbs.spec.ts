@@ -140,7 +140,7 @@ describe('spec', () => {
     [['spec', 'set', 'k3s.agentArgs.tls-san=[a]', '--dry-run'], 4, '.k3s.agentArgs.tls-san'],
     [['spec', 'set', 'k3s.agentArgs.node-label=[node-role.kubernetes.io/a=b]'], 4, 'kubectl label node'],
     [['spec', 'set', 'k3s.serverArgs.node-taint=[a=b]', '--dry-run'], 4, 'not a valid taint'],
-    [['spec', 'set', 'k3s.clusterCidr=10.50.0.0/16', '--dry-run'], 1, 'this was fixed at the founding'],
+    [['spec', 'set', 'k3s.clusterCidr=10.50.0.0/16', '--dry-run'], 1, 'this is fixed at bootstrap'],
   ])('%j orders nothing', async (words, code, message) => {
     expect(await agent.run(...words)).toMatchObject({
       code,
@@ -280,7 +280,7 @@ describe('spec', () => {
       expect(await agent.run(...words)).toMatchObject({
         code: 1,
         stderr: expect.stringContaining(
-          'This cluster was founded with a token that has no operator key: its spec cannot be changed, and dead machines cannot be removed.',
+          'This cluster was bootstrapped with a token that has no operator key, so its spec cannot be changed and dead nodes cannot be removed.',
         ),
       })
   })

@@ -141,7 +141,7 @@ describe('an order is refused before anything is sent:', () => {
       () => (site.imageKeys = [otherKey()]),
       'no key that they trust',
     ],
-    ['a machine without images', 'ERR_SITE_ENTRY', all({ system: null }), 'does not run one itself'],
+    ['a machine without images', 'ERR_SITE_ENTRY', all({ system: null }), 'does not run a muster image'],
     ['no cluster', 'ERR_NOT_READY', () => site.change({ generation: -1 }), 'no cluster yet'],
     ['no image', 'ERR_IMAGE_SOURCE', () => (source = '/nowhere.tar'), '/nowhere.tar'],
   ])('%s (%s)', async (_, code, spoil, message) => {
@@ -165,7 +165,7 @@ describe('an order is refused before anything is sent:', () => {
 })
 
 it.each([
-  [['--site', 'image', '--reboot'], '--reboot is for one machine: leave out --site'],
+  [['--site', 'image', '--reboot'], '--reboot applies to a single machine and cannot be used with --site'],
   [['--source', 'dir:image', '--dry-run'], '--dry-run needs --site SOURCE'],
 ])('%j mixes what is for one machine and for all', async (words, message) => {
   expect(await site.sign('upgrade', ...words)).toMatchObject({
@@ -175,8 +175,8 @@ it.each([
 })
 
 it.each([
-  ['v1.37.0+k3s1', 'a machine still runs v1.35: upgrade to an image with v1.36 first'],
-  ['v1.34.9+k3s1', 'a machine runs v1.35 already: Kubernetes does not go back'],
+  ['v1.37.0+k3s1', 'a node still runs v1.35: upgrade to an image with v1.36 first'],
+  ['v1.34.9+k3s1', 'a node already runs v1.35: Kubernetes does not support downgrades'],
 ])('k3s %s comes too early or too late', (k3sVersion, message) => {
   const release = { id: 'b1'.repeat(32), version: '0.3.0', k3sVersion }
   const check = (without: readonly string[]) => () =>

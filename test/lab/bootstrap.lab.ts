@@ -50,7 +50,7 @@ it.skipIf(isSkipped)(
         expect([...said].filter(([, status]) => !refuses(status))).toEqual([])
       })
       const { stdout } = await lab.exec('h1', ['muster', 'why'])
-      expect(stdout).toMatch(/`?expect: 3`? is set, but 10 identities with this token were seen/)
+      expect(stdout).toMatch(/`?expect: 3`? is set, but 10 node identities with this token were seen/)
     })
   },
 )
@@ -76,7 +76,7 @@ function sideOf(host: string): number {
 
 /** What a side of so many machines waits for. The others were never heard of, so they can only be counted. */
 function whyOf(side: number): object {
-  const message = `Waiting for machines (expect: 5): ${side} of 5 are here; ${5 - side} not found yet.`
+  const message = `Waiting for nodes (expect: 5): ${side} of 5 found; ${5 - side} not discovered yet.`
   return { for: 'machines', have: side, need: 5, missing: [`${5 - side} unknown`], message }
 }
 
@@ -90,8 +90,8 @@ function refusesCrowd({ conditions }: StatusResource, seen: number): boolean {
       type === 'Chartered' &&
       status === 'false' &&
       reason === 'TooManyIdentities' &&
-      message.includes(`is set, but ${seen} identities with this token were seen`) &&
-      message.includes('two clusters could be founded, so this node does not vote') &&
+      message.includes(`is set, but ${seen} node identities with this token were seen`) &&
+      message.includes('refuses to bootstrap, because two clusters could form') &&
       hint.startsWith('Correct `expect` in the configuration of all machines'),
   )
 }

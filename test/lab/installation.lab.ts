@@ -127,7 +127,7 @@ muster status
 apt-get remove --yes muster
 ${state}
 apt-get purge --yes muster`)
-    expect(said).toContain('put the configuration of the site into /etc/muster/site.yaml')
+    expect(said).toContain('configuration in /etc/muster/site.yaml')
     // Without a configuration there is nothing to do.
     expect(said).toContain('\nActiveState=inactive\n')
     expect(said).toContain(`\nmuster ${version}\n`)

@@ -74,7 +74,7 @@ it.skipIf(isSkipped)(
         (said) =>
           said.size === 5 &&
           [...said.values()].every(({ plan }) => plan?.phase === 'granted') &&
-          [...said.values()].some(({ note }) => /etcd has \d of 3 voters/.test(note)),
+          [...said.values()].some(({ note }) => /etcd has \d of 3 voting members/.test(note)),
       )
       const before = await witness.look()
       await Promise.all(lab.hosts.map(({ name }) => lab.cutPower(name)))

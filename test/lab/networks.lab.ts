@@ -76,7 +76,7 @@ it.skipIf(isSkipped)(
           for (const other of ['h2', 'h3', 'h4', 'h5']) expect(quorum?.message).toContain(other)
         } else {
           expect(quorum).toMatchObject({ status: 'true', reason: 'Majority' })
-          expect(quorum?.message).toContain('4 of 5 voters alive; not heard: h1')
+          expect(quorum?.message).toContain('4 of 5 voters reachable; unreachable: h1')
         }
       }
       expect(plansOf(alone)).toEqual(plansOf(before))

@@ -31,7 +31,7 @@ it.skipIf(isSkipped)(`each printed command works after those above it${skipNote}
     const k3s = realK3s === undefined ? '' : ` --k3s ${realK3s}`
     const up = await shell(`muster lab up --name ${name} --nodes 3 --timeout ${300 * timeFactor}${k3s}`)
     expect(up.code, up.stderr).toBe(0)
-    const steps = up.stderr.split('How to look at it:\n')[1]?.trimEnd().split('\n') ?? []
+    const steps = up.stderr.split('Try next:\n')[1]?.trimEnd().split('\n') ?? []
     const commands = steps.map((line) => line.slice(line.indexOf(' muster ') + 1))
     expect(commands.length).toBeGreaterThan(6)
     expect(commands.some((line) => line.includes('kubectl get nodes'))).toBe(realK3s !== undefined)

@@ -267,7 +267,7 @@ it('halts at the first machine that goes back, and lets its pods come again', as
   mark('m2', 'fate', 'rejected')
   const { code, log } = await upgrade()
   expect(code).toBe(
-    'ERR_OLDER_HALTED: The upgrade is halted, since it failed on m2: k3s was ready before and is not yet.',
+    'ERR_OLDER_HALTED: The upgrade was halted because it failed on m2: k3s was ready before and is not yet.',
   )
   expect(log.filter((line) => /^(m3|w4)/.test(line))).toEqual([])
 })
@@ -275,7 +275,7 @@ it('halts at the first machine that goes back, and lets its pods come again', as
 it('upgrades those that are on, and names those that are off', async () => {
   mark('w4', 'off')
   expect((await upgrade()).code).toMatch(
-    /^ERR_OLDER_OFF: The other machines have the image, but w4 did not get it/,
+    /^ERR_OLDER_OFF: The other nodes have the image, but w4 did not get it/,
   )
   expect([has('m2', 'runs'), has('m3', 'runs')]).toEqual([true, true])
 })
@@ -284,7 +284,7 @@ it('says why a machine lets nobody in, and changes nothing', async () => {
   mark('m2', 'closed')
   const { code, log } = await upgrade()
   expect([code, log]).toEqual([
-    'ERR_OLDER_SSH: m2 has muster 0.1.0, is upgraded through ssh, and cannot be reached: Permission denied (publickey).',
+    'ERR_OLDER_SSH: m2 runs muster 0.1.0 and must be upgraded over ssh, but cannot be reached: Permission denied (publickey).',
     [],
   ])
 })

@@ -84,7 +84,7 @@ describe.skipIf(!isAble)('a machine of the overlay (skipped without root, ip and
     copyFileSync(join(directory, 'login'), key)
     expect(await run(here, '', 'here', '10.144.0.2', key, script)).toEqual(answer('10.144.0.1'))
     expect(await run(here, '', 'here', '10.144.0.2', join(directory, 'other'), script)).toEqual({
-      error: expect.stringMatching(/^m2 cannot be reached through ssh: .*Permission denied/),
+      error: expect.stringMatching(/^Cannot reach m2 over ssh: .*Permission denied/),
     })
   })
 })

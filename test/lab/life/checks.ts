@@ -148,7 +148,7 @@ const outsideTexts: Readonly<Record<Outside, RegExp>> = {
   left: /^(Nothing\. )?This node has left the cluster/,
   removed: /muster admit/,
   'not admitted': /muster admit/,
-  'old token': /^AccessGranted: This machine's token has ended/m,
+  'old token': /^AccessGranted: This machine's token is no longer valid/m,
 }
 
 /** A member raises the conditions that the site's state calls for and no others, and each machine's `why` fits. */
@@ -175,7 +175,8 @@ function screensAreTrue(site: Site, said: Said): Promise<readonly string[]> {
     const explained = unless(why.startsWith('Nothing') === isWell, `status and why disagree: ${why}`)
     const outside = site.outside.get(host)
     if (outside !== undefined) {
-      const isTold = outsideTexts[outside.why].test(why) && !/cable|drops UDP|Correct `expect`/.test(why)
+      const isTold =
+        outsideTexts[outside.why].test(why) && !/cable|UDP is being dropped|Correct `expect`/.test(why)
       const isApart = status.plan === null || status.plan.clusterId === site.clusterId
       return [
         ...explained,

@@ -191,7 +191,7 @@ async function remove(site: Site, said: Said): Promise<string> {
     async () => {
       const { code, stderr } = await run(site, on, words)
       refusal = stderr
-      if (code !== 0) expect(stderr).toMatch(/is alive|a moment ago/)
+      if (code !== 0) expect(stderr).toMatch(/is online|a moment ago/)
       return code === 0 ? true : undefined
     },
   )

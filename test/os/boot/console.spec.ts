@@ -78,7 +78,7 @@ describe('the screen', () => {
       const rollout = { brings: 'image 1.1.0', progress, detail: '' }
       return consoleScreen({ ...view, agent: { ...status, rollout } }).join('\n')
     }
-    expect(shown('ready')).toContain('roll-out    image 1.1.0; this machine waits for its turn')
+    expect(shown('ready')).toContain('roll-out    image 1.1.0: Waiting to reboot')
     expect(shown('done')).not.toContain('roll-out')
   })
 

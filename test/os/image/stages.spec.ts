@@ -179,7 +179,7 @@ it('refuses words that the kernel would cut, with the numbers', () => {
   const room = 2_047 - Buffer.byteLength(`${commandLineOf('installed', largest)} quiet muster.config=`)
   expect(() => checkCommandLine(['quiet', configOf(room)])).not.toThrow()
   expect(() => checkCommandLine(['quiet', configOf(room + 1)])).toThrow(
-    `--kernel-arguments has ${room + 21} bytes, but the kernel would read only ${room + 20} of them; ` +
+    `--kernel-arguments is ${room + 21} bytes long, but the kernel would read only ${room + 20} of them; ` +
       `\`muster.config=\` alone has ${room + 15}`,
   )
 })

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { newNetwork } from '../../../src/agent/api/operator.ts'
-import { createInstaller } from '../../../src/components/installer.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { configPaths, espPaths, partitionNames } from '../../../src/os/model/layout.ts'
 import type { HealthBaseline } from '../../../src/os/model/records.ts'
 import type { BootFacts } from '../../../src/os/model/slots.ts'
