@@ -3,7 +3,7 @@ import type { NodeId } from '../../src/core/model/ids.ts'
 import type { AccessList, RefusalCode } from '../../src/core/ports.ts'
 import type { Endpoint } from './endpoint.ts'
 
-/** What a core says of its door. */
+/** The effects by which a core controls who may connect. */
 export type AccessEffect = Extract<Effect, { readonly kind: 'door' | 'secrets' }>
 
 /** Why two machines do not connect, as one of them says it. */
@@ -12,7 +12,7 @@ interface DoorRefusal {
   readonly detail: string
 }
 
-/** Who lets whom in, by the rules of the production adapter: protocol versions, secrets, members and bans. */
+/** Gates connections by the rules of the production adapter: protocol versions, secrets, members and bans. */
 export class Doors {
   readonly #endpoints: readonly Endpoint[]
   readonly #doors = new Map<number, AccessList>()

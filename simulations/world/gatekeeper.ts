@@ -25,11 +25,11 @@ import type { OperatorKeys } from './operator-keys.ts'
 import { reportedBy } from './reported.ts'
 import { isLive, signedBy } from './wishes.ts'
 
-/** How often the operator looks at the site. */
+/** How often the operator polls the site. */
 const lookMs = 2_000
-/** A machine that stays outside for this long is let in by hand, and gets the present token. */
+/** A machine that stays pending for this long is admitted manually, and gets the current token. */
 const outsideMs = 15_000
-/** An order that was accepted, and that no plan has carried out, is given again after this. */
+/** An accepted request that no plan has applied is repeated after this. */
 const againMs = 60_000
 /** How long the operator insists on a ban that is refused. */
 const insistsMs = 30_000
@@ -41,13 +41,13 @@ const voucherSerial = serialAt(voucherSignedAt)
 /** A voucher lasts longer than any run, unless the plan says when it ends. */
 const voucherLastsMs = 1_000 * 86_400_000
 
-/** A pass as somebody signed it: with a key of the operator, or with a voucher. */
+/** A join ticket as it was signed: with an operator key, or with a voucher. */
 export interface Leave {
   readonly at: number
   readonly signer: string
 }
 
-/** What the gatekeeper sees of the site, and does there. */
+/** What the access operator observes and controls. */
 interface Site {
   readonly plan: Plan
   readonly timeline: Timeline
@@ -70,9 +70,9 @@ interface Ban {
 }
 
 /**
- * The operator, as far as it decides who belongs to the site: lets machines in, bans them, replaces the secret and its
- * own key. It gives one order after the other, on any machine that takes it, as people do who look at `muster access`.
- * A hasty request is given once, on the machine that the plan names, whatever is pending there or elsewhere.
+ * The operator's part in access: admits and bans machines, and rotates the secret and the operator key. It submits one
+ * request at a time, on any machine that accepts it, like a person who watches `muster access`. A hasty request is
+ * submitted once, on the machine that the plan names, regardless of what is pending.
  */
 export class Gatekeeper {
   readonly #keys: OperatorKeys
@@ -137,7 +137,7 @@ export class Gatekeeper {
     return writeTicket({ pass: { ...pass, signer, signature }, voucher: this.#voucher })
   }
 
-  /** Closes the door of the network, or opens it. */
+  /** Changes the admission mode. */
   admit(admission: Admission, on: Machine, isHasty = false): void {
     this.#step(on, () => ({ admission }), isHasty)
   }
@@ -175,7 +175,7 @@ export class Gatekeeper {
     )
   }
 
-  /** Bans whom these words mean, as far as this machine can say that. */
+  /** Bans the nodes that the fault describes, as far as this machine can identify them. */
   banWhom(whom: Extract<Fault, { readonly kind: 'ban' }>['whom'], on: Machine): void {
     const newest = on.core?.glance().chain.newest
     const subjects = whom.map((who) => {
@@ -262,7 +262,7 @@ export class Gatekeeper {
       this.token = {
         secret: this.secrets.get(secret) ?? firstSecret,
         operatorKey: operators.includes(first) ? first : this.#key.id,
-        // A machine whose file asks for a closed door follows no cluster that is open.
+        // A machine that is configured for restricted admission follows no open cluster.
         admission: admission === 'open' ? 'open' : (this.#site.plan.admission ?? 'open'),
       }
     }
@@ -279,7 +279,7 @@ export class Gatekeeper {
     return newest
   }
 
-  /** The next machine that can take an order: another one each time, since one may be cut off. */
+  /** The next machine that can take a request: a different one each time, since one may be cut off. */
   #chooseDesk(): Machine | undefined {
     const { machines } = this.#site
     const subjects = this.#bans[0]?.subjects ?? []

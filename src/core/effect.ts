@@ -24,12 +24,12 @@ export type Effect =
   | { readonly kind: 'keep-peers'; readonly peers: readonly PeerAddress[] }
   | { readonly kind: 'cut-off'; readonly peer: NodeId; readonly code: RefusalCode; readonly detail: string }
   | { readonly kind: 'door'; readonly door: AccessList }
-  /** The secrets of the network in hex, the present one first. */
+  /** The secrets of the network in hex, the current one first. */
   | { readonly kind: 'secrets'; readonly secrets: readonly string[] }
   | { readonly kind: 'pace'; readonly pace: 'forming' | 'settled' }
   | { readonly kind: 'overlay'; readonly intent: OverlayIntent }
   | { readonly kind: 'k3s'; readonly step: K3sStep }
-  /** What a roll-out asks of the system below muster. Sent when it changes. */
+  /** What a rollout asks of the system below muster. Sent when it changes. */
   | { readonly kind: 'system'; readonly intent: SystemIntent }
   /** Ends a quarantine: write the new birth record, then report `identity-kept`; or move key and state aside. */
   | { readonly kind: 'identity'; readonly verdict: 'keep' | 're-key'; readonly reason: string }

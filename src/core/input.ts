@@ -11,16 +11,16 @@ export type LocalRequest =
   | {
       readonly kind: 'order'
       readonly signed: SignedStatement
-      /** The secret that an order about access names, in hex. */
+      /** The secret that an access request names, in hex. */
       readonly secret?: string
-      /** The operator knows what this costs. */
+      /** The operator accepts a loss of quorum. */
       readonly isForced?: boolean
     }
   /** Root confirms that this machine is the node of its key. Accepted only without an operator key. */
   | { readonly kind: 'keep-identity' }
-  /** Root orders an `auto` founding to continue without these nodes. Accepted only without an operator key. */
+  /** Root asks an `auto` bootstrap to continue without these nodes. Accepted only without an operator key. */
   | { readonly kind: 'go-on-without'; readonly without: readonly NodeId[] }
-  /** Leave the cluster for good, or cancel that. */
+  /** Leave the cluster permanently, or cancel that. */
   | { readonly kind: 'leave'; readonly cancel: boolean }
 
 /** Everything that the core takes in. */
@@ -39,7 +39,7 @@ export type Input =
   | { readonly kind: 'request'; readonly requestId: number; readonly request: LocalRequest }
   /** The new birth record is on disk: the identity belongs to this machine. */
   | { readonly kind: 'identity-kept' }
-  /** This version of muster has proved itself on this machine, so that it will not go back to the one before. */
+  /** This version of muster has passed its health check here, so the machine will not roll back to the previous one. */
   | { readonly kind: 'proven' }
   /** How far the system is with the last `system` effect. */
   | { readonly kind: 'system-reported'; readonly report: SystemReport }

@@ -36,12 +36,12 @@ const settleRoundsMax = 16
  * One node: the pure state machine that ties its parts together.
  *
  * ```
- *            ┌──────────────────────────────── settle ────────────────────────────────┐
- *   input ─▶ │ membership ─▶ decisions ─▶ history ─▶ words ─▶ execution ─▶ decisions  │ ─▶ reach ─▶ drain
- *            │  who is there  what is      what was   what was  what runs   what to   │
- *            │                certified    adopted    said      here        propose   │
- *            └──────────────────▲─────────────────────────────────────────────────┬───┘
- *                               └───────────── until nothing changes ─────────────┘
+ *            ┌────────────────────────────────── settle ──────────────────────────────────┐
+ *   input ─▶ │ membership ─▶ decisions ─▶ history ─▶ statements ─▶ execution ─▶ decisions │ ─▶ connectivity ─▶ drain
+ *            │ who is there  what is      what was   what was      what runs    what to   │
+ *            │               certified    adopted    stated        here         propose   │
+ *            └──────────────────▲─────────────────────────────────────────────────────┬───┘
+ *                               └─────────────── until nothing changes ───────────────┘
  * ```
  * All parts put their effects into one outbox, and `drain` returns them, beginning with what must be durable first. An
  * input that concerns no other part needs no settling (`IdleTracker`).
@@ -145,7 +145,7 @@ export class ClusterNode {
     return this.#history.plan?.header.generation ?? -1
   }
 
-  /** The present state, for the status and the API. */
+  /** The current state, for the status and the API. */
   view(): NodeView {
     const { self, networkId, bootstrap, boot, now: startedAt } = this.#init
     return {
@@ -201,7 +201,7 @@ export class ClusterNode {
         this.#membership.update({ facts: factsAfter(input.observation, this.#membership.own().record) }, now)
         return !this.#execution.observed(input.observation, input.generation)
       case 'peer-found':
-        // Where the operator lets machines in, one counts when it has shown its pass.
+        // Under restricted admission, a peer counts only after it has shown its join ticket.
         if (this.#door.isClosed) return true
         return !this.#decisions.hear([input.peer]) || this.#membership.isPaced
       case 'peer-up':
@@ -388,7 +388,7 @@ export class ClusterNode {
     return [...companions, ...decision.needSecretsFrom, ...decision.needWordFrom]
   }
 
-  /** Notes that all parts have settled with this view, and when the next one is due. */
+  /** Records that all parts have settled with this view, and when the next one is due. */
   #noteRest(seen: MembershipView): void {
     const never = Number.POSITIVE_INFINITY
     this.#othersDueAt = Math.min(
@@ -402,7 +402,7 @@ export class ClusterNode {
     this.#rest.begin(seen, this.#quarantine.isActive ? Number.NEGATIVE_INFINITY : until)
   }
 
-  /** Carries out what membership asks for. Returns true if no other part needs to react now. */
+  /** Executes what membership asks for. Returns true if no other part needs to react now. */
   #drainMembership(): boolean {
     let isQuiet = true
     for (const output of this.#membership.drain()) {

@@ -51,11 +51,11 @@ export interface PeerStatus {
   readonly retryInMs: number | undefined
 }
 
-/** Who may come in, besides those who prove the present secret. Both lists are sorted. */
+/** Who may connect, besides peers that prove the current secret. Both lists are sorted. */
 export interface AccessList {
   /** Never admitted, whatever they prove. Their links end at once, and they are not dialled. */
   readonly banned: readonly NodeId[]
-  /** Machines of the newest plan. They get pieces of releases, and are also admitted with a former secret. */
+  /** Nodes of the newest plan. They may fetch chunks, and are also admitted with a previous secret. */
   readonly members: readonly NodeId[]
 }
 
@@ -71,11 +71,11 @@ export interface Network {
   keepPeers(peers: readonly PeerAddress[]): void
   /** Closes the connection and refuses the peer for a while. */
   cutOff(peer: NodeId, code: RefusalCode, detail: string): void
-  /** Replaces who may come in. Called after every new plan, so it is cheap if nothing changes. */
+  /** Replaces who may join. Called after every new plan, so it is cheap if nothing changes. */
   setDoor(door: AccessList): void
   /**
-   * The secrets of the network from now on, the present one first (32 bytes each). Links that work go on, except those
-   * that prove a former secret and are not of members.
+   * The secrets of the network from now on, the current one first (32 bytes each). Links that work go on, except those
+   * that prove a previous secret and are not of members.
    */
   setSecrets(secrets: readonly Uint8Array[]): void
   /** Sets how often discovery searches: often while the cluster forms, seldom afterwards. */
@@ -137,7 +137,7 @@ export interface OverlayDevice {
 
 /** Port: a Kubernetes distribution (k3s today). */
 export interface Distribution {
-  /** Carries out one step. Idempotent: a step that a crash interrupted runs again. */
+  /** Executes one step. Idempotent: a step that a crash interrupted runs again. */
   run(step: K3sStep): Promise<K3sStepResult>
   /** Observes the machine, the local API and etcd. Does not throw if one of them is not there yet. */
   observe(): Promise<K3sObservation>
@@ -158,7 +158,7 @@ export interface KubeNode {
   readonly kubelet: 'ready' | 'unready' | 'silent'
   /** Internal addresses. */
   readonly addresses: readonly string[]
-  /** Whether new pods may come to it: nobody has cordoned it. */
+  /** Whether it is schedulable: not cordoned. */
   readonly takesPods: boolean
   /** Why muster cordoned it; empty: it did not. */
   readonly drainedFor: DrainReason | ''
@@ -173,7 +173,7 @@ export type DrainReason = 'leaving' | 'restart' | 'demotion'
 export interface KubePod {
   readonly namespace: string
   readonly name: string
-  /** It was told to end, and has time for that. */
+  /** It is terminating. */
   readonly isEnding: boolean
   /** A controller makes another one in its place. */
   readonly isReplaced: boolean
@@ -190,7 +190,7 @@ export interface KubeNodes {
   pods(node: string): Promise<readonly KubePod[] | undefined>
   /** Keeps new pods away, and notes why. */
   cordon(node: string, reason: DrainReason): Promise<boolean>
-  /** Lets pods come again, and removes the note. */
+  /** Uncordons the node, and removes the note. */
   release(node: string): Promise<boolean>
   /** Evicts a pod. Returns why it must stay for now (a disruption budget); empty if it ends or is gone. */
   evict(pod: KubePod): Promise<string | undefined>
@@ -233,13 +233,13 @@ export interface ApiAddress {
 }
 
 /**
- * Port: the system below muster, as far as a roll-out changes it. It gets releases ready in the background, and restarts
- * the machine into them when the intent has a turn.
+ * Port: the operating system, as far as a rollout changes it. It prepares releases in the background, and reboots into
+ * them when the intent has a lease.
  */
 export interface MachineSystem {
   /**
-   * Replaces what is asked for. An intent without a turn ends a restart that has not begun: once a report answers it and
-   * names no turn, the machine stays up.
+   * Replaces the intent. One without a lease cancels a reboot that has not begun: once a report acknowledges it and
+   * names no lease, the machine stays up.
    */
   want(intent: SystemIntent): void
   /** Reports are handed to `onReport` when they change, at least one for each intent. */
@@ -248,7 +248,7 @@ export interface MachineSystem {
   stop(): Promise<void>
 }
 
-/** What a roll-out brings to a machine. */
+/** The target of a rollout. */
 export type Releases = Pick<SystemIntent, 'image' | 'config'>
 
 /** How far a machine is with releases: what its disk says, whatever the agent remembers. */
@@ -258,9 +258,9 @@ export interface Installed {
   readonly detail: string
 }
 
-/** What the work on releases needs of the others, and tells them. */
+/** What `prepare` needs from its caller, and reports to it. */
 export interface PrepareWork {
-  /** A piece that this machine does not have. Rejects when nobody has it, or when `signal` ends the work. */
+  /** Fetches a missing chunk. Rejects if no node has it, or when `signal` aborts. */
   readonly fetch: (piece: Hash) => Promise<Uint8Array>
   /** From 0 to 1. */
   readonly onProgress: (share: number) => void
@@ -272,14 +272,13 @@ export interface PrepareWork {
  * follows from what is on the disk, so that an interrupted step can simply be done again.
  */
 export interface Installations {
-  /** What runs, for the record of this machine: who gives an order sees what it replaces. Left out: nobody sees it. */
+  /** What is running, for this node's record, so that the operator sees what a rollout replaces. Optional. */
   running?(): Promise<ShownSystem | undefined>
   /** `restart` starts the agent alone, so that the node need not be drained. Left out: the machine restarts. */
   readonly keepsPods?: true
   /**
-   * How far the machine is with these releases. Whatever is asked for, it says `trial` until that which was started last
-   * has proved itself: before that, the machine may restart by itself, and others must not. So it also does from the first
-   * moment of `restart` on.
+   * The machine's progress with these releases. Whatever is asked for, it reports `trial` from the start of `restart`
+   * until the last boot has passed its health check: until then the machine may reboot on its own, and others must not.
    */
   look(releases: Releases): Promise<Installed>
   /**
@@ -287,21 +286,18 @@ export interface Installations {
    * cannot have them.
    */
   prepare(releases: Releases, work: PrepareWork): Promise<void>
-  /**
-   * Makes prepared releases start next, on trial, and restarts the machine. Rejects only while nothing starts that did not
-   * start before.
-   */
+  /** Makes the prepared releases boot next, on trial, and reboots. Rejects only if the boot order is unchanged. */
   restart(releases: Releases): Promise<void>
-  /** A piece that this machine has, of what runs or of what lies ready. */
+  /** A chunk that this machine has, from the running or a prepared release. */
   readPiece(piece: Hash): Promise<Uint8Array | undefined>
 }
 
-/** Port: pieces of releases, from machine to machine. A piece is named by the SHA-256 of its bytes. */
+/** Port: chunks of releases, from machine to machine. A chunk is named by the SHA-256 of its bytes. */
 export interface ChunkExchange {
-  /** Answers members of the cluster that ask for pieces; `read` resolves with undefined for one that is not here. */
+  /** Answers members of the cluster that ask for chunks; `read` resolves with undefined for one that is not here. */
   serve(read: (piece: Hash) => Promise<Uint8Array | undefined>): void
   /**
-   * Asks one machine for a piece, and checks what it sends. `absent`: it does not have it yet. `busy`: it serves as many
+   * Asks one machine for a chunk, and checks what it sends. `absent`: it does not have it yet. `busy`: it serves as many
    * others as it can. Throws if it does not answer, or with other bytes.
    */
   fetch(from: NodeId, piece: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'>

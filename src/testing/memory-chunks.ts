@@ -33,7 +33,7 @@ export class MemoryChunks {
   readonly pieceMs: (machine: NodeId) => number
   /** Who is in the plan. */
   members: ReadonlySet<NodeId> = new Set()
-  /** How many pieces each machine has sent. */
+  /** How many chunks each machine has sent. */
   readonly sent = new Map<NodeId, number>()
   readonly #machines = new Map<NodeId, MemoryPieceExchange>()
 

@@ -18,7 +18,7 @@ const tokenRotated = {
 /** How one node joins the medium. */
 export interface MemoryNetworkInit {
   readonly id: NodeId
-  /** The secrets of its network, the present one first. Nodes without a common one refuse each other. */
+  /** The secrets of its network, the current one first. Nodes without a common one refuse each other. */
   readonly secrets: readonly Uint8Array[]
   /** If false, the node is not discovered and discovers nobody; only `keepPeers` creates links. Default true. */
   readonly discovery?: boolean

@@ -5,7 +5,7 @@ import type { AccessList, Network, NetworkEvent } from '../core/ports.ts'
 /** Creates the networks of one case. All are on one link, where members discover each other. */
 export interface NetworkHarness {
   /**
-   * The same `node` gives the same identity. `secrets` are made with `secretNamed`, the present one first. The network is
+   * The same `node` gives the same identity. `secrets` are made with `secretNamed`, the current one first. The network is
    * not started.
    */
   make(node: number, secrets: readonly Uint8Array[]): Promise<Network>

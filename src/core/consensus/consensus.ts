@@ -66,7 +66,7 @@ export interface ConsensusInit {
 }
 
 export type ConsensusOutput =
-  /** Must be durable before any later output is carried out. */
+  /** Must be durable before any later output is applied. */
   | { readonly kind: 'persist'; readonly register: Register }
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: ConsensusMessage }
   | { readonly kind: 'certified'; readonly certified: CertifiedPlan }

@@ -46,7 +46,7 @@ export const partTexts: Readonly<Record<BirthPart, string>> = {
 }
 
 /**
- * How the present machine relates to the birth record:
+ * How the current machine relates to the birth record:
  * - `same`: every part that both know agrees, or they know no part in common.
  * - `repaired`: the board or a link agrees and something else does not: a part was replaced.
  * - `moved`: only the disk agrees: it is in another machine.
@@ -58,7 +58,7 @@ export interface BirthComparison {
   readonly differing: readonly BirthPart[]
 }
 
-/** Compares the birth record with the present machine. */
+/** Compares the birth record with the current machine. */
 export function compareBirth(record: BirthRecord, machineNow: BirthRecord): BirthComparison {
   const then = normalize(record)
   const now = normalize(machineNow)

@@ -15,7 +15,7 @@ import { compareBirth, partTexts } from './birth.ts'
 
 /** What to do with the identity that was found on the disk. */
 export type IdentityDecision =
-  /** `rewriteBirth`: the present hardware becomes the new birth record. */
+  /** `rewriteBirth`: the current hardware becomes the new birth record. */
   | { readonly kind: 'keep'; readonly rewriteBirth: boolean; readonly reason: string }
   /** Make a new key; the old state is put aside. */
   | { readonly kind: 're-key'; readonly reason: string }

@@ -4,9 +4,9 @@ import type { K3sSpec } from '../model/spec.ts'
 import type { K3sInput } from './decision.ts'
 
 /**
- * What all servers of a cluster must have in common for ever, and clusters of 0.1.0 have otherwise. It follows from the
- * level of the charter, which never changes. (As a new default of the spec it would be another spec, and machines with
- * 0.1.0 would not found a cluster with it.)
+ * Settings that all servers must share permanently, and that differ in clusters bootstrapped by 0.1.0. They follow from
+ * the charter's level, which never changes. As new defaults in the spec they would change its hash, and 0.1.0 nodes
+ * would refuse to bootstrap with it.
  */
 export function choicesOfCharter(
   { headers }: Pick<Chain, 'headers'>,

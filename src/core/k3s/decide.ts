@@ -43,10 +43,7 @@ function withNetworks({ plan }: K3sInput, decision: K3sDecision): K3sDecision {
   return { ...decision, steps: [{ ...step, networks: networksOf(plan.body) }] }
 }
 
-/**
- * k3s does not start with files that would mislead it. One that runs has read them already: it goes on, and only its
- * restart has to wait.
- */
+/** Blocks a start while another configuration file conflicts. A running k3s keeps running; only its restart waits. */
 function refuseStart(input: K3sInput, decision: K3sDecision): K3sDecision {
   const { observation } = input
   const [step] = decision.steps
@@ -60,8 +57,7 @@ function refuseStart(input: K3sInput, decision: K3sDecision): K3sDecision {
 }
 
 /**
- * A worker that is to become a server, and halts before it has joined etcd or never joins, says so: the control plane
- * could not change while it waits for this one.
+ * A worker that is being promoted but cannot join etcd states so. Otherwise it would block all control plane changes.
  */
 function withdraw(input: K3sInput, decision: K3sDecision): K3sDecision {
   const { self, plan, record, observation, isHopeless } = input
@@ -102,7 +98,7 @@ function decideIdle(input: K3sInput): K3sDecision {
     return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
   }
   if (record.clusterId !== header.clusterId) {
-    // The data of the former cluster is gone from this machine: only the record is left.
+    // The data of the previous cluster is gone from this machine: only the record is left.
     if (isClean(input, observation)) {
       return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
     }

@@ -29,7 +29,7 @@ export interface K3sInput {
   readonly self: NodeId
   /** The newest certified plan. */
   readonly plan: ClusterPlan
-  /** How pods talk between nodes, for ever (`choicesOfCharter`). */
+  /** The flannel backend, fixed at bootstrap (`choicesOfCharter`). */
   readonly flannelBackend: string
   /** Grants that became `active` on the chain of this plan (`activeGrants`). */
   readonly activeGrants: readonly number[]
@@ -46,7 +46,7 @@ export interface K3sInput {
   /** Answers to this start of the node: whether others have joined the cluster that it is to create. */
   readonly joined: ReadonlyMap<NodeId, boolean>
   readonly overlayUp: boolean
-  /** Whether servers encrypt Secrets in etcd unless the spec says otherwise: if the cluster was founded at level 2 or later. */
+  /** Whether servers encrypt Secrets in etcd unless the spec says otherwise: if the cluster was bootstrapped at level 2 or later. */
   readonly encryptsSecrets: boolean
   /** Addresses outside the overlay of machines that the operator banned, sorted. */
   readonly barred: readonly string[]
@@ -75,7 +75,7 @@ export interface K3sInput {
    * new flags: two nodes that notice it at the same moment would restart together.
    */
   readonly renewalAnnounced: boolean
-  /** The last start failed, perhaps after it wrote the files: the unit may still run in its former role. */
+  /** The last start failed, perhaps after it wrote the files: the unit may still run in its previous role. */
   readonly startFailed: boolean
   /** A step is in progress. */
   readonly busy: boolean

@@ -132,7 +132,7 @@ function flagOf(name: string): string {
   return (name.split('=')[0] ?? '').replace(/\+$/, '')
 }
 
-/** Flags that users may never set, even if our own file does not: they would break what the plan decides. */
+/** Flags that users may never set, even if our own file does not: they would override the plan. */
 export const neverByUser: ReadonlySet<string> = new Set([
   'agent-token',
   'agent-token-file',

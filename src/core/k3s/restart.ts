@@ -25,10 +25,12 @@ export function flagsKeyOf(role: K3sRole, spec: K3sSpec): string {
 const workersPerBusy = 10
 
 /**
- * The nodes that a due restart waits for; none: it is the turn of this node. Servers restart first, one at a time, then
- * workers, each in the order of their ids. So etcd usually misses only one member, and if new flags break the first
- * machines, the others keep the old ones. The state of others is read from their records under this plan. A server that
- * has halted waits for a person, so that workers do not wait for it, nor servers if etcd can miss two of them.
+ * The nodes that a due restart waits for; empty if this node is next.
+ *
+ * Servers restart first, one at a time, then workers, each in the order of their ids. So etcd usually has only one
+ * member down, and if new flags break the first nodes, the others keep the old ones. The state of others is read from
+ * their records under this plan. A halted server needs the operator, so workers do not wait for it, and servers only if
+ * etcd cannot tolerate two failures.
  * @param servers the control plane of the plan
  * @param isReady whether k3s on this node is ready
  */

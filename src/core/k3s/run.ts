@@ -199,8 +199,8 @@ function putAway(input: SeenInput, record: K3sRecord, reason: string): K3sDecisi
 }
 
 /**
- * The record without the passwords that this node's place in the plan does not need. A worker is never an administrator of
- * the cluster, and who has left cannot join it by himself: should the node get a role again, it asks for them.
+ * The record without the passwords that this node's role does not need. A worker must not be a cluster administrator,
+ * and a node that left must not be able to rejoin on its own. If it gets a role again, it requests them.
  */
 function forget({ plan, self }: SeenInput, record: K3sRecord): K3sRecord {
   const role = assignmentOf(plan.body, self)?.role
@@ -262,7 +262,7 @@ function retire(input: SeenInput, record: K3sRecord): K3sDecision {
   return progress(forget(input, record), 'stopped', reason, { steps })
 }
 
-/** Any other server carries out the open removal. Twice or late does no harm, since ids are never reused. */
+/** Any other server applies the open removal. Twice or late does no harm, since ids are never reused. */
 function removeMember(input: SeenInput): K3sDecision['steps'][number] | undefined {
   const change = input.plan.header.openChange
   if (change?.kind !== 'remove' || change.node === input.self || change.etcdMemberId === '') return undefined
@@ -271,8 +271,8 @@ function removeMember(input: SeenInput): K3sDecision['steps'][number] | undefine
 }
 
 /**
- * Lists of other servers that are voters of etcd and held this plan or a newer one. Those of silent servers count only
- * where no other shows one. The only server asks those whom etcd has not let go of yet: nobody else could tell.
+ * Member lists from other servers that are etcd voters and had this plan or a newer one. Lists from unreachable servers
+ * count only if there is no other. A sole server uses the lists of demoted servers that etcd still has.
  */
 function freshLists(input: SeenInput): readonly EtcdMemberList[] {
   const all = serversOfPlan(input.plan)
@@ -318,7 +318,7 @@ function waitForServers(record: K3sRecord): K3sDecision {
   return wait(record, 'overlay', 'waiting for a reachable server')
 }
 
-/** The statement of what etcd lists here, under the present plan. */
+/** The statement of what etcd lists here, under the current plan. */
 function listOf({ observation, plan }: SeenInput): K3sDecision['say'] {
   const { members } = observation
   return members === undefined ? {} : { members: { generation: plan.header.generation, members } }

@@ -189,7 +189,7 @@ export interface K3sObservation {
   readonly hasEtcdData: boolean
   /** Id of the etcd member that the data belongs to, if it can be read. */
   readonly etcdMember?: string
-  /** k3s has noted on the disk that etcd removed this member for good. */
+  /** k3s has noted on the disk that etcd removed this member permanently. */
   readonly tombstone: boolean
   /** Hash of the CA found on disk; empty: none. */
   readonly caHash: Hash | ''

@@ -60,7 +60,7 @@ function teamAccess(plan: ClusterPlan): ApiAccess {
 }
 
 /**
- * Chooses the server that `server:` names, never this node itself. The former one stays while it is in the plan and is
+ * Chooses the server that `server:` names, never this node itself. The previous one stays while it is in the plan and is
  * either alive or no longer needed: a change costs an agent its saved list of servers (k3s, loadbalancer/config.go).
  * Otherwise a living server is chosen by the place of this node in the plan, so that nodes spread over the servers.
  * Servers that are ready and connected come first. Halted ones come last, since they may wait for an operator forever.
@@ -82,7 +82,7 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
   const best = serving.length > 0 ? serving : alive
   const former = others.indexOf(record.server)
   if (former < 0) return best[Math.max(rank, 0) % Math.max(best.length, 1)] ?? ''
-  // In a round, even if the former one is silent now: else two unstable servers alternate, and a third is never tried.
+  // In a round, even if the previous one is silent now: else two unstable servers alternate, and a third is never tried.
   const round = [...others.slice(former + 1), ...others.slice(0, former + 1)]
   return round.find((node) => best.includes(node)) ?? ''
 }
@@ -135,7 +135,7 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
   // The new files are on the disk by now: only the process is old.
   const isCutOff = observation.kubeletRuns === true && !observation.apiAnswers
   const mayRestart = (hasOldFlags || input.renewalAnnounced) && !isCutOff
-  // If the restart fails, k3s runs on with the old flags until it is tried again.
+  // If the restart fails, k3s runs on with the old flags until it is retried.
   if (isOld && outdated.length === 0 && mayRestart) return { ...start(true), ...old }
   return { record: changed, step: undefined, ...old }
 }

@@ -21,7 +21,7 @@ export class DeadRetries {
     return this.#waiting.delete(id)
   }
 
-  /** A dead member came back, so others may too: each is tried again soon, spread over `withinMs`. */
+  /** A dead member came back, so others may too: each is retried soon, spread over `withinMs`. */
   hasten(now: Instant, withinMs: number): void {
     for (const id of sortedIds(this.#waiting.keys())) {
       this.#waiting.set(id, { attempts: 0, at: now + this.#random.between(0, withinMs) })

@@ -125,7 +125,7 @@ export class Membership {
     else this.#strangers.add(peer, now, this.#timers.probeIntervalMs)
   }
 
-  /** These nodes are out for good: they count as gone at once, whatever is said of them. */
+  /** These nodes are out permanently: they count as gone at once, whatever is said of them. */
   ban(ids: readonly NodeId[], now: Instant): void {
     this.#now = now
     for (const id of ids) {

@@ -56,7 +56,7 @@ export function changedRecord(record: MemberRecord, changes: OwnChanges): Member
   return undefined
 }
 
-/** The record with the next incarnation, which refutes all claims about the present one. */
+/** The record with the next incarnation, which refutes all claims about the current one. */
 export function refutingRecord(record: MemberRecord): MemberRecord {
   return { ...record, incarnation: record.incarnation + 1, sequence: 0 }
 }

@@ -179,7 +179,7 @@ export class RecordTable {
     return this.#viewOf(entry)
   }
 
-  /** This node is out for good, whatever is said of it. Its record still says where it was; undefined: there is none. */
+  /** This node is out permanently, whatever is said of it. Its record still says where it was; undefined: there is none. */
   ban(id: NodeId, now: Instant): MemberView | undefined {
     if (id === this.#self) return undefined
     this.#banned.add(id)

@@ -4,25 +4,22 @@ import type { MemberRecord } from './member.ts'
 
 // Who belongs to a cluster. From level 2 on, every plan says it.
 
-/**
- * Who comes into a cluster: everybody with the token; only whom the operator lets in by name; or also who has a voucher
- * of the operator.
- */
+/** Who may join: any machine with the token; only those that the operator admits; or also those with a voucher. */
 export type Admission = 'open' | 'approve' | 'voucher'
 
-/** The operator's leave for a number of machines. Whoever has its private key can make passes with it. */
+/** A signed permission for up to N machines to join. Its private key signs their join tickets. */
 export interface Voucher {
   /** Its public key, in hex. */
   readonly key: string
   readonly machines: number
-  /** Seconds since 1970. Only those who propose a plan look at it: the judge has no clock. */
+  /** Seconds since 1970. Only the proposer of a plan checks it: the judge has no clock. */
   readonly until: number
   /** When it was signed, in milliseconds since 1970. */
   readonly serial: number
   readonly signature: Signature
 }
 
-/** Leave for one machine to come in. It names the machine, so that nobody else can use it. */
+/** A signed permission for one machine to join. It names the machine, so no other can use it. */
 export interface JoinTicket {
   readonly nodeId: NodeId
   /** When the operator signed it or its voucher. A machine that was retired needs a newer one. */
@@ -35,9 +32,9 @@ export interface JoinTicket {
 /** What the operator decides about access as a whole. */
 export interface AccessSettings {
   readonly admission: Admission
-  /** Public keys that may sign orders, in hex, sorted. Empty: the network has no operator. */
+  /** Operator keys, in hex, sorted. Empty: the network has no operator. */
   readonly operators: readonly string[]
-  /** Digest of the secret that opens the network's door; empty: the one of its founding. */
+  /** Digest of the current network secret; empty if it was never rotated. */
   readonly secret: Hash | ''
   /** Banned nodes whose addresses may reach k3s again, sorted. Left out if there are none. From level 3 on. */
   readonly unblocked?: readonly NodeId[]
@@ -53,19 +50,19 @@ export function accessSettingsOf({
   return { admission, operators, secret, ...(unblocked.length === 0 ? {} : { unblocked }) }
 }
 
-/** Who may come in, as a plan says it. */
+/** Who may join, as a plan says it. */
 export interface Access extends AccessSettings {
-  /** Serial of the last order about these settings. */
+  /** Serial of the last request about these settings. */
   readonly serial: number
-  /** Nodes that never come in again, sorted. */
+  /** Nodes that never rejoin, sorted. */
   readonly banned: readonly NodeId[]
-  /** Vouchers by which machines came in, and how many did, sorted by key. */
+  /** Vouchers by which machines joined, and how many did, sorted by key. */
   readonly vouchers: readonly { readonly voucher: Voucher; readonly used: number }[]
-  /** The highest serial of all passes that let somebody in. */
+  /** The highest serial of all join tickets that were used. */
   readonly newestPass: number
 }
 
-/** The access of a cluster that has just been founded. */
+/** The access of a cluster that has just been bootstrapped. */
 export function firstAccess(operatorKey: string, admission: Admission): Access {
   const operators = operatorKey === 'none' ? [] : [operatorKey]
   return { serial: 0, admission, operators, secret: '', banned: [], vouchers: [], newestPass: 0 }
@@ -73,7 +70,7 @@ export function firstAccess(operatorKey: string, admission: Admission): Access {
 
 const implied = new WeakMap<object, Access>()
 
-/** The access under a plan. One of level 1 lets everybody in. The same object for the same body. */
+/** The access settings of a plan; at level 1, admission is open. The same object for the same body. */
 export function accessOf(body: { readonly access?: Access; readonly operatorKey: string }): Access {
   if (body.access !== undefined) return body.access
   let access = implied.get(body)
@@ -95,18 +92,18 @@ export function voucherClaim(networkId: Hash, voucher: Omit<Voucher, 'signature'
   return { kind: 'voucher', networkId, key, machines, until, serial }
 }
 
-/** A machine's pass, with the voucher that it was made of, if it was. */
+/** A machine's join ticket, with the voucher that it was made from, if any. */
 export interface PresentedTicket {
   readonly pass: JoinTicket
   readonly voucher: Voucher | undefined
 }
 
-/** By whom passes must be signed to count. */
+/** Who must have signed a join ticket for it to be valid. */
 export interface PassRule extends Pick<AccessSettings, 'admission' | 'operators'> {
   readonly networkId: Hash
 }
 
-/** Whether a pass was signed by an operator or, where vouchers count, with a voucher that an operator signed. */
+/** Whether a join ticket was signed by an operator or, where vouchers count, with a voucher that an operator signed. */
 export function isGenuineTicket({ pass, voucher }: PresentedTicket, rule: PassRule, crypto: Crypto): boolean {
   const { networkId, operators, admission } = rule
   const isOrder = operators.includes(pass.signer)
@@ -119,7 +116,7 @@ export function isGenuineTicket({ pass, voucher }: PresentedTicket, rule: PassRu
   return operators.some((key) => crypto.verifyOperator(key, 'muster/order/1', grant, voucher.signature))
 }
 
-// A machine shows its pass in its record, under two keys of `specKeys`: every release reads these and passes them on.
+// A machine shows its join ticket in its record, under two keys of `specKeys`: every release reads these and passes them on.
 
 /** Keys of `specKeys` that are no digests of settings. */
 export const shownKeys: readonly string[] = ['pass', 'voucher', 'secret', 'rollout', 'check', 'image']
@@ -138,7 +135,7 @@ export function writeTicket({ pass, voucher }: PresentedTicket): Readonly<Record
 
 const read = new WeakMap<object, PresentedTicket | undefined>()
 
-/** The pass that a machine shows in its record; undefined if there is none. It may be a false one. */
+/** The join ticket in a record; undefined if there is none. It is not verified. */
 export function presentedTicket({
   nodeId,
   specKeys,

@@ -1,6 +1,6 @@
 import type { NodeId } from './ids.ts'
 
-/** Why a server is none any more. */
+/** Why a node is no longer a server. */
 export type ServerEnd = 'died' | 'lost-its-data' | 'banned'
 
 type Plain<Code extends string> = Code extends string ? { readonly code: Code } : never
@@ -21,7 +21,8 @@ export type Cause =
   | { readonly code: 'serves-again'; readonly for: readonly NodeId[]; readonly end: ServerEnd }
 
 /**
- * A cause as a plan carries it. Plans of level 1 carry the sentence. Two of them decide something: nobody may change them.
+ * A cause as a plan carries it. Plans of level 1 carry a sentence (`planner/level1-causes.ts`). The planner and the
+ * judge compare two of those sentences, so they must never change.
  */
 export type WrittenCause = Cause | string
 

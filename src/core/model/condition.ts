@@ -15,7 +15,7 @@ export interface Condition {
   readonly since: Instant
 }
 
-/** What a node waits for: how many it needs, how many it has, who is missing, and when it tries again. */
+/** What a node waits for: how many it needs, how many it has, which are missing, and when it retries. */
 export interface Waiting {
   /** For example `machines`, `votes`, `voters`, `initialiser`, `etcd members`, `k3s`. */
   readonly for: string
@@ -23,10 +23,10 @@ export interface Waiting {
   readonly need: number
   /** Node ids or names. */
   readonly missing: readonly string[]
-  /** How many more are missing that nobody can name. */
+  /** How many more are missing whose names are unknown. */
   readonly unknown?: number
   readonly since: Instant
-  /** When the node tries again; undefined if that depends on others. */
+  /** When the node retries; undefined if that depends on others. */
   readonly retryAt: Instant | undefined
   /** One sentence for people. */
   readonly message: string

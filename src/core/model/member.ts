@@ -87,7 +87,7 @@ export interface SignedRecord {
  *    │    ▲  ▲        record with a higher incarnation             │      │ the wait is over; each
  *    │    │  └─────────────────────────────────────────────────────┘      │ accuser shortens it
  *    │    │           record with a higher incarnation                    ▼
- *    │    └──────────────────────────────────────────────────────────── dead   knocked at for ever,
+ *    │    └──────────────────────────────────────────────────────────── dead   knocked at forever,
  *    │ record that says `left`                                             │    in doubling waits
  *    └──────────────────────────────────▶ left ◀───────────────────────────┘
  * ```
@@ -107,7 +107,7 @@ export interface LivenessClaim {
 export interface MemberView {
   readonly record: MemberRecord
   readonly liveness: Liveness
-  /** When the present liveness began, on this node's clock. */
+  /** When the current liveness began, on this node's clock. */
   readonly since: number
 }
 

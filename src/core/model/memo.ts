@@ -16,7 +16,7 @@ export class Memo<T> {
   #value: T | undefined
 
   /**
-   * The present value.
+   * The current value.
    * @param from all values that `compute` reads
    * @param until the next moment at which time alone could change the value; called after `compute`
    */

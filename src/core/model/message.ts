@@ -158,7 +158,7 @@ export interface StatementMessage {
   readonly signed: SignedStatement
 }
 
-/** The secret that opens the network's door, for members that lack it. From level 2 on. */
+/** The network secret, for members that lack it. From level 2 on. */
 export interface SecretMessage {
   readonly kind: 'secret'
   /** 32 bytes in hex. */

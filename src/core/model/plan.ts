@@ -50,7 +50,7 @@ export interface Retired {
   readonly name: string
   readonly address4: string
   readonly reason: PlanReason
-  /** Where admission is not open, it comes in again only with a pass of a higher serial. From level 2 on. */
+  /** Under restricted admission, it rejoins only with a join ticket of a higher serial. From level 2 on. */
   readonly after?: number
 }
 
@@ -95,9 +95,9 @@ export interface Provenance {
 /** The large part of a plan; only the newest is kept. */
 export interface PlanBody {
   readonly spec: ClusterSpec
-  /** Operator's public key (hex) at the founding, or `none` where the token had none. `access` says who may order. */
+  /** The operator's public key (hex) at bootstrap, or `none` if the token had none. `access` has the current keys. */
   readonly operatorKey: string
-  /** Highest serial number of an operator's request that a plan of this chain carried out. */
+  /** Highest serial of a spec request that a plan of this chain has applied. */
   readonly operatorSerial: number
   /** Overlay IPv6 prefix (`/64`), from the token, fixed in the charter. */
   readonly prefix6: string
@@ -106,9 +106,9 @@ export interface PlanBody {
   /** Sorted by node id. */
   readonly assignments: readonly NodeAssignment[]
   readonly retired: readonly Retired[]
-  /** Who may come in. From level 2 on; `accessOf` reads it. */
+  /** Who may join. From level 2 on; `accessOf` reads it. */
   readonly access?: Access
-  /** The passes of the machines that this plan takes in, sorted by node. From level 2 on. */
+  /** The join tickets of the nodes that this plan adds, sorted by node. From level 2 on. */
   readonly passes?: readonly JoinTicket[]
   /** Null: nothing was ever rolled out. From level 2 on; `rolloutOf` reads it. */
   readonly rollout?: Rollout | null
@@ -137,7 +137,7 @@ export interface CharterTerms {
   readonly quorum: number
   /** `auto`, `voters`: every node that could vote, sorted; empty for `expect` and `tolerate`. */
   readonly list: readonly NodeId[]
-  /** `auto`: nodes of the list that the operator excluded by an order. */
+  /** `auto`: nodes of the list that the operator excluded. */
   readonly without: readonly NodeId[]
 }
 

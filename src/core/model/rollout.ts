@@ -1,22 +1,22 @@
 import type { Hash, NodeId } from './ids.ts'
 
-// One order brings all machines of a site to an image, a configuration, or both. From level 2 on, the plan says which,
-// and which machines may restart into it now. A machine restarts for a roll-out only by its turn.
+// A rollout brings all nodes to an image, a configuration, or both. From level 2 on, the plan names the target and the
+// nodes that may reboot into it now. A node reboots for a rollout only while it holds a lease (`turns` on the wire).
 
-/** An image or a configuration that all machines are to have. Its bytes travel in pieces from machine to machine. */
+/** An image or a configuration for all nodes. It travels from node to node in chunks. */
 export interface Release {
   /** The id of an image; the digest of a configuration. */
   readonly id: Hash
   /** For people: the version of an image; when a configuration was made. */
   readonly version: string
-  /** Digest of the list of its pieces. Whoever has the list can check each piece by itself. */
+  /** Digest of its chunk list, which lets a node verify each chunk separately. */
   readonly pieces: Hash
   readonly bytes: number
   /** Version of k3s in an image; empty: it has none, or this is a configuration. */
   readonly k3sVersion: string
 }
 
-/** How fast a roll-out goes, and when. */
+/** How fast a rollout goes, and when. */
 export interface RolloutStrategy {
   /** How many workers may restart at once: a number, or a share of them in percent (one at least). */
   readonly workers: number
@@ -27,7 +27,7 @@ export interface RolloutStrategy {
   readonly check: string
 }
 
-/** What the operator decides about a roll-out. */
+/** What the operator decides about a rollout. */
 export interface RolloutSettings {
   readonly image: Release | null
   readonly config: Release | null
@@ -37,7 +37,7 @@ export interface RolloutSettings {
   readonly without: readonly NodeId[]
 }
 
-/** Leave for one machine to restart. Its number is the generation of the plan that gave it. */
+/** Permission for one node to reboot. Its number is the generation of the plan that granted it. */
 export interface RebootLease {
   readonly nodeId: NodeId
   readonly number: number
@@ -47,19 +47,19 @@ export interface RebootLease {
 export interface TurnFailure {
   readonly nodeId: NodeId
   readonly fault: string
-  /** Generation of the plan that first says so: only an order that was given later ends it. */
+  /** Generation of the plan that first recorded it. Only a request signed later clears it. */
   readonly since: number
 }
 
-/** A roll-out as a plan says it. */
+/** A rollout as a plan says it. */
 export interface Rollout extends RolloutSettings {
-  /** Serial of the order. */
+  /** Serial of the request. */
   readonly serial: number
-  /** Generation of the plan that last changed the roll-out: a check must have succeeded since. */
+  /** Generation of the plan that last changed the rollout: a check must have succeeded since. */
   readonly since: number
   /** Sorted by node. */
   readonly turns: readonly RebootLease[]
-  /** While there is one, nobody gets a turn. Another order of the operator ends that. Sorted by node. */
+  /** While there is one, no lease is granted. A new rollout request clears them. Sorted by node. */
   readonly failures: readonly TurnFailure[]
 }
 
@@ -75,12 +75,12 @@ const idle: Rollout = {
   failures: [],
 }
 
-/** The roll-out under a plan. Without any order, it brings nothing to anybody. */
+/** The rollout of a plan; one without a target if none was ever requested. */
 export function rolloutOf(body: { readonly rollout?: Rollout | null }): Rollout {
   return body.rollout ?? idle
 }
 
-/** Whether the roll-out brings anything. An order without releases ends the one before. */
+/** Whether the rollout has a target. A request without releases ends the previous rollout. */
 export function hasTarget({ image, config }: RolloutSettings): boolean {
   return image !== null || config !== null
 }
@@ -89,29 +89,29 @@ export function hasTarget({ image, config }: RolloutSettings): boolean {
  * How far a machine is with what the plan brings.
  *
  * ```
- *   getting ──▶ ready ── turn ──▶ trial ──▶ done
- *      └──▶ unable                  └──▶ refused: it went back to what it had
+ *   getting ──▶ ready ── lease ─▶ trial ──▶ done
+ *      └──▶ unable                  └──▶ refused: it rolled back
  * ```
  */
 export type ReleaseState =
   | 'getting'
-  /** Everything is on its disk and checked: it waits for its turn. */
+  /** Downloaded and verified: it waits for a lease. */
   | 'ready'
-  /** It runs the release, which has not proved itself yet. */
+  /** It runs the release, which has not passed its health check yet. */
   | 'trial'
   | 'done'
-  /** It tried the release and went back. */
+  /** It booted the release and rolled back. */
   | 'refused'
-  /** It cannot get the release: no room, a signature that it does not trust. */
+  /** It cannot install the release: disk full, untrusted signature. */
   | 'unable'
-  /** Its system did not come from an image of muster: somebody else upgrades it. */
+  /** It was not installed from a muster image, and is upgraded by other means. */
   | 'foreign'
 
-/** What a machine's record shows of a roll-out. */
+/** What a machine's record shows of a rollout. */
 export interface ShownRelease {
-  /** Serial of the order that it speaks of. */
+  /** Serial of the rollout request that this refers to. */
   readonly serial: number
-  /** `resting`: it has everything, could not use its last turn, and asks for no other one for a while. */
+  /** `resting`: it is ready, could not use its last lease, and is backing off. */
   readonly state: ReleaseState | 'resting'
   /** For people. */
   readonly detail: string
@@ -141,7 +141,7 @@ export function writeShown({ serial, state, detail }: ShownRelease): string {
   return `${serial} ${state} ${oneLine(detail)}`.trimEnd()
 }
 
-/** What a record shows of the roll-out with this serial; undefined: nothing yet. */
+/** What a record shows of the rollout with this serial; undefined: nothing yet. */
 export function shownRelease(
   { specKeys }: { readonly specKeys: Readonly<Record<string, string>> },
   serial: number,
@@ -163,7 +163,7 @@ export function writeCheck({ since, passed, detail }: ShownCheck): string {
   return `${since} ${passed ? 'passed' : 'failed'} ${oneLine(detail)}`.trimEnd()
 }
 
-/** The check that a record shows for this state of the roll-out; undefined: none ran there. */
+/** The check that a record shows for this state of the rollout; undefined: none ran there. */
 export function shownCheck(
   { specKeys }: { readonly specKeys: Readonly<Record<string, string>> },
   since: number,
@@ -182,7 +182,7 @@ export interface SystemIntent {
   readonly serial: number
   readonly image: Release | null
   readonly config: Release | null
-  /** Number of the turn by which it may restart; null: it only gets everything ready. */
+  /** Number of the lease under which it may reboot; null: it only prepares the releases. */
   readonly turn: number | null
   /** What this server is to check now; null: nothing. */
   readonly check: { readonly since: number; readonly command: string } | null
@@ -196,14 +196,14 @@ export interface SystemReport extends ShownRelease {
   /** `number` of that intent. */
   readonly answers: number
   /**
-   * The turn that it acts on: it may restart at any moment. Null: it will not restart before it gets another intent with a
-   * turn. Once it says so, another machine may restart.
+   * The lease that it acts on: it may reboot at any moment. Null: it will not reboot before another intent with a
+   * lease, so another node may.
    */
   readonly turn: number | null
   readonly check: ShownCheck | null
 }
 
-/** What a machine's record shows of its own system, with or without a roll-out, under the key `image`. */
+/** What a machine's record shows of its own system, with or without a rollout, under the key `image`. */
 export interface ShownSystem {
   /** Version of the running image. */
   readonly version: string

@@ -54,7 +54,7 @@ export interface StalledStatement extends StatementBase {
   readonly grant: number
 }
 
-/** A voter has heard nothing of this node for `dead_after`. If a majority says so, it is dead. */
+/** A voter has not reached this node for `dead_after`. If a majority states this, the node is dead. */
 export interface DeadStatement extends StatementBase {
   readonly kind: 'dead'
   readonly subject: NodeId
@@ -85,7 +85,7 @@ export interface CannotJoinStatement extends StatementBase {
   readonly generation: number
 }
 
-/** An operator's order, signed with the operator key (the signer is that key in hex, not a node). */
+/** A request to change the spec. Its signer is the operator key in hex, not a node. */
 export interface SpecStatement extends SettingsRequestBase {
   readonly kind: 'spec'
   /** Strictly increasing; a plan that carries a used serial is refused. */
@@ -93,7 +93,7 @@ export interface SpecStatement extends SettingsRequestBase {
   readonly spec: ClusterSpec
 }
 
-/** `auto` only: an operator's order to found the cluster without these nodes. */
+/** `auto` only: a request to bootstrap without these nodes. */
 export interface WithoutStatement {
   readonly kind: 'without'
   readonly networkId: Hash
@@ -101,7 +101,7 @@ export interface WithoutStatement {
   readonly without: readonly NodeId[]
 }
 
-/** A node's key is on other hardware: does anybody hear another start of it? (docs/protocol.md) */
+/** A node's key is on other hardware, and it asks whether the original machine is online (docs/protocol.md). */
 export interface MovedStatement extends StatementBase {
   readonly kind: 'moved'
   /** Boot nonce of the start that asks. */
@@ -115,7 +115,7 @@ export interface SilentStatement extends StatementBase {
   readonly boot: string
 }
 
-/** An operator's order: the machine of this start is the real node. Ends the quarantine. */
+/** A signed request: the machine of this boot is the real node. Ends the quarantine. */
 export interface KeepStatement extends StatementBase {
   readonly kind: 'keep'
   readonly subject: NodeId
@@ -123,8 +123,8 @@ export interface KeepStatement extends StatementBase {
 }
 
 /**
- * An operator's order: this node is gone for good, as if it had said goodbye. Valid only for this incarnation: a node
- * that comes back has a later one, and stays.
+ * A signed request to remove a dead node, as if it had left. Valid only for this incarnation: a node that comes back
+ * has a later one, and stays.
  */
 export interface RemoveStatement extends StatementBase {
   readonly kind: 'remove'
@@ -132,14 +132,14 @@ export interface RemoveStatement extends StatementBase {
   readonly incarnation: number
 }
 
-/** An operator's order: who may come in, who may order, and with which secret. From level 2 on. */
+/** A signed request that sets admission, operator keys and the network secret. From level 2 on. */
 export interface AccessStatement extends SettingsRequestBase, AccessSettings {
   readonly kind: 'access'
   /** Strictly increasing, like that of a spec. */
   readonly serial: number
 }
 
-/** An operator's order: these nodes are out at once and for good, whatever they are and say. From level 2 on. */
+/** A signed request to ban these nodes immediately and permanently. From level 2 on. */
 export interface BanStatement extends StatementBase {
   readonly kind: 'ban'
   /** Sorted. */
@@ -148,7 +148,7 @@ export interface BanStatement extends StatementBase {
   readonly addresses?: Readonly<Record<NodeId, readonly string[]>>
 }
 
-/** An operator's order: this machine may come in. It is the machine's pass (`Pass`). From level 2 on. */
+/** A signed request to admit this machine. It serves as the machine's `JoinTicket`. From level 2 on. */
 export interface AdmitStatement {
   readonly kind: 'admit'
   readonly networkId: Hash
@@ -156,23 +156,23 @@ export interface AdmitStatement {
   readonly serial: number
 }
 
-/** An operator's order: bring all machines to these releases, at this pace. From level 2 on. */
+/** A signed request to roll out these releases with this strategy. From level 2 on. */
 export interface RolloutStatement extends SettingsRequestBase, RolloutSettings {
   readonly kind: 'rollout'
   /** Strictly increasing, like that of a spec. */
   readonly serial: number
-  /** Of the plan that the operator saw. What fails under later plans is news, and still halts the roll-out. */
+  /** Generation of the plan that the operator saw. A failure under a later plan still halts the rollout. */
   readonly generation: number
 }
 
 /**
- * A machine says that its turn to restart is over: it is well, or it went back to what it had and says why. It does not
- * restart by this turn any more. From level 2 on.
+ * A node returns its reboot lease: it is healthy, or it rolled back and reports why. It never reboots under this lease
+ * again. From level 2 on.
  */
 export interface TurnOverStatement extends StatementBase {
   readonly kind: 'turn-over'
   readonly turn: number
-  /** Empty: the machine is well. */
+  /** Empty: the node is healthy. */
   readonly fault: string
 }
 
@@ -196,7 +196,7 @@ export type Statement =
   | RolloutStatement
   | TurnOverStatement
 
-/** A statement with its signer: a node id, or the operator's public key in hex for orders. */
+/** A statement with its signer: a node id or, for signed requests, the operator's public key in hex. */
 export interface SignedStatement {
   readonly statement: Statement
   readonly signer: NodeId

@@ -13,7 +13,7 @@ import { serversOf } from '../planner/evidence.ts'
 type Refusal = Pick<LocalAnswer, 'reason' | 'message'> | undefined
 
 /**
- * Why an order about access cannot be carried out now; undefined if it can.
+ * Why a request about access cannot be applied now; undefined if it can.
  * @param isForced the operator bans machines although the cluster cannot decide, or etcd cannot write, without them
  */
 export function refuseAccessRequest(

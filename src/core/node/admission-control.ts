@@ -21,17 +21,17 @@ import { BlockedAddresses } from './blocked-addresses.ts'
 import type { NodeContext } from './outbox.ts'
 import { fingerprintOf, withoutPlace } from './outside.ts'
 
-/** Orders that the door carries out. */
+/** Signed requests that admission control acts on. */
 const accessOrders: ReadonlySet<Statement['kind']> = new Set(['access', 'ban', 'admit'])
 
-/** How often a guest is asked for its record, or told again that it may come in: messages may get lost. */
+/** How often a pending node is asked for its record or sent its ticket again, since messages can be lost. */
 const againMs = 3_000
 
-/** How often a guest is answered in a second, and at once. An honest one asks a few times a minute. */
+/** Rate limit for answers to a pending node: per second, and burst. An honest one asks a few times a minute. */
 const answersPerSecond = 10
 const answersAtOnce = 50
 
-/** The reason with which a guest that asks for the plan is refused. */
+/** The reason with which a pending node's request for the plan is refused. */
 const notLetIn = 'NotLetIn'
 
 /** The reasons of a refusal for each fault. Nodes below level 3 know only the first. */
@@ -42,10 +42,10 @@ const refusalReasons: Readonly<Record<PassFault, string>> = {
   'voucher-over': 'VoucherExpired',
 }
 
-/** The value under the state key `pass`: the operator's leave for this machine. */
+/** The value under the state key `pass`: this machine's join ticket. */
 const passCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
 
-/** What the door asks the rest of the node. */
+/** What admission control reads from the rest of the node. */
 export interface AdmissionSources {
   readonly chain: () => Chain
   readonly record: (id: NodeId) => MemberRecord | undefined
@@ -59,12 +59,12 @@ interface PendingNode {
 }
 
 /**
- * Knows who belongs to the cluster, and what a machine outside may do: greet, and ask for the plan. With `admission:
- * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a pass (docs/protocol.md).
+ * Knows who belongs to the cluster, and what a pending node may do: show its record, and ask for the plan. With `admission:
+ * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a join ticket (docs/protocol.md).
  *
  * ```
- *   connected ─▶ a place in the plan, or a valid pass ─▶ member: all messages count
- *           └──▶ neither ──▶ guest ── pass, or plan ──▶ member
+ *   connected ─▶ a place in the plan, or a valid ticket ─▶ member: all messages count
+ *           └──▶ neither ──▶ pending ── ticket, or plan ──▶ member
  *   banned   ─▶ no link, no record, no place
  * ```
  */
@@ -101,7 +101,9 @@ export class AdmissionControl {
     return this.#sources.chain().newest?.plan
   }
 
-  /** By whom passes must be signed: as the plan says, and before there is one as this machine's file does. */
+  /**
+   * Who must have signed a join ticket: taken from the plan or, before there is one, from this machine's configuration.
+   */
   get #rule(): PassRule {
     const { networkId, operatorKey, admission = 'open' } = this.#context.init
     const body = this.#plan?.body
@@ -111,17 +113,17 @@ export class AdmissionControl {
     })
   }
 
-  /** Whether it takes more than the token to come in. */
+  /** Whether joining needs more than the token. */
   get isClosed(): boolean {
     return this.#rule.admission !== 'open'
   }
 
-  /** Whether a node belongs to the cluster, or may come in. */
+  /** Whether a node belongs to the cluster, or may join. */
   isInside(id: NodeId): boolean {
     return !this.isClosed || id === this.#context.init.self || this.#belongs(id, this.#sources.record(id))
   }
 
-  /** Whether the operator let this machine in, or nobody asks for that. */
+  /** Whether this machine is admitted, or admission is open. */
   get isLetIn(): boolean {
     const { self } = this.#context.init
     return !this.isClosed || this.#belongs(self, this.#sources.own().record)
@@ -137,7 +139,7 @@ export class AdmissionControl {
     return assigned.has(id) || this.#faultOf(record) === undefined
   }
 
-  /** Why a node that is not in the plan may not join. A pass that is used up or expired counts as little as none. */
+  /** Why a node that is not in the plan may not join. A used-up or expired ticket is not valid. */
   #faultOf(record: MemberRecord | undefined): PassFault | undefined {
     const { init, moment } = this.#context
     const { networkId, crypto } = init
@@ -156,7 +158,10 @@ export class AdmissionControl {
     )
   }
 
-  /** Whether membership may send this. A node whose pass has ended gets no probes and no gossip, even if a member asks. */
+  /**
+   * Whether membership may send this. A node whose ticket is no longer valid gets no probes or gossip, even if a member
+   * asks.
+   */
   maySend(to: NodeId, { kind }: Message): boolean {
     return kind === 'hello' || kind === 'records-request' || this.isInside(to)
   }
@@ -165,7 +170,7 @@ export class AdmissionControl {
     return this.#guests.has(id)
   }
 
-  /** A peer that is outside has connected: both say who they are. */
+  /** Registers a peer that is not admitted as pending, and sends it this node's record. */
   greet(peer: NodeId): void {
     const { outbox, moment } = this.#context
     this.#guests.set(peer, { since: moment.now, record: undefined, toldAt: moment.now })
@@ -177,7 +182,7 @@ export class AdmissionControl {
     this.#guests.delete(peer)
   }
 
-  /** Whether everybody with the token comes in, and nobody was ever turned away: nothing is left to do here. */
+  /** Whether admission is open and there is no ban, rotation or pending request, so `settle` has nothing to do. */
   isUnwatched(statements: readonly SignedStatement[]): boolean {
     if (this.isClosed || this.#guests.size + this.banned.length > 0) return false
     const body = this.#plan?.body
@@ -187,7 +192,7 @@ export class AdmissionControl {
     })
   }
 
-  /** Whether a new plan or record has made a guest a member. */
+  /** Whether a new plan or record has made a pending node a member. */
   isPromoted(id: NodeId): boolean {
     const guest = this.#guests.get(id)
     if (guest === undefined || this.banned.includes(id)) return false
@@ -199,8 +204,8 @@ export class AdmissionControl {
   }
 
   /**
-   * What is left of a guest's message, for the other parts; undefined: nothing. It may show its record, ask and answer
-   * about plans, which prove themselves, and hand on the operator's leave for somebody.
+   * Filters a pending node's message; undefined drops it. A pending node may show its record, exchange plans (which are
+   * self-certifying), and forward an `admit` request.
    */
   hear(from: NodeId, message: Message): Message | undefined {
     const { init } = this.#context
@@ -236,8 +241,8 @@ export class AdmissionControl {
   }
 
   /**
-   * Whoever hands on the operator's leave for this machine has not seen the pass that it shows since. Gossip may not reach
-   * that peer: others may have said that it is dead.
+   * Resends this node's record to a peer that still forwards its `admit` request, and so has not seen the ticket in it.
+   * Gossip may not reach that peer, because others may have declared it dead.
    */
   showAgain(peer: NodeId, message: Message): void {
     if (message.kind !== 'statement') return
@@ -248,13 +253,13 @@ export class AdmissionControl {
       this.#answer(peer, { kind: 'hello', record: own })
   }
 
-  /** Answers a peer, unless it asks without end: nobody talks this node into a storm. */
+  /** Answers a peer, rate-limited so that it cannot cause a message storm. */
   #answer(peer: NodeId, message: Message): void {
     const { moment, outbox } = this.#context
     if (this.#answers.take(peer, 1, moment.now)) outbox.send(peer, message)
   }
 
-  /** Takes note if a message says that the operator has not let this machine in. */
+  /** Records a refusal which says that this machine is not admitted. */
   turnedAway(message: Message): void {
     if (message.kind !== 'refuse' || this.#isAssigned) return
     const faults = Object.keys(refusalReasons) as PassFault[]
@@ -267,7 +272,7 @@ export class AdmissionControl {
     return isCurrent ? refusalReasons[this.#faultOf(record) ?? 'no-pass'] : notLetIn
   }
 
-  /** The part of a member's gossip that counts: records of members, and of machines that have a pass. */
+  /** Filters a member's gossip down to the records of members and of machines with a join ticket. */
   sift(message: Message): Message {
     if (message.kind !== 'gossip' || !this.isClosed) return message
     const records = message.records.filter(({ record }) => {
@@ -289,7 +294,7 @@ export class AdmissionControl {
     return this.#plan?.body.retired.some(({ nodeId }) => nodeId === id) === true
   }
 
-  /** Nodes that are out for good, by the plan or by an order that it has not carried out yet. Sorted. */
+  /** Nodes that are banned, by the plan or by a pending request. Sorted. */
   get banned(): readonly NodeId[] {
     return this.#barred.last ?? []
   }
@@ -314,7 +319,7 @@ export class AdmissionControl {
     return now === before ? [] : now.filter((id) => !before.includes(id))
   }
 
-  /** Tells the network who belongs to the cluster, and who is banned. */
+  /** Publishes the members and the banned nodes to the network, if they changed. */
   tellNetwork(): void {
     const plan = this.#plan
     const members = this.#members.of(
@@ -328,7 +333,7 @@ export class AdmissionControl {
     this.#told = door
   }
 
-  /** Hands guests the operator's leave, and asks those for their record who have not shown it. */
+  /** Sends pending nodes their `admit` requests, and asks for the records that are missing. */
   settle(statements: readonly SignedStatement[]): void {
     const { outbox, moment } = this.#context
     this.#introduce()
@@ -341,7 +346,7 @@ export class AdmissionControl {
     }
   }
 
-  /** Shows guests this machine's record again when it has another pass or another release: they may be members. */
+  /** Resends this node's record to pending peers when its ticket or version changes: they may be the cluster. */
   #introduce(): void {
     const record = this.#sources.own()
     const { specKeys, facts } = record.record
@@ -351,14 +356,14 @@ export class AdmissionControl {
     for (const id of this.#guests.keys()) this.#context.outbox.send(id, { kind: 'hello', record })
   }
 
-  /** When `settle` has something to say to a guest. */
+  /** When `settle` next has to send something to a pending node. */
   nextDeadline(): Instant {
     let next = Number.POSITIVE_INFINITY
     for (const { toldAt } of this.#guests.values()) next = Math.min(next, toldAt + againMs)
     return next
   }
 
-  /** What this machine shows in its record from now on, if the operator let it in by one of these statements. */
+  /** Persists a new join ticket for this machine from these statements. Returns the record's new `specKeys`, if any. */
   leave(statements: readonly SignedStatement[]): MemberRecord['specKeys'] | undefined {
     const { init, outbox } = this.#context
     const { record } = this.#sources.own()
@@ -410,7 +415,7 @@ export class AdmissionControl {
   }
 }
 
-/** The pass with which a node starts: what the operator signed for it counts more than its voucher. */
+/** The join ticket that a node starts with. One that the operator signed takes precedence over the voucher. */
 export function firstPass(
   stored: unknown,
   voucher: Readonly<Record<string, string>> | undefined,

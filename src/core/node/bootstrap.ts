@@ -22,13 +22,13 @@ export interface BootstrapSituation {
   /** Every identity ever heard of, sorted. */
   readonly seen: readonly NodeId[]
   readonly view: MembershipView
-  /** Whether the operator let this machine in, where that takes more than the token. */
+  /** Whether this machine is admitted, or admission is open. */
   readonly isLetIn: boolean
   /** A certified plan of this network was heard of: join beats init. */
   readonly planHeard: boolean
   /** Milliseconds until voting is enabled: the configured delay, or the settle time of `auto`. */
   readonly holdMs: number
-  /** `auto`: listed nodes without which the founding may continue, by order of the operator. */
+  /** `auto`: listed nodes that the operator excluded from bootstrap. */
   readonly without: readonly NodeId[]
 }
 
@@ -38,7 +38,7 @@ export type BootstrapOffer =
   | { readonly kind: 'refused'; readonly reason: string; readonly message: string }
   | { readonly kind: 'waiting'; readonly waiting: Omit<Waiting, 'since' | 'retryAt'> }
 
-/** The identities that count for the founding: all except those that are known to be live systems. */
+/** The identities that count for bootstrap: all except those that are known to be live systems. */
 function countedIdentities(situation: BootstrapSituation): readonly NodeId[] {
   const fleeting = situation.view.members.filter((member) => !member.record.facts.durable)
   if (fleeting.length === 0) return situation.seen
@@ -46,7 +46,7 @@ function countedIdentities(situation: BootstrapSituation): readonly NodeId[] {
   return situation.seen.filter((id) => !ids.has(id))
 }
 
-/** Members that would found a cluster together with this node: installed, alive, with the same settings. */
+/** Members that would bootstrap together with this node: installed, alive, with the same settings. */
 export function founders(situation: BootstrapSituation): readonly NodeId[] {
   const founding = situation.view.members
     .filter((member) => isFounder(member, situation))

@@ -35,10 +35,10 @@ import type { Refusals } from './refusals.ts'
 import { SeenIdentities } from './seen.ts'
 import type { Statements } from './statements.ts'
 
-/** How long a machine that could found a cluster by itself first listens for one that it should join. */
+/** How long a node that could bootstrap alone first listens for an existing cluster. */
 const listenMs = 10_000
 
-/** Ballots that a peer may ask about in a second, and at once. An honest one asks a few times a second. */
+/** Rate limit for a peer's ballots: per second, and burst. An honest one sends a few a second. */
 const ballotsPerSecond = 20
 const ballotsAtOnce = 100
 
@@ -72,7 +72,7 @@ export class Decisions {
   #isSeenToWrite = false
   #lastNewIdentityAt: Instant
   #planning: readonly Wait[] = []
-  /** The last plan that this node drafted: its log tells once what each of them does. */
+  /** The last plan that this node drafted, so that each is logged only once. */
   #proposed: ClusterPlan | undefined
   #charterRefused: NodeView['clusterObstacle']
 
@@ -118,7 +118,7 @@ export class Decisions {
   get holdMs(): number {
     const { init, moment } = this.#context
     const { bootstrap } = init
-    // Whoever founds a cluster alone would not hear of the one that it belongs to.
+    // A node that bootstraps alone would otherwise miss the cluster that it belongs to.
     const isAlone = bootstrap.mode !== 'auto' && charterQuorum(bootstrap, 0) === 1
     const enabledAt = init.now + Math.max(init.bootstrapDelayMs, isAlone ? listenMs : 0)
     const settledAt = bootstrap.mode === 'auto' ? this.#lastNewIdentityAt + init.spec.timers.settleMs : 0
@@ -134,7 +134,7 @@ export class Decisions {
     return this.#consensus.hasOldDisk
   }
 
-  /** What this node offers or waits for at the founding; undefined once there is a plan. */
+  /** What this node offers or waits for at bootstrap; undefined once there is a plan. */
   get founding(): BootstrapOffer | undefined {
     return this.#sources.history.plan === undefined ? offerBootstrap(this.#situation()) : undefined
   }
@@ -157,7 +157,7 @@ export class Decisions {
     return true
   }
 
-  /** Persists new identities before any message that results from the same input is sent. Only a founding needs them. */
+  /** Persists new identities before any message that results from the same input is sent. Only a bootstrap needs them. */
   #writeSeen(): void {
     if (!this.#isSeenToWrite) return
     this.#isSeenToWrite = false
@@ -172,7 +172,9 @@ export class Decisions {
     this.#consensus.peerUp(peer)
   }
 
-  /** Whether a peer may ask about one more ballot. Each is answered, and a liar who asks again at once starts a storm. */
+  /**
+   * Whether a peer is within its ballot rate limit. Every ballot is answered, so a flood would cause a message storm.
+   */
   mayAsk(peer: NodeId): boolean {
     return this.#ballots.take(peer, 1, this.#context.moment.now)
   }
@@ -223,7 +225,7 @@ export class Decisions {
     this.hear(plan.body.assignments.map((assignment) => assignment.nodeId))
   }
 
-  /** Tells consensus whether there is something to propose. */
+  /** Notifies consensus whether there is something to propose. */
   want(): void {
     this.#writeSeen()
     const { init, moment, quarantine } = this.#context
@@ -242,7 +244,7 @@ export class Decisions {
     this.#consensus.want(planned.kind === 'propose', moment.now)
   }
 
-  /** Carries out what consensus asks for. Returns the plans that it saw certified, in order. */
+  /** Executes what consensus asks for. Returns the plans that it saw certified, in order. */
   drain(): readonly CertifiedPlan[] {
     const { outbox, moment } = this.#context
     const certified: CertifiedPlan[] = []
@@ -287,7 +289,7 @@ export class Decisions {
         this.#sources.door.isLetIn,
       ],
       () => {
-        // In a large network, most views before the founding are too small for it.
+        // In a large network, most views before bootstrap are too small for it.
         if (membership.view().members.length < charterQuorum(this.#context.init.bootstrap, 0))
           return undefined
         const offer = offerBootstrap(this.#situation())

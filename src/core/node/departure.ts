@@ -60,7 +60,7 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
 }
 
 /**
- * Why a machine cannot be removed by order; undefined if it can. This only checks that the machine is silent. The order
+ * Why a removal request is refused; undefined if it is not. This only checks that the node is unreachable. The request
  * then waits until the voters have attested its death.
  */
 export function refuseRemoval(

@@ -91,7 +91,7 @@ export class Execution {
   /** Why k3s can no longer be observed; empty if it can. */
   #unseen = ''
   #busy = false
-  /** The present step starts the unit: the last observation no longer holds. */
+  /** The current step starts the unit: the last observation no longer holds. */
   #starting = false
   /** `flagsKeyOf` the spec of the restart under way; undefined: none. */
   #restarting: string | undefined
@@ -168,7 +168,7 @@ export class Execution {
     if (this.#restartFailed && !isSettledWorker(observation)) this.#noteFlags()
     this.#restartFailed = false
     const isNew = !sameData(observation, this.#observation)
-    // An observation that shows nothing new does not replace the former one, so that nobody reacts to it.
+    // An observation that shows nothing new does not replace the previous one, so that nobody reacts to it.
     if (!isNew && this.#fresh && generation === this.#seenUnder) return false
     if (isNew) this.#observation = observation
     this.#seenUnder = generation
@@ -177,8 +177,8 @@ export class Execution {
   }
 
   /**
-   * What was observed no longer counts: k3s may be anything but ready. This node decides as after its start, when it has
-   * seen nothing yet. Returns whether that is new.
+   * Discards the last observation's readiness: the node decides as it does right after its start. Returns whether the
+   * reason is new.
    */
   #loseSight(why: string): boolean {
     if (why === this.#unseen) return false
@@ -192,7 +192,7 @@ export class Execution {
     return true
   }
 
-  /** Of two machines with one key, the one with the older disk gives way for good. Returns whether that is this one. */
+  /** Of two machines with one key, the one with the older disk yields permanently. Returns whether that is this one. */
   givesWay(isOlder: boolean): boolean {
     this.#isReplaced ||= isOlder
     return this.#isReplaced
@@ -334,10 +334,10 @@ export class Execution {
   ): ExecutionStep {
     const plan = around.chain.newest?.plan
     if (plan === undefined) return nothingNew
-    // Nothing more is known before the next observation. What was said under this plan stands: others rely on it.
+    // Nothing more is known before the next observation. Statements made under this plan stand: others rely on them.
     if (!this.#fresh && this.#decidedUnder === plan) return nothingNew
     this.#decidedUnder = plan
-    // The unit's last words are never the same twice.
+    // The unit's last log line differs on every attempt, and must not reset the backoff.
     if (!this.#busy) this.#retry.look({ plan, noticed, observation: { ...this.#observation, detail: '' } })
     const decided = decideK3s({
       self: around.self,

@@ -10,7 +10,7 @@ import type { PlanAnnounceMessage, PlanChainMessage } from '../model/message.ts'
 import type { CertifiedHeader, CertifiedPlan } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 
-/** Most clusters of one network that are remembered; if there are more than two, somebody forges them. */
+/** Most clusters of one network that are remembered. More than two means that they are forged. */
 export const candidatesMax = 8
 
 /** Peers that may be in the middle of sending a long chain; beyond it, the first is forgotten and asked anew. */
@@ -20,7 +20,7 @@ const noneWaits: readonly FollowWaiting[] = []
 
 interface Candidate {
   readonly chain: Chain
-  /** This node founded the cluster: the charter names it as a voter, or its own vote is in the certificate. */
+  /** This node bootstrapped the cluster: the charter names it as a voter, or its own vote is in the certificate. */
   readonly isOwn: boolean
 }
 
@@ -37,9 +37,9 @@ export interface FollowWaiting {
 export interface FollowSources {
   /** Why this node does not follow the newest plan of `offered` from `held`; undefined: it does. */
   readonly vet: (held: Chain, offered: Chain) => Violation | undefined
-  /** Whether the operator let a node in, as far as this machine's file asks for that. */
+  /** Whether a node is admitted, if this machine's configuration restricts admission. */
   readonly isLetIn: (id: NodeId) => boolean
-  /** Whether it does. */
+  /** Whether admission is restricted. */
   readonly isClosed: () => boolean
 }
 
@@ -58,10 +58,10 @@ export class Follow {
   readonly #networkId: Hash
   readonly #crypto: Crypto
   readonly #sources: FollowSources
-  /** The newest plan that each connected peer announced on its present connection. */
+  /** The newest plan that each connected peer announced on its current connection. */
   readonly #announced = new Map<NodeId, PlanAnnounceMessage>()
   readonly #candidates = new Map<string, Candidate>()
-  /** Outlasts the connection: who announced a plan may be gone before it could send it. */
+  /** Survives the connection: a peer that announced a plan may disconnect before it has sent it. */
   #heardOfPlan = false
   /** For each peer that is sending a long chain: what has arrived of it. */
   readonly #begun = new Map<NodeId, Chain>()
@@ -78,7 +78,7 @@ export class Follow {
     this.heed(from)
   }
 
-  /** The word of a peer counts from now on, if the operator let it in. */
+  /** Counts a peer's announcement from now on, if the peer is admitted. */
   heed(peer: NodeId): void {
     if (this.#announced.has(peer) && this.#sources.isLetIn(peer)) this.#heardOfPlan = true
   }
@@ -196,7 +196,8 @@ export class Follow {
   #isOwn({ headers }: Chain): boolean {
     const charter = headers[0]
     if (charter === undefined) return false
-    // Anybody can name this node as a voter. A charter is judged by the passes in it, a later plan has none of them.
+    // Any plan can name this node as a voter. A charter can be checked by its join tickets; a later plan has none of
+    // them.
     const isNamed = charter.header.voters.includes(this.#self)
     const isJudged = headers.length === 1 || !this.#sources.isClosed()
     return (isNamed && isJudged) || charter.certificate.votes.some(({ voter }) => voter === this.#self)

@@ -23,7 +23,7 @@ import type { NodeContext } from './outbox.ts'
 /** How long to wait before peers that hold a missing plan are asked again. */
 const askAgainMs = 3_000
 
-/** A plan that no connected peer holds any more keeps this node from founding a cluster for this long. */
+/** A plan that no connected peer holds any more keeps this node from bootstrapping a cluster for this long. */
 const forgetMs = 600_000
 
 /** Peers that are asked for a plan as soon as it is heard of: one answer is enough, but any may be lost. */
@@ -160,7 +160,7 @@ export class History {
     const wasTold = this.#follow.isTold
     this.#follow.peerDown(peer)
     const { init, moment } = this.#context
-    // With `auto`, a node that forgets a plan could found a second cluster.
+    // With `auto`, a node that forgets a plan could bootstrap a second cluster.
     if (wasTold && !this.#follow.isTold && init.bootstrap.mode !== 'auto')
       this.#forgetsAt = moment.now + forgetMs
   }
@@ -333,7 +333,7 @@ export class History {
   /** Takes the chain of a peer, or a part of it. */
   offered(from: NodeId, message: PlanChainMessage): Chain | undefined {
     const extension = this.#follow.offered(from, message, this.#chain)
-    // Who hands out a plan holds it, also if its announcement never came.
+    // A peer that sends a plan holds it, even if its announcement was lost.
     if (this.#follow.isTold) this.#forgetsAt = Number.POSITIVE_INFINITY
     switch (extension.kind) {
       case 'known':

@@ -3,7 +3,7 @@ import type { Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView, MemberView, ViewOf } from '../model/member.ts'
 import { sameData } from '../model/same-data.ts'
 
-/** Fields of a record that no other part reacts to. Progress of the initialiser is noted when its record arrives. */
+/** Record fields that no other part reacts to. The initialiser's progress is noted when its record arrives. */
 type ForPeople = 'note' | 'sequence'
 type SettledView = ViewOf<Exclude<keyof MemberRecord, ForPeople>>
 
@@ -19,8 +19,8 @@ function sameToAll(a: MemberView, b: MemberView): boolean {
 }
 
 /**
- * Knows whether a node is at rest: every part has seen the present view, and none is due. Most inputs only concern
- * membership (a probe is answered, a record is known already): after them, the other parts need not settle.
+ * Tracks whether a node is idle: every part has seen the current view, and none is due. Most inputs only concern
+ * membership (an answered probe, a known record), and the other parts need not settle after them.
  */
 export class IdleTracker {
   readonly #settled: Selector<SettledView>
@@ -44,8 +44,8 @@ export class IdleTracker {
   }
 
   /**
-   * Whether the node is still at rest.
-   * @param isGathering something waits for the next settling, so that any new view ends the rest
+   * Whether the node is still idle.
+   * @param isGathering something waits for the next settling, so any new view ends the idle period
    */
   holds(view: MembershipView, now: Instant, isGathering: boolean): boolean {
     if (now >= this.#until) return false

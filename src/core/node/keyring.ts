@@ -16,9 +16,9 @@ const atOnceMax = 16
 const shownDigits = 16
 
 /**
- * The secrets that open the network's door. The operator replaces the present one by an order that names the new one's
- * digest. Members hand it to each other over their links, and show in their records that they have it. The former one
- * stays until all have it: with it, only machines of the plan come in.
+ * The network secrets that admit peers. The operator rotates the secret with a signed request that names the new one's
+ * digest. Members send it to each other over their links, and show in their records that they have it. The previous
+ * secret stays valid, for nodes of the plan only, until all have the new one.
  */
 export class Keyring {
   readonly #context: NodeContext
@@ -36,7 +36,7 @@ export class Keyring {
     this.#told = this.#secrets
   }
 
-  /** All that this node has, in hex, the present one first. */
+  /** All that this node has, in hex, the current one first. */
   get secrets(): readonly string[] {
     return this.#told
   }
@@ -60,12 +60,12 @@ export class Keyring {
     return digest
   }
 
-  /** Takes a secret if the plan or an order of the operator names it. Returns whether it is new. */
+  /** Stores a secret if the plan or a signed request names it. Returns whether it is new. */
   take(secret: string, plan: ClusterPlan | undefined, statements: readonly SignedStatement[]): boolean {
     const digest = this.#digestOf(secret)
     const isNamed = plan !== undefined && namedBy(plan, statements).includes(digest)
     if (!isNamed || this.#secrets.includes(secret)) return false
-    // Until the plan names it, the others know only the present one: a restart must begin with that.
+    // Until the plan names it, the others know only the current one: a restart must begin with that.
     this.#keep(this.#secrets[0] ?? secret, withSecret(secret, this.#secrets))
     return true
   }
@@ -78,15 +78,15 @@ export class Keyring {
   }
 
   /**
-   * What this node shows in its record of the plan's secret; undefined: it lacks it, or the plan is that of the founding.
-   * An ordered one does not open the door here yet, so the others must keep the former one for this node.
+   * What this node's record shows of the plan's secret; undefined if it lacks it or the secret was never rotated. A
+   * secret that is only requested admits no peer here yet, so the others must keep the previous one for this node.
    */
   shown(plan: ClusterPlan): string | undefined {
     const { secret } = accessOf(plan.body)
     return secret !== '' && this.digests.includes(secret) ? secret.slice(0, shownDigits) : undefined
   }
 
-  /** Opens the door with the secret of the plan, and hands it to members that lack it. */
+  /** Activates the plan's secret, and sends it to members that lack it. */
   settle(
     plan: ClusterPlan | undefined,
     statements: readonly SignedStatement[],
@@ -124,7 +124,7 @@ export class Keyring {
     return this.#isLacking ? this.#sentAt + againMs : Number.POSITIVE_INFINITY
   }
 
-  /** Tells the network which secrets open the door, the present one first. */
+  /** Publishes the valid secrets to the network, the current one first. */
   #open({ body }: ClusterPlan, lacks: (id: NodeId) => boolean): void {
     const { secret: wanted } = accessOf(body)
     const present = this.#secrets.find((one) => this.#digestOf(one) === wanted)
@@ -140,7 +140,7 @@ export class Keyring {
   }
 }
 
-/** Digests of the secrets that orders and the plan name, the newest first. Empty: there is only the founding one. */
+/** Digests of the secrets that requests and the plan name, newest first. Empty if the secret was never rotated. */
 function namedBy(plan: ClusterPlan, statements: readonly SignedStatement[]): readonly Hash[] {
   const { secret, serial } = accessOf(plan.body)
   const ordered = statements

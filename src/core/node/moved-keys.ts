@@ -41,7 +41,7 @@ export class MovedKeys {
     }
     for (const [signer, { boot }] of asked) {
       const member = view.members.find(({ record }) => record.nodeId === signer)
-      // Who is leaving serves until its role is gone, and needs its key for that.
+      // A leaving node serves until it has lost its role, and needs its key for that.
       const isThere = member?.liveness === 'alive' || member?.liveness === 'left'
       const isHeard = isThere && member.record.bootNonce === boot
       if (!isHeard || this.#disproved.has(boot)) this.#set(signer, undefined)

@@ -13,8 +13,7 @@ interface Place {
 
 /**
  * Measures how long this node has tried to join etcd as a new server. The control plane cannot change meanwhile, so
- * after `init_timeout` it makes way for a worker that may do better. Who failed before is not counted among those: the
- * last one goes on trying.
+ * after `init_timeout` it yields to a worker that has not failed yet. The last candidate keeps trying.
  */
 export class Newcomer {
   #since: Instant | undefined
@@ -35,7 +34,7 @@ export class Newcomer {
     return view.members.some((member) => isUntried(member, plan))
   }
 
-  /** When that may change with time alone: somebody else may be ready later. */
+  /** When that may next change with time alone: another worker may become ready later. */
   nextDeadline(now: Instant): Instant {
     if (this.#since === undefined) return Number.POSITIVE_INFINITY
     const tries = Math.max(1, Math.ceil((now + 1 - this.#since) / Math.max(1, this.#patienceMs)))

@@ -30,13 +30,13 @@ export interface NodeInit {
   readonly bootstrap: BootstrapSetting
   /** The token says it, so that it is the same on all machines. */
   readonly isBootstrapInToken?: boolean
-  /** Who may come into the cluster that this machine founds or joins; left out: everybody. */
+  /** The admission mode of the cluster that this machine bootstraps or joins; left out: open. */
   readonly admission?: Admission
-  /** What this machine shows of a voucher in its file (`writePass`). */
+  /** The join ticket made from the voucher in this machine's configuration (`writeTicket`). */
   readonly pass?: Readonly<Record<string, string>>
   /** What the record shows of the machine's system (`writeSystem`); left out: it did not come from an image. */
   readonly system?: string
-  /** The network's secrets, in hex, the present one first. Left out: this node hands out none. */
+  /** The network's secrets, in hex, the current one first. Left out: this node hands out none. */
   readonly secrets?: readonly string[]
   /** Seconds since 1970 at `now`. */
   readonly clock?: number
@@ -69,7 +69,7 @@ export interface ForkReport {
   readonly from: NodeId
 }
 
-/** The parts of the view that cost nothing to return, for callers that look often. */
+/** The parts of the view that are cheap to return, for callers that poll. */
 export type NodeGlance = Pick<NodeView, 'chain' | 'membership'>
 
 /** A snapshot of what the node knows, for status and the API. */
@@ -97,9 +97,9 @@ export interface NodeView {
   readonly forks: readonly ForkReport[]
   readonly refusedPlan: RefusedPlan | undefined
   readonly door: AdmissionView
-  /** The network's secrets, in hex, the present one first. */
+  /** The network's secrets, in hex, the current one first. */
   readonly secrets: readonly string[]
-  /** How far the system of this machine is with a roll-out. */
+  /** How far the system of this machine is with a rollout. */
   readonly system: SystemReport | undefined
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sDecision | undefined

@@ -76,7 +76,7 @@ export class Notices {
   }
 }
 
-/** Of whom a node takes notice under a plan: its servers, and all who have a say in it. */
+/** The nodes whose records matter under a plan: its servers and its voters. */
 interface Heeded {
   readonly servers: ReadonlySet<NodeId>
   readonly needed: ReadonlySet<NodeId>

@@ -16,8 +16,8 @@ export function fingerprintOf(nodeId: NodeId, { digest }: Pick<Crypto, 'digest'>
 }
 
 /**
- * Members that are here, and that no plan takes in: their pass is genuine, but was used before, or its voucher has let in
- * all that it may. This machine may be one of them.
+ * Live members that no plan adds: their join ticket is genuine, but was used before or comes from a used-up voucher.
+ * This node may be one of them.
  * @param clock seconds since 1970
  */
 export function withoutPlace(

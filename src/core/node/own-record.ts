@@ -40,10 +40,10 @@ function digestKeys(spec: ClusterSpec, crypto: Crypto): Readonly<Record<string, 
   return digests
 }
 
-/** Digest of what all founders must have in common: the spec, the key that may change it, and who may come in. */
+/** Digest of what all bootstrapping nodes must share: the spec, the operator key, and the admission mode. */
 export function settingsDigest({ spec, operatorKey, admission = 'open', crypto }: NodeInit): Hash {
   const settings = { spec: specDigest(spec, crypto), operatorKey }
-  // An open door is what machines without this setting have, of every release.
+  // Open admission is left out, so that the digest matches that of releases without this setting.
   return crypto.digest('muster/settings/1', admission === 'open' ? settings : { ...settings, admission })
 }
 

@@ -10,7 +10,7 @@ export type OwnStatement = Statement extends infer Each
 
 const cannotJoinText = 'this node cannot join the control plane: requesting a replacement'
 
-/** What a node says in a statement, as a line of its log. */
+/** A statement of this node as a log message. */
 export function describeStatement(word: OwnStatement): string {
   switch (word.kind) {
     case 'initialised':

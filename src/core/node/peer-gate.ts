@@ -20,7 +20,7 @@ export interface PeerGateParts {
   readonly reach: Connectivity
 }
 
-/** Stands between the network and the parts of the node: they hear of a peer when it belongs to the cluster. */
+/** Sits between the network and the node's parts, which learn of a peer only once it is admitted. */
 export class PeerGate {
   readonly #context: NodeContext
   readonly #parts: PeerGateParts
@@ -57,7 +57,7 @@ export class PeerGate {
     return rest
   }
 
-  /** Lets in and out whom the plan and the operator's orders say, and hands out the network's secret. */
+  /** Admits and bans peers as the plan and signed requests say, and distributes the network secret. */
   settle(): void {
     const { door, keyring, membership, history, words, reach } = this.#parts
     const { now } = this.#context.moment

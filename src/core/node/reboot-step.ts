@@ -2,39 +2,39 @@ import type { MemberPhase } from '../model/member.ts'
 import type { Rollout, SystemReport } from '../model/rollout.ts'
 import { hasTarget, oneLine } from '../model/rollout.ts'
 
-/** Phases in which a machine has come as far as it will without help. */
+/** Phases in which a node makes no further progress without help. */
 const settledPhases: readonly MemberPhase[] = ['k3s-ready', 'k3s-outdated', 'stopped']
 
-/** What a machine knows when it has a turn to restart. */
+/** What a node knows while it holds a reboot lease. */
 export interface TurnSituation {
   readonly rollout: Rollout
   /** The last one since the start of the agent. */
   readonly report: SystemReport | undefined
-  /** Number of the last intent that let the system restart; 0: none did since the start of the agent. */
+  /** Number of the last intent that allowed a reboot; 0: none did since the agent started. */
   readonly allowedIn: number
   readonly phase: MemberPhase
-  /** Whether the others can do without this machine, and people too, now. */
+  /** Whether the cluster can spare this node now, and the reboot window is open. */
   readonly canGo: boolean
-  /** It could not go for so long that others should not wait for it any more. */
+  /** It has been unable to reboot for so long that the others should stop waiting. */
   readonly isLate: boolean
 }
 
 /**
- * What to do with the turn:
- * * `go`: the system may restart the machine;
- * * `stay`: it may not, or need not any more;
- * * `over`: nobody has to wait for this machine. A fault halts the roll-out; empty: it is well, or could not use its turn.
+ * What to do with the lease:
+ * - `go`: the system may reboot;
+ * - `stay`: it may not, or no longer needs to;
+ * - `over`: return the lease. A fault halts the rollout; empty means healthy, or that the lease went unused.
  */
 export type TurnStep = { readonly kind: 'go' | 'stay' } | { readonly kind: 'over'; readonly fault: string }
 
-/** Whether the roll-out lets machines restart. */
+/** Whether the rollout lets machines restart. */
 export function isGoing(rollout: Rollout): boolean {
   return hasTarget(rollout) && !rollout.isPaused && rollout.failures.length === 0
 }
 
 /**
- * The next step with a turn. The system may act on a turn until it has answered a later intent that does not allow it:
- * only then is the turn over, and another machine may get one.
+ * The next step with a lease. The system may act on a lease until it has acknowledged a later intent without one. Only
+ * then is the lease returned, so that another node can get one.
  */
 export function stepWith(situation: TurnSituation): TurnStep {
   const { rollout, report, allowedIn, canGo } = situation
@@ -46,7 +46,7 @@ export function stepWith(situation: TurnSituation): TurnStep {
   return isFree ? { kind: 'over', fault } : { kind: 'stay' }
 }
 
-/** How the turn ends, if it does. */
+/** The fault with which the lease ends (empty: none); undefined if it does not end yet. */
 function endOf({ rollout, phase, isLate }: TurnSituation, report: SystemReport): string | undefined {
   switch (report.state) {
     case 'refused':

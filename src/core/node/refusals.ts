@@ -5,7 +5,7 @@ import { multiaddrHost } from '../overlay/path.ts'
 /** Most refusals that are kept; the oldest is forgotten first. */
 const refusalsMax = 64
 
-/** After this time a refusal is no news any more. A peer that is still there is refused again within 45 minutes. */
+/** A refusal is forgotten after this time. A peer that is still there is refused again within 45 minutes. */
 const newsMs = 3_600_000
 
 /** A peer that was refused, cut off, or is now ignored. */
@@ -28,7 +28,7 @@ const atTheDoor: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
   'TokenRotated',
 ])
 
-/** What time does not undo: ignored votes, and this node's own lockout. */
+/** Refusals that never expire: ignored votes, and this node's own lockout. */
 const lasting: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
   'Equivocation',
   'Banned',

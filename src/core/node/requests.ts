@@ -16,7 +16,7 @@ export interface RequestParts {
   readonly words: Statements
 }
 
-/** Carries out what root asks for over the local API. */
+/** Executes what root asks for over the local API. */
 export class Requests {
   readonly #context: NodeContext
   readonly #parts: RequestParts

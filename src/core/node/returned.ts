@@ -19,9 +19,9 @@ const returnedCodec: Codec<{ readonly lives: readonly Life[] }> = ownState({
 })
 
 /**
- * Nodes that came back after their removal was ordered. An order ends with the life that it names, so that such a node
- * stays, even if it dies again. This is on disk: after a restart nobody may have a record of the node, and a machine
- * that was off may repeat the order.
+ * Nodes that came back after their removal was requested. A request applies only to the incarnation that it names, so
+ * such a node stays even if it dies again. This is persisted: after a restart no node may have a record of it, and a
+ * node that was offline may repeat the request.
  */
 export class Returned {
   #lives: readonly Life[]
@@ -31,7 +31,7 @@ export class Returned {
     this.#lives = stored === undefined ? [] : decodeTree(returnedCodec, stored).lives
   }
 
-  /** Whether the node of this order has come back since. */
+  /** Whether the node that this request removes has come back since. */
   isOver(statement: Statement): boolean {
     return (
       statement.kind === 'remove' &&
@@ -42,16 +42,16 @@ export class Returned {
   }
 
   /**
-   * Whether an order that arrives is an old one, for an earlier life. One that names no life is new: it was given when
-   * nobody had a record of the node any more.
+   * Whether an arriving request is for an earlier incarnation. One that names none is new: it was signed when no node
+   * had a record of its subject.
    */
   isOld(statement: Statement): boolean {
     return this.isOver(statement) && !(statement.kind === 'remove' && statement.incarnation === anyLife)
   }
 
   /**
-   * Notes whom these orders no longer concern. Returns what to store; undefined: nothing is new.
-   * @param orders with their signers
+   * Records which of these requests' nodes have come back. Returns the write, or undefined if nothing changed.
+   * @param requests with their signers
    */
   note(
     orders: readonly (readonly [NodeId, RemoveStatement])[],

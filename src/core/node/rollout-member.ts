@@ -21,12 +21,12 @@ import type { Connectivity } from './connectivity.ts'
 import { isGoing, stepWith } from './reboot-step.ts'
 import type { Statements } from './statements.ts'
 
-/** A turn that cannot be used for so long is given back: others wait for it, and for whatever the control plane needs. */
+/** A lease that stays unusable for this long is returned, because it blocks other nodes and control plane changes. */
 const lateMs = 60_000
-/** Such a machine rests before it asks for another turn, longer each time: others must get theirs meanwhile. */
+/** After returning an unused lease, a node backs off exponentially up to this, so that others get theirs. */
 const restMsMax = 3_600_000
 
-/** The last turn that was over for this node: it never restarts by that one again. */
+/** The last lease that this node returned. It never reboots under that one again. */
 interface EndedTurn {
   readonly turn: number
   readonly fault: string
@@ -34,7 +34,7 @@ interface EndedTurn {
 
 const endedCodec: Codec<EndedTurn> = ownState({ turn: integer(), fault: text(textBytesMax) })
 
-/** The parts of the node that a roll-out concerns. */
+/** The parts of the node that a rollout concerns. */
 export interface ReleasesParts {
   readonly history: History
   readonly membership: Membership
@@ -43,8 +43,8 @@ export interface ReleasesParts {
 }
 
 /**
- * What a roll-out asks of this machine: to get a release ready, to restart into it when the plan gives it a turn and the
- * others can miss it, and to say when that is over.
+ * This node's part in a rollout: it has the release prepared, reboots into it when the plan grants it a lease and the
+ * cluster can spare it, and then returns the lease.
  */
 export class RolloutMember {
   readonly #context: NodeContext
@@ -54,9 +54,9 @@ export class RolloutMember {
   #intent: SystemIntent | undefined
   /** Number of the last intent that let the system restart. */
   #allowedIn = 0
-  /** Since when this node has a turn that it cannot use. */
+  /** Since when this node has held a lease that it cannot use. */
   #heldUp: { readonly turn: number; readonly since: Instant } | undefined
-  /** Turns in a row that it could not use, and until when it asks for no other one. */
+  /** Consecutive unused leases, and until when it backs off. */
   #unused = { times: 0, restsUntil: Number.NEGATIVE_INFINITY }
   #nextAt: Instant = Number.POSITIVE_INFINITY
   readonly #sources = new Memo<readonly NodeId[]>()
@@ -82,7 +82,7 @@ export class RolloutMember {
     this.#report = report
   }
 
-  /** Asks the system for what the plan brings, says when a turn is over, and shows the others how far this machine is. */
+  /** Sends the system its intent, returns a finished lease, and publishes this node's progress. */
   settle(): void {
     const { history, membership, reach } = this.#parts
     const { plan } = history
@@ -106,7 +106,7 @@ export class RolloutMember {
     membership.update({ specKeys: { ...others, ...this.#shown(rollout) } }, now)
   }
 
-  /** Whether this machine may restart now. Says it when the turn is over, which is on disk before anybody hears it. */
+  /** Whether this node may reboot now. Returns a finished lease, which is persisted before it is sent. */
   #mayUse(turn: number, plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
     const { membership, words } = this.#parts
     if (this.#ended?.turn !== turn) {
@@ -132,9 +132,8 @@ export class RolloutMember {
   }
 
   /**
-   * Whether people and the others can do without this machine now, as far as it knows: a majority of the voters is heard,
-   * nobody knows a newer plan, and if it is a server, the other servers are well. The plan looked at the same, but a while
-   * ago.
+   * Whether this node may reboot as far as it knows: the window is open, a majority of the voters is reachable, no node
+   * has a newer plan, and, for a server, the other servers are healthy. The plan checked the same, but some time ago.
    */
   #canGo(plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
     const { header, body } = plan
@@ -219,8 +218,8 @@ export class RolloutMember {
 }
 
 /**
- * Machines in the order in which this one asks them: those before it, the nearest first, then from the end. So each asks
- * another one, and a release passes through all of them in a row while it leaves its first machine once.
+ * The order in which this node asks its sources: those with lower ids, nearest first, then the rest from the end. Each
+ * node thus asks a different one, and a release flows through them as a chain, leaving its first node only once.
  */
 export function inRow(sources: readonly NodeId[], self: NodeId): readonly NodeId[] {
   const sorted = sources.toSorted().toReversed()

@@ -8,7 +8,7 @@ import { assignmentOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { RolloutStatement } from '../model/statement.ts'
 
-/** Why an order about a roll-out cannot be carried out now; undefined if it can. */
+/** Why a request about a rollout cannot be applied now; undefined if it can. */
 export function refuseRollout(
   { serial, image, without }: RolloutStatement,
   plan: ClusterPlan | undefined,

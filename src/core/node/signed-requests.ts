@@ -19,7 +19,7 @@ const ordersCodec: Codec<{ readonly orders: readonly SignedStatement[] }> = ownS
   orders: list(signedStatementCodec, statementsPerSignerMax),
 })
 
-/** Keeps the orders among these statements. A node that accepts one may restart before anybody else has it. */
+/** Persists the signed requests among these statements. A node that accepts one may restart before any other has it. */
 export function keepRequests(statements: readonly SignedStatement[]): Write {
   const orders = statements
     .filter(({ statement }) => isSignedRequest(statement))
@@ -34,7 +34,7 @@ export function keptRequests(stored: unknown, plan: ClusterPlan | undefined): re
   return orders.filter(({ statement }) => plan === undefined || isPending(statement, plan))
 }
 
-/** Refuses a local request that only the operator's key may order. */
+/** Refuses a local request that needs the operator key. */
 export const operatorOnly: LocalAnswer = {
   accepted: false,
   reason: 'OperatorOnly',
@@ -48,7 +48,7 @@ export const staleRequest: LocalAnswer = {
   message: "the cluster's settings changed after this request was signed: another change was applied first",
 }
 
-/** Why an order cannot be carried out under this plan; undefined if it can. */
+/** Why a request cannot be applied under this plan; undefined if it can. */
 export function refuseRequest(
   statement: Statement,
   plan: ClusterPlan | undefined,

@@ -13,7 +13,7 @@ export interface StatementScope {
   readonly networkId: Hash
   readonly epoch: number
   readonly clusterId: string
-  /** Public keys that may sign orders. */
+  /** Public keys that may sign requests. */
   readonly operators: readonly string[]
   /** Nodes whose statements the newest plan asks for: its voters and its team. */
   readonly witnesses: readonly NodeId[]
@@ -29,7 +29,10 @@ export class StatementBook {
     this.#crypto = crypto
   }
 
-  /** Adds a statement if it is genuine and in scope. `flaw` says why it is not in scope, `known` that it is not new. */
+  /**
+   * Adds a statement if it is genuine and in scope. `violation` says why it is out of scope, `known` that it is not
+   * new.
+   */
   add(
     signed: SignedStatement,
     scope: StatementScope,
@@ -86,7 +89,9 @@ export class StatementBook {
     }
   }
 
-  /** Makes room for a new statement. Signers without a say share one limit, and their oldest statement goes first. */
+  /**
+   * Makes room for a statement. Signers that are neither witnesses nor operators share one limit, oldest dropped first.
+   */
   #makeRoom(signer: NodeId, { witnesses, operators }: StatementScope): boolean {
     const counts = (id: NodeId): boolean => operators.includes(id) || witnesses.includes(id)
     const entries = [...this.#entries]
@@ -111,7 +116,7 @@ export class StatementBook {
   }
 
   #genuine({ statement, signer, signature }: SignedStatement, scope: StatementScope): boolean {
-    // Without an operator key, root on any machine of the network may order the founding to continue.
+    // Without an operator key, root on any machine of the network may exclude nodes from bootstrap.
     if (isSignedRequest(statement) && !(statement.kind === 'without' && scope.operators.length === 0)) {
       return (
         scope.operators.includes(signer) &&
@@ -122,12 +127,12 @@ export class StatementBook {
   }
 }
 
-/** Whether this kind of statement is an order of the operator, not testimony of a node. */
+/** Whether this is an operator's signed request, as opposed to a node's testimony. */
 export function isSignedRequest(statement: Statement): boolean {
   return ['spec', 'without', 'keep', 'remove', 'access', 'ban', 'admit', 'rollout'].includes(statement.kind)
 }
 
-/** Whether this is an order that the next plan carries out. */
+/** Whether this is a request that the next plan applies. */
 export function isToCarryOut({ kind }: Statement): boolean {
   return ['spec', 'without', 'access', 'ban', 'rollout'].includes(kind)
 }
@@ -159,7 +164,7 @@ export function isPending(statement: Statement, { header, body }: ClusterPlan): 
       return statement.turn > header.generation || hasTurn(body, statement.turn)
     case 'without':
       return false
-    // It ends when its machine shows it.
+    // It is dropped when its machine shows it as a ticket.
     case 'admit':
       return true
     // These are about one start of one machine, whatever the plan is.
@@ -208,12 +213,12 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
   }
 }
 
-/** Whether somebody still has the turn of this number. */
+/** Whether a node still holds the reboot lease with this number. */
 function hasTurn(body: ClusterPlan['body'], number: number): boolean {
   return rolloutOf(body).turns.some((turn) => turn.number === number)
 }
 
-/** Whether this is a leave that its machine shows by now: if it counted, nodes would hand it to each other for ever. */
+/** Whether this is an `admit` request that its machine already shows. If it counted, nodes would forward it forever. */
 export function isShown(statement: Statement, recordOf: (id: NodeId) => MemberRecord | undefined): boolean {
   const record = statement.kind === 'admit' ? recordOf(statement.subject) : undefined
   const shown = record && presentedTicket(record)?.pass.serial
@@ -227,7 +232,7 @@ function isOlder(said: Statement, held: Statement): boolean {
     (said.kind === 'without' || said.kind === 'spec' || said.kind === 'access' || said.kind === 'rollout') &&
     held.kind === said.kind
   ) {
-    // Two orders may be given at the same time on two machines: all voters must keep the same one.
+    // Two requests may be given at the same time on two machines: all voters must keep the same one.
     if (said.serial === held.serial) return JSON.stringify(said) < JSON.stringify(held)
     return said.serial < held.serial
   }

@@ -37,8 +37,8 @@ const remindMs = 30_000
 const vouchMs = 1_000
 
 /**
- * Signed statements: this node's own, those of others, and the operator's orders. Plans rest on them, since only signed
- * statements can be evidence.
+ * Signed statements: this node's own, those of others, and the operator's requests. Only these can be a plan's
+ * evidence.
  */
 export class Statements {
   readonly #context: NodeContext
@@ -95,8 +95,7 @@ export class Statements {
   }
 
   /**
-   * Nodes without which the founding may continue. The operator orders this or, without an operator key, root on a
-   * machine that this node has heard of.
+   * Nodes that are excluded from bootstrap, by the operator or, without an operator key, by root on a known machine.
    */
   without(isKnown: (signer: NodeId) => boolean): readonly NodeId[] {
     const { operators } = this.#scope()
@@ -107,7 +106,7 @@ export class Statements {
       .toSorted(compareIds)
   }
 
-  /** Signs and takes an order of root to found the cluster without some nodes, if there is no operator key. */
+  /** Signs and submits root's request to bootstrap without some nodes, if there is no operator key. */
   orderWithout(without: readonly NodeId[], view: MembershipView): LocalAnswer {
     const { networkId, operators } = this.#scope()
     const { init } = this.#context
@@ -201,7 +200,7 @@ export class Statements {
     outbox.send(subject, { kind: 'statement', signed: said })
   }
 
-  /** Takes an order from the local API, and sends it to the voters or, before the charter, to all members. */
+  /** Takes a signed request from the local API, and sends it to the voters or, before the charter, to all members. */
   order(signed: SignedStatement, view: MembershipView, isForced = false): LocalAnswer {
     const plan = this.#history.plan
     const refusal = refuseRequest(signed.statement, plan, view, isForced)
@@ -277,7 +276,7 @@ export class Statements {
     this.#untold.delete(peer)
   }
 
-  /** Sends peers the operator's orders, and the statements of this node that concern them. */
+  /** Sends peers the operator's requests, and the statements of this node that concern them. */
   repeatTo(peers: readonly NodeId[]): void {
     const { self } = this.#context.init
     const due = this.#book.all().filter((one) => one.signer === self || isSignedRequest(one.statement))
@@ -297,7 +296,7 @@ export class Statements {
   /**
    * Takes a changed record. A node that begins to follow this cluster ignored earlier statements, and gets them again.
    * Returns whether the record shows progress of the initialiser. Only a new report counts: an initialiser that fails
-   * and tries again repeats itself.
+   * and retries repeats itself.
    */
   recorded(record: MemberRecord): boolean {
     const follows = record.plan.clusterId === this.#history.plan?.header.clusterId
@@ -306,7 +305,7 @@ export class Statements {
     return this.#noteProgress(record)
   }
 
-  /** Drops the operator's leave for a machine that shows it. */
+  /** Drops the `admit` request of a machine that shows it as its ticket. */
   #noteAdmitted(record: MemberRecord): void {
     const shown = presentedTicket(record)?.pass.serial
     if (shown === undefined || this.#book.ofKind('admit').length === 0) return
@@ -400,8 +399,8 @@ export class Statements {
   }
 
   /**
-   * After how long to repeat statements. Others may wait for an order until it is carried out, the team of a grant for
-   * any word, and voters while this node is in doubt.
+   * The interval at which statements are repeated. It is short while others may be waiting: for a pending request,
+   * during a grant, and while this node is quarantined.
    */
   #repeatAfterMs(plan: ClusterPlan | undefined): number {
     const said = this.#book.all()
@@ -431,7 +430,7 @@ export class Statements {
     }
   }
 
-  /** Drops orders to remove nodes that have come back. */
+  /** Drops requests to remove nodes that have come back. */
   #watchRemoved(view: TestifiedView): void {
     const back = this.#returned.note(this.#book.ofKind('remove'), view)
     if (back === undefined) return

@@ -1,15 +1,15 @@
 import type { Instant } from '../model/ids.ts'
 import { sameData } from '../model/same-data.ts'
 
-/** A failed step is tried again after this. */
+/** A failed step is retried after this. */
 const retryMs = 2_000
 
-/** Longest wait for the next attempt: whoever repairs the machine should not have to restart the agent. */
+/** Longest backoff, so that a repaired machine recovers without a restart of the agent. */
 const retryMsMax = 300_000
 
 /**
- * Says when a failed step of k3s is tried again. The wait doubles, since what has failed twice will probably fail for
- * long. As soon as anything changes that the step depends on, the waits begin anew.
+ * Schedules the retries of a failed k3s step with exponential backoff. The backoff resets when anything changes that
+ * the step depends on.
  */
 export class StepRetry {
   #failures = 0

@@ -36,7 +36,7 @@ export type DueStatement =
   | Pick<DeadStatement, 'kind' | 'subject' | 'incarnation'>
   | Pick<SilentStatement, 'kind' | 'subject' | 'boot'>
 
-/** When the initialiser of the present grant runs out of time; undefined if no grant is in progress. */
+/** When the initialiser of the current grant runs out of time; undefined if no grant is in progress. */
 function stalledAt(
   situation: Pick<TestimonySituation, 'plan' | 'progressAt' | 'revocations'>,
 ): Instant | undefined {

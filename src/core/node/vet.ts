@@ -13,10 +13,11 @@ import type { RefusedPlan } from '../status/types.ts'
 import type { NodeInit } from './node-view.ts'
 
 /**
- * Why a node does not follow a certified plan; undefined: it does. Whoever follows judges like a voter: a certificate
- * proves who voted, and not that they were right. A plan is judged by its parent. A node that lacks the plans in between
- * checks the settings against the operator's signatures, and the first plan of all against its own token and configuration.
- * @param isLetIn whether a node shows a pass, as far as this one knows
+ * Why a node does not follow a certified plan; undefined if it does. A follower judges like a voter, because a
+ * certificate proves who voted and not that they were right. A plan is judged by its parent. A node that lacks the
+ * plans in between checks the settings against the operator's signatures, and its first plan against its own token and
+ * configuration.
+ * @param isLetIn whether a node shows a join ticket, as far as this one knows
  * @param refused the last plan that this node has refused
  */
 export function vetPlan(
@@ -96,7 +97,7 @@ function vetFounding(
       "the cluster admits any machine with the token, but this machine's configuration requires restricted `admission`",
     )
   const founders = new Set(body.assignments.map(({ nodeId }) => nodeId))
-  // A machine that lost its disk meanwhile votes with a new key for a charter that has its former one.
+  // A machine that lost its disk meanwhile votes with a new key for a charter that has its previous one.
   const isStranger = (id: NodeId): boolean => !founders.has(id) && !isLetIn(id)
   const stranger = headers.length === 1 ? votes.find(({ voter }) => isStranger(voter)) : undefined
   return stranger && violation('NotLetIn', 'a node that is not admitted voted for the initial plan')

@@ -6,7 +6,7 @@ export interface OverlayPeer {
   readonly id: NodeId
   readonly address4: string
   readonly address6: string
-  /** X25519 public key (hex) of its present start. */
+  /** X25519 public key (hex) of its current start. */
   readonly key: string
   /** Where its data plane may be reached, the best first: IP addresses (with zone where link-local) and a UDP port. */
   readonly endpoints: readonly UdpEndpoint[]

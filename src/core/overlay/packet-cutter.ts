@@ -26,7 +26,7 @@ const finOrPush = 0x09
  */
 export class PacketCutter {
   readonly bytes: Uint8Array
-  /** Where the present packet begins. */
+  /** Where the current packet begins. */
   at = 0
   size = 0
   /** Its checksum is partial. */

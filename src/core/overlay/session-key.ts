@@ -1,6 +1,6 @@
 import type { NodeId } from '../model/ids.ts'
 
-/** One end of a session: who it is and the X25519 public key (hex) of its present start. */
+/** One end of a session: who it is and the X25519 public key (hex) of its current start. */
 export interface SessionEnd {
   readonly id: NodeId
   readonly key: string

@@ -12,14 +12,14 @@ import type { SignedOf } from './evidence.ts'
 import { statementsOf } from './evidence.ts'
 import type { PassFault } from './notes.ts'
 
-// Who may come in, from one plan to the next. The planner and the judge use the same functions.
+// How access settings change from one plan to the next. The planner and the judge use the same functions.
 
 /** What a plan changes in the access of its parent. */
 export interface AccessChange {
   readonly order?: SignedOf<'access'> | undefined
   readonly bans?: readonly SignedOf<'ban'>[]
   readonly passes?: readonly JoinTicket[]
-  /** Vouchers of these passes that no plan has named yet. */
+  /** Vouchers behind these tickets that no plan has recorded yet. */
   readonly vouchers?: readonly Voucher[]
 }
 
@@ -44,8 +44,8 @@ export function changedAccess(before: Access, change: AccessChange): Access {
 }
 
 /**
- * The operator's orders about access that no plan has carried out yet. A new secret is taken only by a proposer that has
- * it: a plan that names a secret which nobody has would lock newcomers out.
+ * Access requests that no plan has applied yet. A proposer applies a new secret only if it has that secret: a plan that
+ * names a secret which no node has would lock new nodes out.
  */
 export function pendingAccess(
   parent: ClusterPlan,
@@ -65,7 +65,7 @@ export function pendingAccess(
   return { order, bans }
 }
 
-/** Machines that may come in, and those that may not. */
+/** Machines that may join, and those that may not. */
 export interface Admitted {
   readonly nodes: readonly NodeId[]
   readonly passes: readonly JoinTicket[]
@@ -84,7 +84,7 @@ export interface AdmissionInput {
   readonly recordOf: (id: NodeId) => Pick<MemberRecord, 'nodeId' | 'specKeys'> | undefined
 }
 
-/** Whom of these the plan may take in, in this order. A voucher lets in as many as the operator wrote into it. */
+/** Selects the nodes that the plan may add, keeping their order. A voucher admits only as many as it was signed for. */
 export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[]): Admitted {
   const { access, retired } = input
   const clock = provenClock(access, input.clock)
@@ -117,8 +117,8 @@ export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[])
 }
 
 /**
- * The time by which vouchers are judged, in seconds since 1970. A clock may be slow, but it cannot be earlier than the day on
- * which the operator signed the newest pass of the plan.
+ * The time against which vouchers are checked, in seconds since 1970. A clock may be slow, but the real time cannot be
+ * earlier than the signature of the plan's newest join ticket.
  */
 export function provenClock({ newestPass }: Pick<Access, 'newestPass'>, clock: number): number {
   return Math.max(clock, Math.floor(newestPass / 1_000))
@@ -140,8 +140,8 @@ function faultOf(
 }
 
 /**
- * The serial of the newest pass that a node may have when it is retired, as far as this planner knows: the operator may
- * have let it in again while it was a member.
+ * The serial of the newest join ticket that a node may hold when it is retired, as far as this planner knows. The
+ * operator may have admitted it again while it was in the cluster.
  */
 export function newestPassOf(
   id: NodeId,
@@ -155,18 +155,18 @@ export function newestPassOf(
   return Math.max(access.newestPass, shown?.pass.serial ?? 0, ...given)
 }
 
-/** Whether a pass was signed after its machine was retired: an old one lets nobody in again. */
+/** Whether a ticket was signed after its node was retired. An older one is no longer valid. */
 export function isNewEnough(pass: JoinTicket, former: Pick<Retired, 'after'> | undefined): boolean {
   return pass.serial > (former?.after ?? -1)
 }
 
-/** Results for each record's keys: a pass is checked once, not with every message. */
+/** Cached per record, so that a ticket is verified once and not with every message. */
 const checked = new WeakMap<
   object,
   { readonly rule: string; readonly verify: Crypto['verifyOperator']; readonly isGenuine: boolean }
 >()
 
-/** The pass that a record shows, if it is genuine. */
+/** The join ticket in a record, if its signature is valid. */
 export function genuinePassOf(
   record: Pick<MemberRecord, 'nodeId' | 'specKeys'> | undefined,
   rule: PassRule,

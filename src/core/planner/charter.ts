@@ -141,7 +141,7 @@ function notLetIn(
   }
 }
 
-/** A charter of level 1 cannot say who may come in. */
+/** A charter of level 1 cannot say who may join. */
 function olderMachines({ view }: CharterInput): CharterResult {
   const older = view.members.filter(({ record }) => announced(record.facts.version).level === 1)
   return {

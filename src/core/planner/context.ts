@@ -42,7 +42,7 @@ export interface PlannerContext {
   readonly crypto: Crypto
   readonly view: PlannedView
   readonly now: Instant
-  /** Seconds since 1970, by this machine's clock: vouchers end at a date. */
+  /** Seconds since 1970, by this machine's clock. Used for voucher expiry. */
   readonly clock: number
   /** Before this, no node counts as dead and none is promoted: machines that boot together are slow together. */
   readonly graceUntil: Instant

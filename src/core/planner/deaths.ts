@@ -5,8 +5,8 @@ import type { ClusterPlan } from '../model/plan.ts'
 import type { DeadStatement } from '../model/statement.ts'
 
 /**
- * The incarnation that a voter states if it has not heard of a node since its own start, and no order to remove the node
- * names one. Any record refutes it.
+ * The incarnation that a voter states for a node that it has not seen since it started, unless a removal request names
+ * one. Any record refutes it.
  */
 export const anyLife = 0
 
@@ -18,7 +18,7 @@ export interface Silence {
   readonly leavers: readonly NodeId[]
   /** Nodes of the plan of which this voter has had no record since its start, with the time from which this counts. */
   readonly unheard: ReadonlyMap<NodeId, Instant>
-  /** Nodes that the operator ordered to be removed, with the incarnation that the order names. */
+  /** Nodes whose removal was requested, with the incarnation that the request names. */
   readonly removed: ReadonlyMap<NodeId, number>
   /** Before this, silence is no sign of death. */
   readonly graceUntil: Instant

@@ -37,7 +37,7 @@ export interface Draft {
   readonly retired: readonly Retired[]
   readonly voters: readonly NodeId[]
   readonly access: Access
-  /** Of the machines that this plan takes in. */
+  /** Join tickets of the nodes that this plan adds. */
   readonly passes: readonly JoinTicket[]
   readonly rollout: Rollout
   readonly evidence: readonly SignedStatement[]

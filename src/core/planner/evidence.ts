@@ -84,10 +84,10 @@ export function provenDeaths(
   return proofs
 }
 
-/** A banned node is over by the operator's word alone, whatever it is and says. */
+/** A ban needs no statements from the voters: the operator's signature is enough. */
 const byOrder: DeathProof = { incarnation: Number.MAX_SAFE_INTEGER, statements: [] }
 
-/** All nodes that are over for a plan: a majority of the parent's voters attests their death, or they are banned. */
+/** All nodes that count as gone for a plan: banned, or attested dead by a majority of the parent's voters. */
 export function provenEnds(plan: ClusterPlan, parent: PlanHeader): ReadonlyMap<NodeId, DeathProof> {
   const { banned } = accessOf(plan.body)
   return withBanned(provenDeaths(plan.body.evidence, parent), banned)
@@ -101,7 +101,7 @@ export function withBanned(
   return banned.length === 0 ? deaths : new Map([...deaths, ...banned.map((id) => [id, byOrder] as const)])
 }
 
-/** The operator's order to remove this node, given for the same incarnation whose death is proven. */
+/** The request to remove this node, if it names the incarnation whose death is proven. */
 export function removalRequest(
   statements: readonly SignedStatement[],
   { header, body }: ClusterPlan,
@@ -116,7 +116,7 @@ export function removalRequest(
   )
 }
 
-/** The word of a server that it has halted for good, and the etcd member that it lost; undefined: it never had one. */
+/** A server's statement that it has halted permanently, and the etcd member that it lost (undefined: it had none). */
 export interface Loss {
   readonly memberId: string | undefined
   readonly signed: SignedStatement
@@ -140,7 +140,7 @@ export function lossesUnder(
   return losses
 }
 
-/** Statements of a majority of the voters that they see no progress of the present grant, or undefined. */
+/** Statements of a majority of the voters that they see no progress of the current grant, or undefined. */
 export function stalledProof(
   statements: readonly SignedStatement[],
   parent: PlanHeader,
@@ -240,7 +240,7 @@ export function isExactly(members: readonly EtcdMember[], nodes: readonly NodeAs
 }
 
 /**
- * Whether the list shows that a change was carried out, apart from members that earlier additions left behind. It must
+ * Whether the list shows that a change was applied, apart from members that earlier additions left behind. It must
  * hold every server once, as a voter, no longer hold the member to be removed, and hold nobody else but workers.
  */
 export function isDoneButForLeftovers(

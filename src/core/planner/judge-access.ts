@@ -11,8 +11,8 @@ import type { Violation } from './judge-rule.ts'
 import { violation } from './judge-rule.ts'
 
 /**
- * Judges who may come in: settings change only by order, a ban is for ever, and where admission is not open, every
- * machine comes in with a pass of its own.
+ * Checks access: settings change only by signed request, a ban is permanent, and under restricted admission every new
+ * node has its own join ticket.
  */
 export function judgeAccess(
   parent: ClusterPlan | undefined,

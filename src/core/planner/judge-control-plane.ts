@@ -80,7 +80,7 @@ export function judgeControlPlane(parent: ClusterPlan, plan: ClusterPlan): Viola
     : judgeRemoval(parent, plan, is, promoted, demoted, lists)
 }
 
-/** Whether etcd has carried out the open change. Members left over on workers are ignored if one is removed next. */
+/** Whether etcd has applied the open change. Members left over on workers are ignored if one is removed next. */
 function isDone({ body }: ClusterPlan, was: Change, is: Change | null, lists: Lists): boolean {
   const servers = serversOf(body.assignments)
   const removesLeftover = is?.kind === 'remove' && assignmentOf(body, is.node)?.role === 'worker'
@@ -91,7 +91,7 @@ function isDone({ body }: ClusterPlan, was: Change, is: Change | null, lists: Li
   )
 }
 
-/** Whether a node is dead by the word of a majority, banned, or says itself that its etcd data are lost. */
+/** Whether a node is attested dead by a majority, is banned, or has stated that its etcd data is lost. */
 function isOver({ header }: ClusterPlan, plan: ClusterPlan, node: NodeId, memberId?: string): boolean {
   if (provenEnds(plan, header).has(node)) return true
   const loss = lossesUnder(plan.body.evidence, header).get(node)
@@ -138,7 +138,7 @@ function judgeAddition(
     : violation('TooManyServers', `the spec asks for ${plan.body.spec.controlPlane} servers`)
 }
 
-/** A former server gets its role back if all servers are over, and its own list shows that etcd still has it. */
+/** A demoted server is reinstated if all servers are gone and its own member list shows that etcd still has it. */
 function judgeReturn(
   parent: ClusterPlan,
   plan: ClusterPlan,

@@ -9,8 +9,8 @@ import { violation } from './judge-rule.ts'
 import { changedRollout, serversWithTurn, votersAtOnce } from './rollout.ts'
 
 /**
- * Judges a roll-out: it changes only by order of the operator and by the word of machines whose turn is over, one server
- * has a turn at a time, and nobody gets one after a failure.
+ * Checks a rollout: it changes only by signed request or when a node returns its lease, one server holds a lease at a
+ * time, and no lease is granted after a failure.
  */
 export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan

@@ -213,7 +213,7 @@ function judgeDescent(parent: ClusterPlan, parentHash: Hash | '', plan: ClusterP
   return undefined
 }
 
-/** A changed spec needs an order of the operator that is newer than all that were carried out. */
+/** A changed spec needs a signed request that is newer than all applied ones. */
 function judgeSpec(parent: ClusterPlan, plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   const { spec, operatorSerial, evidence } = plan.body
   const changed = specDigest(spec, crypto) !== specDigest(parent.body.spec, crypto)

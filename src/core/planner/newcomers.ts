@@ -35,7 +35,7 @@ export interface Enrolment {
 }
 
 /**
- * Gives every newcomer a name and addresses, in the order of their ids. A node that returns gets its former name and
+ * Gives every newcomer a name and addresses, in the order of their ids. A node that returns gets its previous name and
  * address back if no other node has them by now: a machine that replaces another one often has the same hostname.
  */
 export function enrol(

@@ -88,7 +88,7 @@ function takeOrder(desk: PlanningContext, draft: Draft): Draft {
   }
 }
 
-/** Takes over who may come in, and whom the operator banned. */
+/** Applies pending access requests and bans. */
 function takeAccess(desk: PlanningContext, draft: Draft): Draft {
   const { order, bans } = pendingAccess(desk.plan, desk.statements, desk.secrets)
   if (order === undefined && bans.length === 0) return draft
@@ -106,7 +106,7 @@ function takeAccess(desk: PlanningContext, draft: Draft): Draft {
   }
 }
 
-/** The first grant, or another one when a majority of the voters sees the present one stalled. */
+/** The first grant, or another one when a majority of the voters sees the current one stalled. */
 function grant(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   const former = plan.header.grant
@@ -130,7 +130,7 @@ function grant(desk: PlanningContext, draft: Draft): Draft {
   const team =
     former === null
       ? chooseTeam({ ...choice, chosenBefore })
-      : // It may be off or have halted since: the round goes on from its place all the same.
+      : // It may be offline or halted by now. The rotation continues from its position anyway.
         chooseOtherTeam(choice, desk.candidateOf(former.team[0] as NodeId))
   if (team === undefined) return { ...draft, waits: [...draft.waits, { code: 'no-initialiser' }] }
   const initialiser = team[0] as NodeId
@@ -150,7 +150,7 @@ function grant(desk: PlanningContext, draft: Draft): Draft {
 
 function controlPlane(desk: PlanningContext, draft: Draft): Draft {
   const { plan, candidateOf } = desk
-  // While one server restarts, etcd should not miss another one for anything that can wait.
+  // While a server reboots, only urgent changes may take another one out of etcd.
   const isUrgent = desk.deaths.size + desk.losses.size > 0 || changeOf(plan.header) !== null
   if (!isUrgent && serversWithTurn(draft.rollout.turns, draft.assignments).length > 0) return draft
   // Computed on demand: a settled control plane needs no spares.
@@ -198,7 +198,7 @@ function controlPlane(desk: PlanningContext, draft: Draft): Draft {
 
 /** Workers that can become servers: those whose k3s is ready, or all of them if there are none. */
 function sparesOf(desk: PlanningContext, assignments: readonly NodeAssignment[]): readonly NodeId[] {
-  // A machine with a turn may restart at any moment.
+  // A node with a reboot lease may reboot at any moment.
   const { turns } = rolloutOf(desk.plan.body)
   const isBusy = (id: NodeId): boolean => turns.some(({ nodeId }) => nodeId === id)
   const able = assignments.flatMap(({ nodeId: id, role }) =>

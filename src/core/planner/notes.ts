@@ -4,10 +4,10 @@ import type { NodeId } from '../model/ids.ts'
 import type { Change } from '../model/plan.ts'
 import type { EtcdMember } from '../model/statement.ts'
 
-/** Why a machine does not come in, although it has the token. */
+/** Why a machine with the token cannot join. */
 export type PassFault = 'no-pass' | 'used-before' | 'voucher-full' | 'voucher-over'
 
-/** A key that cannot change after the founding, with its value and the one that was asked for. */
+/** A key that cannot change after bootstrap, with its current and its requested value. */
 export interface FrozenKey {
   readonly key: string
   readonly is: string
@@ -42,7 +42,7 @@ export type Deed =
       readonly code: 'voters-changed'
       readonly joined: readonly NodeId[]
       readonly gone: readonly NodeId[]
-      /** Only so that one of them can make the cluster. */
+      /** The voters change only so that one of them can be the initialiser. */
       readonly forInitialiser: boolean
     }
   | { readonly code: 'change-done'; readonly change: Change }

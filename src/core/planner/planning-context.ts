@@ -16,10 +16,10 @@ export interface PlanningContext extends NextInput {
   readonly plan: ClusterPlan
   readonly deaths: ReadonlyMap<NodeId, DeathProof>
   readonly losses: ReadonlyMap<NodeId, Loss>
-  /** Whom the operator banned, also by an order that this plan carries out. */
+  /** Banned nodes, including those that this plan bans. */
   readonly banned: ReadonlySet<NodeId>
   readonly present: (id: NodeId) => boolean
-  /** It says that it has halted and waits for a person. */
+  /** It reports that it has halted and needs the operator. */
   readonly halted: (id: NodeId) => boolean
   /** Its k3s works, and will probably do so on a server too. */
   readonly ready: (id: NodeId) => boolean
@@ -31,7 +31,7 @@ export interface PlanningContext extends NextInput {
   readonly suspected: (id: NodeId) => boolean
   readonly stable: (id: NodeId) => boolean
   readonly canServe: (id: NodeId) => boolean
-  /** The highest level that it understands; undefined: nobody has heard of it. */
+  /** The highest level that it supports; undefined if there is no record of it. */
   readonly levelFor: (id: NodeId) => number | undefined
   readonly candidateOf: (id: NodeId) => Candidate
 }

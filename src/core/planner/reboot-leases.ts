@@ -8,7 +8,7 @@ import { scheduleOf } from './schedule.ts'
 import type { RolloutChange } from './rollout.ts'
 import { changedRollout, pendingRollout } from './rollout.ts'
 
-/** Carries out the operator's order about a roll-out, ends turns, and gives the next ones. */
+/** Applies a pending rollout request, ends returned reboot leases, and grants the next ones. */
 export function nextLeases(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   if (levelOf(plan.header) === 1) return draft

@@ -31,7 +31,7 @@ import type { Deed, Wait } from './notes.ts'
 // removed next.
 //
 // A node may still join etcd after its addition was given up. Its member is then removed by a change of its own. This
-// change may follow another one as soon as that is carried out, since no list equals the plan while the member exists.
+// change may follow another one as soon as that is applied, since no list equals the plan while the member exists.
 // The same applies to the member of a removal that was replaced by another.
 //
 // A change that leaves an even number of servers stays open until the next one opens in its place, so that
@@ -50,7 +50,7 @@ export interface RolesInput {
   readonly losses: ReadonlyMap<NodeId, Loss>
   /** Lists that live servers read under the parent plan. */
   readonly lists: readonly SignedOf<'members'>[]
-  /** Lists that former servers read under the parent plan, which etcd has not let go of yet. */
+  /** Lists that demoted servers read under the parent plan, while etcd still has them as members. */
   readonly formerLists: readonly SignedOf<'members'>[]
   /** False when this node itself sees that etcd has no quorum. */
   readonly etcdAnswers: boolean
@@ -62,7 +62,7 @@ export interface RolesInput {
   readonly leaving: ReadonlySet<NodeId>
   /** Whether a node is leaving but still healthy: it serves until it has lost its role. */
   readonly isLeaver: (id: NodeId) => boolean
-  /** Whether the operator banned a node: it goes at once, also if nobody can take its place. */
+  /** Whether a node is banned. It is removed immediately, even without a replacement. */
   readonly isBanned: (id: NodeId) => boolean
   readonly candidateOf: (id: NodeId) => Candidate
   /** Workers that have been healthy for long enough and can be servers. */
@@ -169,7 +169,8 @@ function giveUp(input: RolesInput, node: NodeId, servers: readonly NodeAssignmen
   if (added === undefined || gone === undefined || end === undefined || blocked(input, servers) !== undefined)
     return undefined
   const isKnown = lists.some(({ statement }) => statement.members.some((one) => isMemberOf(one, added)))
-  // If those who are up have no quorum, a server that seems gone still serves: it is leaving, but has read no list yet.
+  // If the servers that are up have no quorum, one that seems gone still serves: it is leaving, but has read no list
+  // yet.
   const isServed = lists.some(({ statement }) => !hasMajority(input, statement.members))
   if (isKnown || isServed || lists.length === 0) return undefined
   return step(end.proof, { code: 'waits-for-replacement', end: end.end }, gone.name)

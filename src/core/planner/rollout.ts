@@ -9,14 +9,14 @@ import type { SignedStatement } from '../model/statement.ts'
 import type { SignedOf } from './evidence.ts'
 import { statementsOf } from './evidence.ts'
 
-// A roll-out, from one plan to the next. The planner and the judge use the same function.
+// A rollout, from one plan to the next. The planner and the judge use the same function.
 
-/** What a plan changes in the roll-out of its parent. */
+/** What a plan changes in the rollout of its parent. */
 export interface RolloutChange {
   readonly order?: SignedOf<'rollout'> | undefined
-  /** The word of machines that their turn is over. */
+  /** Statements by which nodes return their reboot leases. */
   readonly over?: readonly SignedOf<'turn-over'>[]
-  /** Who gets a turn. */
+  /** Nodes that get a reboot lease. */
   readonly given?: readonly NodeId[]
   readonly assignments: readonly NodeAssignment[]
   /** Of the new plan. */
@@ -24,10 +24,11 @@ export interface RolloutChange {
 }
 
 /**
- * The roll-out after a change; the same object if it changes nothing. A turn ends by the word of its machine, or when
- * that is no longer in the cluster. The operator can end those of workers that do not come back: a server may still be
- * restarting, and another one would have to wait for it anyway. An order ends the failures that the operator could see;
- * nothing else does, not even the end of the machine.
+ * The rollout after a change; the same object if nothing changes.
+ *
+ * A lease ends when its node returns it or leaves the cluster. The operator can also end the lease of a worker that
+ * does not come back, but not that of a server: it may still be rebooting, and the next one would have to wait anyway.
+ * Only a signed request clears failures, and only those that the operator could see. Removing the node does not.
  */
 export function changedRollout(before: Rollout, change: RolloutChange): Rollout {
   const { order, over = [], given = [], assignments, generation } = change
@@ -74,7 +75,7 @@ function byNode(a: { readonly nodeId: NodeId }, b: { readonly nodeId: NodeId }):
   return compareIds(a.nodeId, b.nodeId)
 }
 
-/** The operator's newest order about a roll-out that no plan has carried out yet, and turns that are over. */
+/** The newest rollout request that no plan has applied yet, and the returned leases. */
 export function pendingRollout(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
@@ -91,7 +92,7 @@ export function pendingRollout(
   return { order, over }
 }
 
-/** Servers that have a turn, by the roles of these assignments. */
+/** Servers that hold a reboot lease, by the roles in these assignments. */
 export function serversWithTurn(
   turns: readonly RebootLease[],
   assignments: readonly NodeAssignment[],
@@ -101,7 +102,7 @@ export function serversWithTurn(
     .map(({ nodeId }) => nodeId)
 }
 
-/** How many voters may have a turn at once: the others must be able to decide. A voter that is alone has to go as well. */
+/** How many voters may hold a lease at the same time: the rest must keep quorum. A sole voter has to reboot too. */
 export function votersAtOnce({ voters }: Pick<PlanHeader, 'voters'>): number {
   return Math.max(1, Math.floor((voters.length - 1) / 2))
 }

@@ -26,8 +26,8 @@ export function nextRoster(desk: PlanningContext, draft: Draft): Draft {
 }
 
 /**
- * Retires workers that the operator banned, and those that left or that he removed, once a majority of the voters attests their end. Any other
- * machine that is off keeps its place.
+ * Retires banned workers, and those that left or were removed once a majority of the voters attests that they are gone.
+ * Any other offline node stays in the plan.
  */
 function retire(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
@@ -79,7 +79,7 @@ function openChangeOf(desk: PlanningContext, draft: Draft): Change | null {
   return draft.header.openChange === undefined ? changeOf(desk.plan.header) : draft.header.openChange
 }
 
-/** Takes in all machines that wait, in one plan. */
+/** Adds all waiting nodes in one plan. */
 function welcome(desk: PlanningContext, draft: Draft): Draft {
   const { plan } = desk
   const assigned = new Set(draft.assignments.map((one) => one.nodeId))

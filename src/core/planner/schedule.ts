@@ -7,38 +7,39 @@ import type { PlannedMember, PlannedView } from './context.ts'
 import { isPresent, isReady } from './context.ts'
 import { votersAtOnce } from './rollout.ts'
 
-// Who restarts next for a roll-out, and what it waits for. The planner gives turns by this, and every machine can say it.
+// Which node reboots next in a rollout, and what it waits for. The planner grants leases by this, and the status shows
+// it.
 
 const minutesOfDay = 1_440
 
-/** What a roll-out waits for. */
+/** What a rollout waits for. */
 export type RolloutWait =
-  /** These machines restart now, or are about to. */
+  /** These nodes are rebooting, or about to. */
   | { readonly code: 'turns'; readonly nodes: readonly NodeId[] }
-  /** These restarted and did not come back: the release may be the reason. */
+  /** These rebooted and did not come back. The release may be the cause. */
   | { readonly code: 'lost'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'paused' | 'not-active' | 'change-open' }
   | { readonly code: 'halted'; readonly failures: Rollout['failures'] }
   | { readonly code: 'window'; readonly from: number }
   /** The operator's check has not succeeded since the last restart. */
   | { readonly code: 'check'; readonly by: NodeId | undefined; readonly detail: string }
-  /** These servers are not ready: etcd could not miss another one. */
+  /** These servers are not ready, so rebooting another would put etcd's quorum at risk. */
   | { readonly code: 'servers'; readonly nodes: readonly NodeId[] }
-  /** Voters that are off: the others could not decide without another one. */
+  /** These voters are offline, and the rest would lose quorum if one more rebooted. */
   | { readonly code: 'voters'; readonly nodes: readonly NodeId[] }
-  /** Nobody whose turn could come has everything yet. */
+  /** No node that could reboot next has downloaded the release yet. */
   | { readonly code: 'getting'; readonly nodes: readonly NodeId[] }
-  /** These cannot have the release, or went back from it, and nobody else is left whose turn could come. */
+  /** These cannot install the release or rolled back, and no other node could reboot next. */
   | { readonly code: 'unable'; readonly nodes: readonly NodeId[] }
 
-/** What the outlook depends on. */
+/** What the schedule depends on. */
 export interface ScheduleInput {
   readonly header: Pick<PlanHeader, 'phase' | 'voters'>
   readonly assignments: readonly NodeAssignment[]
   readonly rollout: Rollout
   readonly view: PlannedView
   readonly now: Instant
-  /** Whoever has a turn and is silent for longer does not come back by itself. */
+  /** A lease holder that is unreachable for longer than this counts as lost. */
   readonly deadAfterMs: number
   /** Seconds since 1970, by this machine's clock. */
   readonly clock: number
@@ -47,15 +48,15 @@ export interface ScheduleInput {
 }
 
 export interface RolloutSchedule {
-  /** Who can get a turn now. */
+  /** Nodes that can get a lease now. */
   readonly next: readonly NodeId[]
-  /** Undefined if somebody can, or if nobody needs one. */
+  /** Undefined if a node can get a lease, or none needs one. */
   readonly wait: RolloutWait | undefined
-  /** Machines that are to get the release and do not run it, in the order of their turns. */
+  /** Nodes that do not run the release yet, in reboot order. */
   readonly lacking: readonly NodeId[]
 }
 
-/** Looks ahead. This machine comes last among servers and among workers: it may be the one that decides. */
+/** Computes the schedule. This node comes last among servers and among workers, because it may be the proposer. */
 export function scheduleOf(input: ScheduleInput): RolloutSchedule {
   const { rollout, assignments, header, clock } = input
   if (!hasTarget(rollout)) return { next: [], wait: undefined, lacking: [] }
@@ -94,7 +95,7 @@ function lostWithTurn({ rollout, view, now, deadAfterMs }: ScheduleInput): reado
     })
 }
 
-/** Machines that the roll-out still concerns: servers first, this machine last of its kind. */
+/** Machines that the rollout still concerns: servers first, this machine last of its kind. */
 function inOrder({ assignments, rollout, view }: ScheduleInput): readonly NodeId[] {
   const { serial, without } = rollout
   const members = membersById(view)
@@ -114,8 +115,8 @@ function stateOf(member: PlannedMember | undefined, serial: number): ShownReleas
 }
 
 /**
- * Other servers that must be well before this one restarts, and are not. Of those for which the operator does not wait,
- * etcd must be able to miss all and this one. A server that is down may restart at once: nothing more is lost.
+ * The unhealthy servers that block this one's reboot. Excluded servers do not block it if etcd keeps quorum without
+ * them and this one.
  */
 export function serversBefore(
   id: NodeId,
@@ -127,7 +128,7 @@ export function serversBefore(
   return awaitedServers(servers.length, unwell, without)
 }
 
-/** Of the other servers that are not well, those that must be before one more restarts. */
+/** Of the unhealthy servers, those that must recover before another one reboots. */
 export function awaitedServers(
   count: number,
   unwell: readonly NodeId[],
@@ -159,7 +160,7 @@ function nextServer(
   return withVoters(input, [next])
 }
 
-/** Why none of these machines waits for its turn. */
+/** Why none of these nodes is ready to reboot. */
 function missing({ rollout, view }: ScheduleInput, lacking: readonly NodeId[]): RolloutWait {
   const members = membersById(view)
   const getting = lacking.filter(
@@ -183,7 +184,7 @@ function nextWorkers(
     : missing(input, lacking)
 }
 
-/** Whether a machine has everything and waits for its turn. */
+/** Whether a node has downloaded the release and waits for a lease. */
 function isWaiting({ rollout, view }: ScheduleInput, id: NodeId): boolean {
   const member = membersById(view).get(id)
   return (
@@ -193,7 +194,7 @@ function isWaiting({ rollout, view }: ScheduleInput, id: NodeId): boolean {
   )
 }
 
-/** Of these, as many as the voters can miss: somebody must decide who is next. */
+/** As many of these nodes as can reboot while the voters keep quorum. */
 function withVoters(input: ScheduleInput, ready: readonly NodeId[]): readonly NodeId[] | RolloutWait {
   const { header, rollout, view } = input
   const members = membersById(view)
@@ -226,7 +227,7 @@ function checkWait({ rollout, view, assignments }: ScheduleInput): RolloutWait |
   return { code: 'check', by: checkerOf(assignments, view), detail: results[0]?.detail ?? '' }
 }
 
-/** The server that runs the operator's check: the first one that is well. */
+/** The server that runs the pre-reboot check: the first healthy one. */
 export function checkerOf(assignments: readonly NodeAssignment[], view: PlannedView): NodeId | undefined {
   const members = membersById(view)
   return assignments.find(({ nodeId, role }) => {
@@ -247,7 +248,7 @@ function minuteOf(clock: number): number {
   return Math.floor(clock / 60) % minutesOfDay
 }
 
-/** Seconds until the window next opens or closes; infinite without one. */
+/** Seconds until the reboot window next opens or closes; infinite without one. */
 export function untilWindowTurns({ window }: RolloutStrategy, clock: number): number {
   if (window === null) return Number.POSITIVE_INFINITY
   const until = (minute: number): number => {

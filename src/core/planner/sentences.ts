@@ -5,7 +5,8 @@ import type { Change } from '../model/plan.ts'
 import { causeOfLevel1 } from './level1-causes.ts'
 import type { Deed, FrozenKey, PassFault, Wait } from './notes.ts'
 
-// What the planner says, as sentences for people. Nothing reads them: decisions compare codes (notes.ts, model/cause.ts).
+// The planner's codes as sentences for users. No program reads them: decisions compare codes (notes.ts,
+// model/cause.ts).
 
 const ends: Readonly<Record<ServerEnd, string>> = {
   died: 'died',

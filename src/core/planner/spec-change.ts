@@ -51,7 +51,9 @@ const frozenKeys: readonly (readonly [key: string, read: (spec: ClusterSpec, lev
   [`k3s.serverArgs.${encryption}`, encryptionOf],
 ]
 
-/** At level 1, k3s decides where the spec is silent. Later, the founding of the cluster did: silence is a value of its own. */
+/**
+ * At level 1, an unset flag means the k3s default. From level 2 on bootstrap chooses it, so unset is a distinct value.
+ */
 function encryptionOf(spec: ClusterSpec, level: number): string {
   return level > 1 && spec.k3s.serverArgs[encryption] === undefined
     ? 'not set'
@@ -81,12 +83,12 @@ export function checkSpecChange(current: ClusterSpec, wanted: ClusterSpec, level
   return frozen.length === 0 ? { allowed: true } : { allowed: false, frozen, message: frozenSentence(frozen) }
 }
 
-/** Digest of a whole spec. Machines with different specs do not found a cluster together. */
+/** Digest of a whole spec. Machines with different specs do not bootstrap a cluster together. */
 export function specDigest(spec: ClusterSpec, crypto: Crypto): Hash {
   return crypto.digest('muster/spec/1', spec)
 }
 
-/** The operator's newest valid request that no plan has carried out yet, and why others are refused. */
+/** The newest valid spec request that no plan has applied yet, and why others are refused. */
 export function pendingSpec(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],

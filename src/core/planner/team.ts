@@ -40,8 +40,8 @@ export function chooseTeam(input: TeamInput): readonly NodeId[] | undefined {
 }
 
 /**
- * The team after a revocation: the next voter in a fixed round, so that each gets its turn, and alone, because nobody
- * knows which member of the former team was at fault. The others join after `active`.
+ * The team after a revocation: the next voter in a fixed rotation, alone, because it is unknown which member of the
+ * previous team was at fault. The others join after `active`.
  */
 export function chooseOtherTeam(
   { eligible, voters }: Pick<TeamInput, 'eligible' | 'voters'>,

@@ -34,7 +34,7 @@ export interface VotersInput {
   readonly dead: ReadonlySet<NodeId>
   /** Voters that leave the plan altogether. */
   readonly retired: ReadonlySet<NodeId>
-  /** Voters whose votes count no more, whether the others can go on without them or not. */
+  /** Banned voters. They are dropped even if the rest has no living majority. */
   readonly banned: ReadonlySet<NodeId>
   /** Every current voter and every possible one, as a candidate. */
   readonly candidateOf: (id: NodeId) => Candidate

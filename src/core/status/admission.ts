@@ -11,7 +11,7 @@ import type { StatusInput } from './types.ts'
 
 type Guest = StatusInput['door']['guests'][number]
 
-/** Why a machine with the token stays outside: what follows its name or `This machine`. */
+/** Why a machine with the token cannot join. Follows its name or `This machine`. */
 export const whyOutside: Readonly<Record<PassFault, string>> = {
   'no-pass': 'is not admitted',
   'used-before': 'was removed from the cluster and needs to be admitted again',
@@ -40,7 +40,7 @@ function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): s
   return `${expirySentence(until, clock)} ${hint}`
 }
 
-/** Who comes into the cluster, and who waits outside. */
+/** Who may join, and which nodes are pending. */
 export function admission(input: StatusInput): ConditionDraft {
   const { door } = input
   const { guests } = door
@@ -78,12 +78,12 @@ export function planTrusted({ refusedPlan }: StatusInput): readonly ConditionDra
   ]
 }
 
-/** Whether this machine has the token, and is not let in. */
+/** Whether this machine has the token but is not admitted. */
 export function isOutside({ door, plan }: StatusInput): boolean {
   return door.fault !== undefined || door.isTurnedAway || (plan === undefined && !door.isLetIn)
 }
 
-/** The wait of a machine that nobody has let in. */
+/** The wait of a machine that is not admitted. */
 export function admissionWait(input: StatusInput): readonly WaitingDraft[] {
   const lockout = lockoutOf(input)
   if (lockout !== undefined) return [waitFor('admission', lockout.message)]

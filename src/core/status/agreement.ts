@@ -43,7 +43,7 @@ export function specAgreed(input: StatusInput): ConditionDraft {
       ),
     )
     const changed = [...keys].filter((key) => mine.specKeys[key] !== record.specKeys[key])
-    // Once there is a plan, only the operator's key changes who may join, and an admitted machine needs no such setting.
+    // Once there is a plan, only the operator key changes who may join, so an admitted node needs no such setting.
     const relevant = changed.filter((key) => key !== 'admission' || input.plan === undefined)
     for (const key of changed.length === 0 ? ['the spec'] : relevant) {
       differing.set(key, [...(differing.get(key) ?? []), name(record.nodeId)])
@@ -99,7 +99,7 @@ export function bootstrapAgreed(input: StatusInput): ConditionDraft {
   )
 }
 
-/** Whether the cluster uses the highest level: one older machine holds it back, and does no harm. */
+/** Whether the cluster uses the highest level. One older node holds it back, which is harmless. */
 export function allUpgraded(input: StatusInput): ConditionDraft {
   const { plan, view } = input
   if (plan === undefined) return draft('AllUpgraded', 'unknown', 'NoPlan', 'There is no plan yet.')
@@ -126,7 +126,7 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   )
 }
 
-/** Whether this machine may still have what it joined the cluster with; false if nobody is to delete it. */
+/** Whether this machine may still have its cluster credentials. False if k3s has halted: nothing would delete them. */
 function mayHaveSecrets({ k3s, k3sCondition, isRidOfSecrets }: StatusInput): boolean {
   if (k3sCondition === undefined || isHalt({ condition: k3sCondition })) return false
   return !isRidOfSecrets || (k3s?.configured ?? '') !== ''

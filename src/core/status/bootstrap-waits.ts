@@ -12,12 +12,12 @@ export function machinesNeeded(input: StatusInput): number {
   return charterQuorum(bootstrap, autoMinimum(1))
 }
 
-/** How many members are alive and can found a cluster with this node, itself included. */
+/** How many members are alive and can bootstrap a cluster with this node, itself included. */
 export function machinesPresent(input: StatusInput): number {
   return input.founding?.for === 'machines' ? input.founding.have : living(input).length
 }
 
-/** What the founding waits for: an existing cluster, an obstacle, more machines, or time. */
+/** What bootstrap waits for: an existing cluster, a blocker, more nodes, or time. */
 export function bootstrapWaits(input: StatusInput): readonly WaitingDraft[] {
   if (input.following.length > 0) return confirmations(input)
   const refused = input.clusterObstacle
@@ -58,7 +58,7 @@ function machines(input: StatusInput): WaitingDraft {
   const need = machinesNeeded(input)
   const { self, bootstrap, founding, view } = input
   const others = view.members.filter(({ record }) => record.nodeId !== self && record.facts.durable)
-  // Under `auto`, the operator may have ordered to go on without some of them.
+  // Under `auto`, the operator may have excluded some of them.
   const isMissed = (id: NodeId): boolean =>
     bootstrap.mode !== 'auto' || founding?.missing.includes(id) !== false
   const silent = others

@@ -36,7 +36,7 @@ import {
   sentence,
 } from './phrases.ts'
 
-/** Conditions that only a member can judge: no other node gets the members' gossip. */
+/** Conditions that need the cluster's gossip, which only its nodes receive. */
 const ofMembers: ReadonlySet<string> = new Set([
   'MembersHeard',
   'HostnameUnique',
@@ -108,7 +108,7 @@ function peersFound(input: StatusInput): ConditionDraft {
   const known = others.length
   const lockout = lockoutOf(input)
   if (connected.length > 0) {
-    // In a large network it is normal that nobody is connected to everybody.
+    // In a large cluster, no node connects to all others.
     const apart = others
       .filter(({ record, liveness }) => liveness !== 'left' && !connected.includes(record.nodeId))
       .map(({ record }) => namesOf(input)(record.nodeId))
@@ -158,8 +158,8 @@ function peersFound(input: StatusInput): ConditionDraft {
 }
 
 /**
- * The refused peers, without members that only seem to be strangers: who expects another machine at our address, as after
- * one was installed again, hangs up like somebody with another token. Refusing a banned node is no fault either.
+ * The refused peers, without false alarms. A node that expects another identity at our address (after a reinstall)
+ * hangs up like one with another token. Refusing a banned node is no fault either.
  */
 function refusedPeers({ refused, view, door, connected }: StatusInput): StatusInput['refused'] {
   const hostOf = (address: string): string => multiaddrHost(address)?.split('%')[0] ?? address
@@ -168,7 +168,7 @@ function refusedPeers({ refused, view, door, connected }: StatusInput): StatusIn
       liveness === 'alive' || liveness === 'suspect' ? record.endpoints.map(hostOf) : [],
     ),
   )
-  // A second connection with an ended secret may be refused while the first one stands.
+  // A second connection with a rotated secret may be refused while the first one stays up.
   const isAdmitted = (peer: string, code: string): boolean =>
     code === 'NotAdmitted' && connected.includes(peer)
   return refused.filter((one) =>
@@ -233,13 +233,13 @@ function chartered(input: StatusInput): ConditionDraft {
         : '',
     )
   }
-  // `status` shows this risk before the founding: afterwards it is too late to set a number.
+  // `status` shows this risk before bootstrap: afterwards it is too late to set a number.
   return input.bootstrap.mode === 'auto'
     ? draft('Chartered', 'false', 'Bet', autoCaveat)
     : draft('Chartered', 'false', 'Waiting', 'The nodes have not bootstrapped a cluster yet.')
 }
 
-/** 2 × `expect` machines could found two clusters, so this node does not vote (docs/protocol.md). */
+/** 2 × `expect` machines could bootstrap two clusters, so this node does not vote (docs/protocol.md). */
 function tooMany(input: StatusInput): ConditionDraft | undefined {
   const { bootstrap, identitiesSeen } = input
   if (bootstrap.mode !== 'expect' || identitiesSeen < 2 * bootstrap.expect) return undefined
@@ -371,7 +371,7 @@ function k3sInstalled({ k3s }: StatusInput): ConditionDraft {
       )
 }
 
-/** Why k3s has halted here until something is done. `K3sInstalled` tells if it is missing or switched off. */
+/** Why k3s has halted here. `K3sInstalled` reports a missing or disabled k3s. */
 export function k3sHalt({ k3s, k3sCondition }: StatusInput): StatusInput['k3sCondition'] {
   const isWanted = k3s?.installed === true && k3s.off === undefined
   return isWanted && k3sCondition !== undefined && isHalt({ condition: k3sCondition })

@@ -26,8 +26,8 @@ export function votingServers(
 }
 
 /**
- * Whether etcd has made the open change. A removal stays open until a replacement joins, which only the leader's planner
- * says; the other nodes see it in the member lists of the servers.
+ * Whether etcd has applied the open change. A removal stays open until a replacement joins. Only the leader's planner
+ * reports that; the other nodes see it in the servers' member lists.
  */
 export function isChangeMade(
   { view, planning }: Pick<StatusInput, 'view' | 'planning'>,
@@ -96,7 +96,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const { header, body } = plan.plan
   const members = membersById(view)
   const servers = votingServers(input, plan.plan)
-  // A suspected machine is usually heard again in a moment.
+  // A suspected node usually answers again in a moment.
   const isHere = (id: NodeId): boolean =>
     id === self || ['alive', 'suspect'].includes(members.get(id)?.liveness ?? '')
   const away = servers.filter(({ nodeId }) => !isHere(nodeId) || !isReady(members.get(nodeId)))
@@ -104,7 +104,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const spare = left - majorityOf(servers.length)
   if (spare > 0)
     return draft('EtcdRedundant', 'true', 'Spare', `etcd tolerates the loss of ${counted(spare, 'server')}.`)
-  // What is left of three servers after a ban. Unlike one server, this is no size that a site is meant to have.
+  // Three servers minus a banned one. Unlike a single server, two are never intended.
   const isOneShort =
     serversOf(body.assignments).length === 2 && servers.length === 2 && body.spec.controlPlane > 2
   if (away.length === 0 && isOneShort && body.assignments.some(({ nodeId }) => nodeId === self)) {

@@ -1,7 +1,7 @@
 import { type ConditionDraft, draft } from './condition-log.ts'
 import type { StatusInput } from './types.ts'
 
-// A node that its cluster refuses. It hears no member, as if its cable were out, so all other advice would mislead.
+// A node that its cluster refuses. It reaches no peer, as if its cable were unplugged, so other hints would mislead.
 
 const banned = draft(
   'AccessGranted',
@@ -19,7 +19,9 @@ const tokenRotated = draft(
   "Run `muster token show` on a cluster node, put that token into this machine's configuration, and reboot. Rebuild any install media with the old token.",
 )
 
-/** Why the cluster refuses this node; undefined if it does not. One peer's word does not count against a live cluster. */
+/**
+ * Why the cluster refuses this node; undefined if it does not. One peer's refusal does not outweigh live connections.
+ */
 export function lockoutOf({ self, door, refused, plan, connected }: StatusInput): ConditionDraft | undefined {
   if (door.banned.includes(self)) return banned
   const members = plan?.plan.body.assignments.map(({ nodeId }) => nodeId) ?? []

@@ -11,7 +11,7 @@ export function otherNodes({ plan, self, door }: StatusInput): readonly NodeAssi
   return assignments.filter(({ nodeId }) => nodeId !== self && !door.banned.includes(nodeId))
 }
 
-/** Whether this node has a place beside others, and hears none of them. */
+/** Whether the plan has other nodes, and none of them is reachable. */
 export function hearsNobody(input: StatusInput): boolean {
   const isHeard = ({ record, liveness }: StatusInput['view']['members'][number]): boolean =>
     record.nodeId !== input.self && (liveness === 'alive' || liveness === 'suspect')
@@ -81,7 +81,7 @@ export function namesOf(input: Pick<StatusInput, 'plan' | 'view'>): (id: NodeId)
   return (id) => names.get(id) ?? shortId(id)
 }
 
-/** Members that count: not those that are silent and have no place in the plan, because they left or were removed. */
+/** Members that count: all except those that are unreachable and no longer in the plan. */
 export function missedOrHere({
   plan,
   view,
@@ -116,7 +116,7 @@ export function formatAge(milliseconds: number): string {
   return `${Math.floor(hours / 24)}d${hours % 24}h`
 }
 
-/** Whether a majority of the voters is alive: without it no plan changes, whatever somebody orders. */
+/** Whether a majority of the voters is alive. Without it the plan cannot change, not even by a signed request. */
 export function canDecide(input: StatusInput): boolean {
   const voters = input.plan?.plan.header.voters ?? []
   return aliveAmong(input, voters).size >= majorityOf(voters.length)

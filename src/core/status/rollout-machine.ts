@@ -5,18 +5,18 @@ import { hasTarget, rolloutOf, shownRelease } from '../model/rollout.ts'
 import { isPresent } from '../planner/context.ts'
 import type { StatusInput } from './types.ts'
 
-// How far each machine is with a roll-out, and what it waits for.
+// The progress of each node in a rollout.
 
-/** How far one machine is: what it says, or what the others see of it. */
+/** The progress of one node, as it reports it or as the others observe it. */
 export type RolloutProgress =
   | ShownRelease['state']
-  /** It has not said anything about this order yet. */
+  /** It has not reported on this rollout yet. */
   | 'silent'
-  /** It is off, and gets the release when it comes back. */
+  /** It is offline, and gets the release when it returns. */
   | 'off'
-  /** It has its turn: it is drained, restarts, or comes back. */
+  /** It holds a reboot lease: it is draining, rebooting, or coming back. */
   | 'restarting'
-  /** The operator goes on without it. */
+  /** The operator excluded it. */
   | 'left-out'
 
 export interface RolloutMachine {
@@ -26,7 +26,7 @@ export interface RolloutMachine {
   readonly detail: string
 }
 
-/** What a roll-out brings, for example `image 1.2.0`. */
+/** The target of a rollout, for example `image 1.2.0`. */
 export function targetText({ image, config }: Pick<RolloutSettings, 'image' | 'config'>): string {
   return [
     ...(image === null ? [] : [`image ${image.version}`]),
@@ -34,7 +34,7 @@ export function targetText({ image, config }: Pick<RolloutSettings, 'image' | 'c
   ].join(' and ')
 }
 
-/** How far one machine is with what the plan brings. */
+/** The progress of one node in the plan's rollout. */
 export function machineOf(
   nodeId: NodeId,
   rollout: Rollout,
@@ -61,7 +61,7 @@ export interface OwnRollout extends Omit<RolloutMachine, 'nodeId'> {
   readonly brings: string
 }
 
-/** What a roll-out brings, and how far this machine is with it; undefined: nothing is rolled out. */
+/** The rollout's target and this node's progress; undefined if there is no rollout. */
 export function ownRollout({ plan, view }: Pick<StatusInput, 'plan' | 'view'>): OwnRollout | undefined {
   const rollout = rolloutOf(plan?.plan.body ?? {})
   if (!hasTarget(rollout)) return undefined
@@ -69,7 +69,7 @@ export function ownRollout({ plan, view }: Pick<StatusInput, 'plan' | 'view'>): 
   return { brings: targetText(rollout), progress, detail }
 }
 
-/** What one machine waits for, or why it waits for nothing. */
+/** The STATUS column of a node in a rollout. */
 export function awaitedBy({ progress, detail }: Pick<RolloutMachine, 'progress' | 'detail'>): string {
   const because = detail === '' ? '' : ` (${detail})`
   switch (progress) {
@@ -100,12 +100,12 @@ export function awaitedBy({ progress, detail }: Pick<RolloutMachine, 'progress' 
   }
 }
 
-/** Whether a machine is to get what is rolled out, and does not have it yet. */
+/** Whether the rollout applies to this node and has not finished on it. */
 export function isBehind(own: OwnRollout | undefined): own is OwnRollout {
   return own !== undefined && own.progress !== 'done' && own.progress !== 'foreign'
 }
 
-/** What is rolled out, and what this machine waits for, in one line. */
+/** The rollout's target and this node's status, in one line. */
 export function ownRolloutText(own: OwnRollout): string {
   return `${own.brings}: ${awaitedBy(own)}`
 }

@@ -13,7 +13,7 @@ import type { RolloutMachine, RolloutProgress } from './rollout-machine.ts'
 import { machineOf, targetText } from './rollout-machine.ts'
 import type { StatusInput } from './types.ts'
 
-// What a roll-out does and waits for, in words. Every machine can say it, by the rules that give the turns.
+// The status of a rollout, as text. Every node computes it by the same rules that grant reboot leases.
 
 export interface RolloutNews {
   /** `done`: every machine that can have the release now has it. */
@@ -24,7 +24,7 @@ export interface RolloutNews {
   readonly message: string
   /** What to do; empty: nothing. */
   readonly hint: string
-  /** All machines of the cluster, first those that need a turn, in the order of their turns. */
+  /** All nodes of the cluster, starting with those that still have to reboot, in reboot order. */
   readonly machines: readonly RolloutMachine[]
 }
 
@@ -82,7 +82,7 @@ function withoutStop(text: string): string {
   return text.replace(/\.$/, '')
 }
 
-/** A roll-out that nobody gets a turn in any more, unless the operator or a machine does something. */
+/** The status of a rollout that is halted or finished; undefined while it can still make progress. */
 function ended(scene: Scene): News | undefined {
   const { rollout, machines, lacking, name, what } = scene
   const { failures, turns } = rollout
@@ -156,9 +156,9 @@ function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | und
 
 interface Until {
   readonly reason: ReasonOf<'RolledOut'>
-  /** What follows `waits `. */
+  /** What follows `Waiting `. */
   readonly text: string
-  /** It goes on by itself, as it should. */
+  /** The wait is normal and ends without the operator. */
   readonly isCalm: boolean
   readonly hint?: string
 }
@@ -213,7 +213,7 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
   }
 }
 
-/** Nobody whose turn could come has everything. A server that never will keeps the workers waiting. */
+/** No node that could reboot next has the release. A server that never gets it blocks the workers. */
 function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
   const { machines, name } = scene
   const own = machines.filter(({ nodeId }) => nodes.includes(nodeId))
@@ -236,7 +236,7 @@ function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
       : `${name(nodeId)}, which failed: ${withoutStop(detail)}`,
   )
   return {
-    // One that is off may come back by itself.
+    // An offline server may come back without the operator.
     reason: own.some(({ progress }) => progress === 'off') ? 'ServerMissing' : 'ServerCannot',
     text: `for ${listed(why, 3)}`,
     isCalm: false,
@@ -250,14 +250,14 @@ export function clockText(minute: number): string {
   return `${two(Math.floor(minute / 60))}:${two(minute % 60)}`
 }
 
-/** Whether the machines have what was ordered. False: somebody has to decide. */
+/** Whether the nodes run the rollout's target. False if the operator has to decide. */
 export function rolledOut(input: StatusInput): ConditionDraft {
   const { state, reason, message, hint } = rolloutNews(input)
   const isDone = state === 'none' || (state === 'done' && reason === 'Done')
   return draft('RolledOut', isDone ? 'true' : state === 'halted' ? 'false' : 'unknown', reason, message, hint)
 }
 
-/** What a roll-out waits for, on every machine; empty if nothing more happens. */
+/** What a rollout waits for, on every machine; empty if nothing more happens. */
 export function rolloutWaits(input: StatusInput): readonly WaitingDraft[] {
   const { state, message, machines } = rolloutNews(input)
   if (state === 'none' || state === 'done') return []

@@ -7,13 +7,13 @@ import { lockoutOf } from './lockout.ts'
 import { are, canDecide, hearsNobody, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
-// Machines of the plan that are not heard. From here, one that is off and one that is cut off look the same: so the advice
-// begins with the network, and says nothing that would harm a machine that lives.
+// Nodes of the plan that are unreachable. A node that is off looks the same as one that is cut off, so the hints never
+// suggest anything that would harm a running node.
 
-/** After so long, somebody has looked at the network, and may know that a machine does not come back. */
+/** After this long, the operator has probably checked the network and knows whether a node will return. */
 const longSilenceMs = 3_600_000
 
-/** Whether all machines of the plan are heard. A silent worker stops nothing, but somebody should know. */
+/** Whether all nodes of the plan are reachable. An unreachable worker blocks nothing, but the operator should know. */
 export function membersHeard(input: StatusInput): ConditionDraft {
   const { plan, view } = input
   if (plan === undefined)
@@ -35,10 +35,10 @@ export function membersHeard(input: StatusInput): ConditionDraft {
       )
 }
 
-/** What to do about silent machines. Those that were ordered away need nothing more. */
+/** What to do about unreachable nodes. Those whose removal is requested need no further action. */
 function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): string {
   const missed = silent.filter(({ nodeId }) => !input.ordered.includes(nodeId))
-  // Without a quorum of etcd, the disk of a silent server may be needed; without one of the voters, nobody is removed.
+  // Without etcd quorum, an unreachable server's disk may be needed. Without voter quorum, no node can be removed.
   if (etcdQuorum(input).status === 'false' || !canDecide(input)) return lostMajorityHint(input)
   if (missed.length === 0)
     return silent.some(({ role }) => role === 'control-plane')
@@ -65,7 +65,7 @@ function removal(name: string): string {
   return `\`muster remove ${name} --key FILE\``
 }
 
-/** The living machine that alone has the host name of a silent one: probably the same, with a new identity. */
+/** The only live node with the hostname of an unreachable one: probably the same machine, reinstalled. */
 function heirOf(
   input: StatusInput,
   { nodeId, name }: NodeAssignment,

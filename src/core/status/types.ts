@@ -46,7 +46,7 @@ export interface OtherCluster {
   readonly holders: readonly NodeId[]
 }
 
-/** What the founding of the cluster waits for on this node, by the rules of generation 0. */
+/** What bootstrap waits for on this node, by the rules of generation 0. */
 export type BootstrapWait = Omit<Waiting, 'since' | 'retryAt'>
 
 /** A cluster that this node has heard of, but follows only after its voters have confirmed it. */
@@ -79,31 +79,31 @@ export interface StatusInput {
     | { readonly reason: ReasonOf<'IdentityTrusted'>; readonly message: string; readonly hint: string }
     | undefined
   readonly plan: CertifiedPlan | undefined
-  /** Machines that the operator ordered out of the cluster. */
+  /** Nodes whose removal the operator has requested. */
   readonly ordered: readonly NodeId[]
   /** Why there is no next plan to propose; empty while there is one. */
   readonly planning: readonly Wait[]
-  /** Why this node founds no cluster, or has no overlay although there is a plan. */
+  /** Why this node cannot bootstrap a cluster, or has no overlay although there is a plan. */
   readonly clusterObstacle:
     | { readonly reason: string; readonly message: string; readonly hint: string }
     | undefined
   readonly consensus: ConsensusSummary
-  /** Undefined: the founding does not wait, is refused (`clusterObstacle`), or is over. */
+  /** Undefined: bootstrap does not wait, is refused (`clusterObstacle`), or is over. */
   readonly founding: BootstrapWait | undefined
   readonly following: readonly HeardCluster[]
-  /** A restarted voter: how many of the others said that its disk is not an old copy. */
+  /** A restarted voter: how many others have confirmed that its disk is not an old copy. */
   readonly voteCheck: { readonly have: number; readonly need: number } | undefined
   /** When discovery next searches for unknown machines; undefined: no means of discovery is in use. */
   readonly discoveryAt: Instant | undefined
   readonly fork: OtherCluster | undefined
-  /** Who may come in. */
+  /** Who may join. */
   readonly door: AdmissionView
   readonly refusedPlan: RefusedPlan | undefined
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sObservation | undefined
   /** The condition that the decision about k3s came with; it has a hint if k3s has halted. */
   readonly k3sCondition: K3sDecision['condition'] | undefined
-  /** Its state has no password of the cluster, and no step is under way that could write one. */
+  /** The state has no cluster password, and no running step could write one. */
   readonly isRidOfSecrets: boolean
   /** Why the last step of running k3s failed; empty: it did not. */
   readonly k3sFailure: string
@@ -126,27 +126,27 @@ export interface PendingNode {
   readonly nodeId: NodeId
   /** What its own console shows as well. */
   readonly fingerprint: string
-  /** Empty: it has not said. */
+  /** Empty: not known yet. */
   readonly hostname: string
   readonly since: Instant
-  /** Why it does not come in. */
+  /** Why it cannot join. */
   readonly fault: PassFault
   /** When its voucher expires, in seconds since 1970; left out: it shows none. */
   readonly voucherUntil?: number | undefined
 }
 
-/** Who may come in, as this node sees it. */
+/** Who may join, as this node sees it. */
 export interface AdmissionView {
   readonly admission: Admission
   /** Of this machine. */
   readonly fingerprint: string
-  /** Machines that wait outside. */
+  /** Pending nodes. */
   readonly guests: readonly PendingNode[]
-  /** Whether this node itself has a pass, or needs none. */
+  /** Whether this node has a join ticket, or needs none. */
   readonly isLetIn: boolean
-  /** Why this machine gets no place in the cluster that it knows; undefined: it has one, or nothing is in the way. */
+  /** Why this node cannot join the cluster that it knows; undefined if it has joined or nothing blocks it. */
   readonly fault: PassFault | undefined
-  /** A cluster has said that it does not let this machine in. */
+  /** A cluster has refused to admit this node. */
   readonly isTurnedAway: boolean
   readonly banned: readonly NodeId[]
   /** The addresses that the firewall blocks, each with the banned nodes that had it. */

@@ -15,8 +15,8 @@ import type { StatusInput } from './types.ts'
 import { counted, listed, namesOf } from './phrases.ts'
 
 /**
- * What the planner may wait for in an active cluster without anybody needing to know: all is well, it passes by itself,
- * another line of the status says it, or the site has no more machines.
+ * Planner waits that the status omits in an active cluster: they are normal, temporary, reported by another line, or
+ * due to the site having no more machines.
  */
 const calm: ReadonlySet<Wait['code']> = new Set([
   'all-is-well',
@@ -50,7 +50,7 @@ function beforeCharter(input: StatusInput): readonly WaitingDraft[] {
   return waits.length === 0 ? [proposalWait(input)] : waits
 }
 
-/** A restarted voter does not vote until others have said that they know no newer votes of it. */
+/** A restarted voter does not vote until others have confirmed that they know no newer votes from it. */
 function oldDisk({ voteCheck, consensus }: StatusInput): readonly WaitingDraft[] {
   if (voteCheck === undefined) return []
   const { have, need } = voteCheck

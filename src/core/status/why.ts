@@ -3,7 +3,7 @@ import type { Instant } from '../model/ids.ts'
 import type { NodeStatus } from './types.ts'
 import { correctNumber, formatAge } from './phrases.ts'
 
-/** Conditions that waiting does not resolve, most serious first: they come before the waits. */
+/** Conditions that waiting does not resolve, most serious first. They are shown before the waits. */
 const obstacles: readonly string[] = [
   'StateWritable',
   'IdentityTrusted',
@@ -28,7 +28,7 @@ const unknownHint: string =
 /** Conditions that follow from others, or block nothing: they come last. */
 const afterthoughts: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
 
-/** The risk of a founding without a declared number of machines. */
+/** The risk of bootstrapping without a declared number of nodes. */
 export const autoCaveat: string =
   'Bootstrap is auto, which relies on timing: groups of nodes that cannot reach each other could bootstrap two clusters. To prevent that, set `expect: N` on all nodes or in the token.'
 
@@ -79,7 +79,7 @@ function fewerHint(status: NodeStatus, { have, need }: Waiting): string {
   return isCounted ? ` Are there no more nodes? ${correctNumber(status)}` : ''
 }
 
-/** @param told messages and hints that were given already: each is given once */
+/** @param shown messages and hints that were already printed: each is printed once */
 function explained({ type, message, hint }: Condition, told: Set<string>): readonly string[] {
   const news = [message, hint].filter((text) => text !== '' && !told.has(text))
   told.add(message).add(hint)

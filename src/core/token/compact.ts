@@ -9,7 +9,7 @@ import type { NetworkOrigin, NetworkToken } from './token.ts'
 //
 //   s  secret, 32 bytes            n  name              p  bootstrap peers     c  control plane
 //   o  operator's key, 32 bytes    a  IPv4 prefix       b  bootstrap; a number means `expect`
-//   f  what the network keeps from its founding: id (32 bytes) | IPv6 prefix (7) | overlay key (32)
+//   f  what the network keeps from its first secret: id (32 bytes) | IPv6 prefix (7) | overlay key (32)
 
 const usual = { name: 'muster', operatorKey: 'none', addresses4: defaultSpec.addresses.ipv4 } as const
 

@@ -40,7 +40,7 @@ export function deriveKeys(secret: Uint8Array, { hkdf }: TokenPrimitives): Netwo
   }
 }
 
-/** The keys of a token's network. Those of its founding stay the same with every later secret. */
+/** The keys of a token's network. Those from its first secret stay the same with every later secret. */
 export function keysOf(
   { secret, network }: Pick<NetworkToken, 'secret' | 'network'>,
   primitives: TokenPrimitives,

@@ -1,7 +1,7 @@
 import type { Codec } from '../model/codec.ts'
 import { decodeTree, list, ownState, pattern } from '../model/codec.ts'
 
-/** Most secrets that a node remembers, former ones among them: its site's file may still have one of those. */
+/** Most secrets that a node remembers. Previous ones are kept because its configuration may still have one of them. */
 const secretsMax = 32
 
 /** What a node keeps under the state key `secrets`. */
@@ -20,7 +20,7 @@ export function withSecret(secret: string, former: readonly string[]): readonly 
 }
 
 /**
- * The secrets to start with, in hex, the present one first. If this node has ever had the token's secret, what it keeps is
+ * The secrets to start with, in hex, the current one first. If this node has ever had the token's secret, what it keeps is
  * as new or newer. Otherwise the operator has written a new token into the site's file.
  * @param ofPrevious the secret in the file that a rollout has replaced. muster 0.2.0 did not store the one with which a node
  * joined, so it may be nowhere else

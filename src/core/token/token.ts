@@ -3,7 +3,7 @@ import type { BootstrapSetting } from '../model/spec.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { hex, utf8 } from './primitives.ts'
 
-/** What a network keeps from the secret that founded it, however often it gets a new one. */
+/** What a network keeps from its first secret across all rotations. */
 export interface NetworkOrigin {
   readonly id: Hash
   /** Overlay IPv6 prefix. */
@@ -30,7 +30,7 @@ export interface NetworkToken {
   readonly bootstrap?: BootstrapSetting
   /** Wanted number of control-plane nodes. */
   readonly controlPlane?: number
-  /** Only if the secret is not the one that founded the network. */
+  /** Only if the secret has been rotated. */
   readonly network?: NetworkOrigin
 }
 

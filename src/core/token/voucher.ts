@@ -17,7 +17,7 @@ const checkBytes = 5
 const seedAt = numbers.reduce((sum: number, length) => sum + length, 0)
 const documentBytes = seedAt + seedBytes + signatureBytes
 
-/** A voucher as the site's file has it: with the seed of its private key, with which machines make their passes. */
+/** A voucher as the configuration has it: with the seed of its private key, which machines use to sign join tickets. */
 export interface SecretVoucher extends Omit<Voucher, 'key'> {
   readonly seed: Uint8Array
 }
