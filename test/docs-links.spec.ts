@@ -1,0 +1,55 @@
+// Proves that every relative link in the Markdown pages leads to a file and a heading that exist, and that the README
+// links to every page of the manual.
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, it } from 'vitest'
+
+const top = join(import.meta.dirname, '..')
+const pages = globSync(['*.md', '{docs,simulations,src}/**/*.md'], { cwd: top })
+
+function proseOf(page: string): string {
+  return readFileSync(join(top, page), 'utf8').replaceAll(/^ *```.*?^ *```$/gms, '')
+}
+
+function linksOf(page: string): readonly string[] {
+  return [...proseOf(page).matchAll(/\]\(([^)\s]+)\)/g)]
+    .map(([, target = '']) => target)
+    .filter((target) => !/^[a-z]+:/.test(target))
+}
+
+/** The anchors that GitHub derives from the headings of a page. */
+function anchorsOf(page: string): readonly string[] {
+  return [...proseOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
+function isBroken(page: string, link: string): boolean {
+  const [path = '', anchor] = link.split('#')
+  const target = path === '' ? page : join(dirname(page), path)
+  if (!existsSync(join(top, target))) return true
+  return anchor !== undefined && !anchorsOf(target).includes(anchor)
+}
+
+it.each([
+  ['docs/install.md#3-build-the-iso', false],
+  ['#documentation', false],
+  ['docs/no-such-page.md', true],
+  ['docs/install.md#no-such-heading', true],
+])('classifies the link %s', (link, broken) => {
+  expect(isBroken('README.md', link)).toBe(broken)
+})
+
+it('finds no broken link', () => {
+  const links = pages.flatMap((page) => linksOf(page).map((link) => ({ page, link })))
+  expect(links.length).toBeGreaterThan(100)
+  expect(links.filter(({ page, link }) => isBroken(page, link))).toEqual([])
+})
+
+it('finds every page of the manual in the README', () => {
+  const linked = linksOf('README.md')
+  expect(pages.filter((page) => dirname(page) === 'docs' && !linked.includes(page))).toEqual([])
+})
