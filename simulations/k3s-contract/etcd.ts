@@ -137,13 +137,16 @@ export class Etcd {
     const child = spawn('setpriv', watched, { stdio: ['ignore', 'ignore', 'pipe'] })
     this.#child = child
     let isRemoved = false
+    let tail = ''
     child.stderr.setEncoding('utf8')
     child.stderr.on('data', (chunk: string) => {
-      isRemoved ||= /permanently removed|has been removed from the cluster|member removed/.test(chunk)
+      isRemoved ||= /permanently removed|has been removed from the cluster|member removed/.test(tail + chunk)
+      tail = chunk.slice(-100)
       process.stderr.write(chunk)
     })
     child.once('error', (error) => onEnd(new Fatal(`etcd: ${error.message}`)))
-    child.once('exit', (code) => {
+    // Not 'exit': that can come before the last log lines, which say why etcd ended.
+    child.once('close', (code) => {
       if (this.#stopping) return
       if (isRemoved) this.#endRemoved()
       else onEnd(new Fatal(`etcd exited: ${code}`))

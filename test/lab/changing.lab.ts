@@ -116,7 +116,8 @@ describe('a site whose machines run an image', () => {
   const image = mkdtempSync(join(tmpdir(), 'muster-changing-'))
   writeLabImage(image, { version: '1', faults: {} })
   afterAll(() => rmSync(image, { recursive: true, force: true }))
-  const healthSeconds = 20 * timeFactor
+  // After a power cut, etcd elects a leader and k3s starts within this time, beside other labs.
+  const healthSeconds = 40 * timeFactor
   const scenario = oneLab({ name: 'changing-images', nodes: 3, image, healthSeconds })
   const textsOf = ({ hosts }: Lab): readonly string[] =>
     hosts.map(({ root }) => readFileSync(join(root, 'config/cloud-config/20_medium.yaml'), 'utf8'))

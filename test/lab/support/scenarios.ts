@@ -15,7 +15,8 @@ export type Scenario = (
 
 /**
  * One lab that plays several scenarios in a row, since a new cluster takes longer than most of them. Prints the time of
- * each. After one that fails, the others are skipped. `needs`: why a scenario cannot run with the contract double.
+ * each. After one that fails, the others are skipped. `needs`: why a scenario cannot run with the contract double; it
+ * then belongs only to the suite of `npm run test:lab -- --k3s PATH`.
  */
 export function oneLab(options: LabOptions & { readonly name: string }): Scenario {
   let lab: Lab
@@ -31,9 +32,8 @@ export function oneLab(options: LabOptions & { readonly name: string }): Scenari
     dismiss()
   })
   return (title, check, needs) => {
-    const lacksK3s = needs !== undefined && realK3s === undefined
-    const note = lacksK3s ? ` (SKIPPED: needs \`--k3s PATH\`: ${needs.real})` : skipNote
-    it.skipIf(isSkipped || lacksK3s)(`${title}${note}`, async (context) => {
+    if (needs !== undefined && realK3s === undefined) return
+    it.skipIf(isSkipped)(`${title}${skipNote}`, async (context) => {
       context.skip(unfinished !== '', `"${unfinished}" failed before`)
       unfinished = title
       const startedAt = performance.now()
