@@ -1,4 +1,5 @@
 import { cliPage } from './cli-page.ts'
+import { conditionsPage } from './conditions-page.ts'
 import { configurationPage } from './configuration-page.ts'
 import { errorsPage } from './errors-page.ts'
 import { limitsPage } from './limits-page.ts'
@@ -8,6 +9,7 @@ import { scenarioJsonSchema } from '../../simulations/scenarios/schema.ts'
 /** Every generated page: its path from the top of the repository, and the function that creates its text. */
 export const generatedPages: ReadonlyMap<string, () => string> = new Map([
   ['docs/cli.md', cliPage],
+  ['docs/conditions.md', conditionsPage],
   ['docs/configuration.md', configurationPage],
   ['docs/errors.md', errorsPage],
   ['docs/limits.md', limitsPage],

@@ -41,7 +41,7 @@ import type { SimulatedRun } from './result.ts'
 /** How often the healed machines are checked. */
 const lookEveryMs = 250
 
-/** So long nobody founds a cluster who heard of one whose last disk is gone by now (docs/protocol.md, "Founding"). */
+/** So long nobody founds a cluster who heard of one whose last disk is gone by now (docs/protocol.md, "Bootstrap"). */
 const forgetMs = 600_000
 
 /** How a plan is run. */

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/scenario.schema.json
 name: Two of five machines are switched on three minutes later
 about: >
-  Three machines say what they wait for; the cluster comes when the last two are there. A sixth machine that is
+  Three machines report what they are waiting for. The cluster forms when the last two arrive. A sixth machine that is
   added afterwards becomes a worker.
 machines: 6
 bootstrap:

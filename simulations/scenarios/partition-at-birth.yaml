@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../docs/scenario.schema.json
 name: The switch between two racks is dead at the first boot
 about: >
-  Five machines are shipped. For two minutes two of them cannot hear the other three. Nobody may found a cluster
-  meanwhile, because the other side could do the same.
+  Five machines are shipped. For two minutes, two of them cannot reach the other three. Neither side may bootstrap
+  a cluster in that time, because the other side could do the same.
 machines: 5
 bootstrap:
   expect: 5

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../docs/scenario.schema.json
 name: The power of the whole site fails, and one machine does not come back
 about: >
-  All machines lose their power at once while the cluster is young. After a minute four of five come back; that is
-  enough to go on, without a second cluster and without an operator.
+  All machines lose power shortly after bootstrap. After a minute, four of five come back. That is
+  enough to continue, without a second cluster and without an operator.
 machines: 5
 bootstrap:
   expect: 5

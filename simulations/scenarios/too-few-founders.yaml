@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../docs/scenario.schema.json
-name: Two of five machines may found a cluster
+name: Two of five machines may bootstrap a cluster
 about: >
-  The same dead switch, and a configuration that asks for two machines only: both sides have enough, and each founds a
-  cluster of its own. This one is meant to fail.
+  The same dead switch, and a configuration that expects only two machines. Both sides have enough, and each bootstraps
+  its own cluster. This one is meant to fail.
 machines: 5
 bootstrap:
   expect: 2

@@ -99,7 +99,7 @@ describe('a control plane that loses servers', () => {
   })
 })
 
-/** What docs/operating.md says: the agent and k3s stop, k3s forgets the other servers, and the agent starts it again. */
+/** What docs/recovery.md says: the agent and k3s stop, k3s forgets the other servers, and the agent starts it again. */
 async function resetCluster(lab: Lab, host: string): Promise<void> {
   const { root } = lab.hosts.find(({ name }) => name === host)!
   await lab.stop(host)

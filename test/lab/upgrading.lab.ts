@@ -15,7 +15,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 
 /** Without those that build a real image, that go to other sites, and that are for machines of muster 0.1.0. */
 const commands = commandsOfPage('docs/upgrading.md').filter(
-  (words) => words[0] === 'upgrade' && !words.includes('--source'),
+  (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !words.includes('--source'),
 )
 
 it.skipIf(isSkipped)(`the commands of the page upgrade a site${skipNote}`, async () => {
