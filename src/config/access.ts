@@ -5,8 +5,8 @@ import { operatorKeyHere } from './exposure.ts'
 import { operatorKeyPattern } from './secrets.ts'
 import type { Statements } from './statements.ts'
 
-// Who gets into a machine, and what could let in others: keys and downloads that anybody on the way can change, and
-// passwords that can be guessed. These are warnings, since the configuration does what it says.
+// Warnings about access to a machine: keys and downloads that can be tampered with in transit, and passwords that can
+// be guessed. They are not errors, because the configuration works as written.
 
 type Path = readonly string[]
 
@@ -59,7 +59,7 @@ export function usersWithPassword(
   })
 }
 
-/** Warns of what would let in others than those whom the configuration names. */
+/** Warns about settings that could give access to anyone besides the configured users. */
 export function warnOfAccess(machine: MachineConfig, statements: Statements): void {
   const warn = (path: Path, message: string, suggestion: string): void =>
     statements.report.warning(statements.keyAt(path), path.join('.'), message, suggestion)
@@ -71,23 +71,23 @@ export function warnOfAccess(machine: MachineConfig, statements: Statements): vo
     for (const [index, { url }] of (step.downloads ?? []).entries())
       if (isPlainHttp(url)) warn([...path, 'downloads', String(index), 'url'], fileByHttp, 'Use https://.')
   for (const { path, command } of commandsOf(machine))
-    if (fetchesByHttp(command)) warn(path, fileByHttp, 'Use https://, or compare a checksum.')
+    if (fetchesByHttp(command)) warn(path, fileByHttp, 'Use https://, or verify a checksum.')
   for (const { path, file } of filesOf(machine)) {
-    // In plain text, it is found wherever it stands in the configuration.
+    // A key in plain text is found by `warnOfExposure`; only encoded files need this check.
     const isHidden = /^(b64|base64)$/.test(file.encoding ?? '')
     if (isHidden && operatorKeyPattern.test(Buffer.from(file.content ?? '', 'base64').toString('latin1')))
-      warn([...path, 'content'], `holds ${operatorKeyHere}`, 'Remove the file.')
+      warn([...path, 'content'], `contains ${operatorKeyHere}`, 'Remove the file.')
   }
   const [first, ...others] = usersWithPassword(machine).filter(({ name }) => name !== 'root')
   if (first !== undefined && machine.sshPasswords !== false && !refusesPasswords(machine)) {
     const who = others.length === 0 ? `\`${first.name}\`` : `\`${first.name}\` and ${others.length} more`
-    const message = `the password of ${who} works over SSH too, where anybody can try to guess it`
-    warn([...first.path, 'passwd'], message, 'Write `ssh_pwauth: false`: it still works on the console.')
+    const message = `SSH accepts the password of ${who}, which exposes it to brute-force attacks`
+    warn([...first.path, 'passwd'], message, 'Set `ssh_pwauth: false`. Passwords still work on the console.')
   }
 }
 
-const keyByHttp = 'is fetched without encryption: anybody on the way can put in a key of their own'
-const fileByHttp = 'is fetched without encryption: anybody on the way can change it'
+const keyByHttp = 'is fetched over plain HTTP, so an attacker on the network can substitute their own key'
+const fileByHttp = 'is fetched over plain HTTP, so an attacker on the network can tamper with it'
 
 function isPlainHttp(text: string): boolean {
   return /^\s*http:\/\//i.test(text)

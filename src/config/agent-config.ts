@@ -13,7 +13,7 @@ export interface AgentConfig {
   readonly token: string | undefined
   /** A file that holds the token. Never set together with `token`. */
   readonly tokenFile: string | undefined
-  /** Who may join the cluster that this machine founds or joins. */
+  /** Who may join the cluster. */
   readonly admission: Admission
   /** Text of the voucher, not yet parsed; undefined: there is none. */
   readonly voucher: string | undefined
@@ -23,16 +23,16 @@ export interface AgentConfig {
   readonly zone: string
   /** Roles that this machine may have. */
   readonly roles: readonly NodeRole[]
-  /** The spec with which this machine would found a cluster. */
+  /** The spec that this node proposes if it bootstraps a cluster. */
   readonly spec: ClusterSpec
-  /** Undefined: what the token says, else `auto`. */
+  /** Undefined: the token's setting, or else `auto`. */
   readonly bootstrap: BootstrapSetting | undefined
-  /** Time after the agent's start before it votes on a charter. */
+  /** How long the agent waits after starting before it votes on an initial plan. */
   readonly bootstrapDelayMs: number
   readonly discovery: DiscoveryConfig
   /** 0: any free port. */
   readonly listen: { readonly port: number; readonly overlayPort: number }
-  /** `mtu` undefined: what the links allow. */
+  /** `mtu` undefined: derived from the underlying links. */
   readonly overlay: { readonly mtu: number | undefined }
   readonly k3s: K3sConfig
   readonly stateDirectory: string
@@ -60,16 +60,16 @@ export interface DiscoveryConfig {
   readonly staticPeers: readonly string[]
 }
 
-/** Settings of k3s for this machine alone. Those that must be the same everywhere are in the spec. */
+/** Per-node k3s settings. Cluster-wide ones are in the spec. */
 export interface K3sConfig {
   readonly enabled: boolean
   /** Path of the binary. */
   readonly path: string
   /** Addresses at which others reach this machine, in the format of k3s; empty: its own. */
   readonly externalIp: string
-  /** The address that one of the servers holds for the API; undefined: there is none. */
+  /** The virtual IP of the API, held by one of the servers; undefined: none is configured. */
   readonly apiAddress: ApiAddressConfig | undefined
-  /** Networks that may reach the API and the kubelet of this machine, besides the cluster; undefined: everybody may. */
+  /** Networks that may reach this node's API and kubelet, besides the cluster; undefined: unrestricted. */
   readonly apiFrom: readonly string[] | undefined
   /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */
   readonly routedFrom?: readonly string[]
@@ -82,9 +82,9 @@ export interface K3sConfig {
 export interface MachineConfig {
   readonly users: readonly User[]
   readonly sshAuthorizedKeys: readonly string[]
-  /** Whether passwords work over SSH. Undefined: what the image says. */
+  /** Whether SSH accepts passwords. Undefined: the image's default. */
   readonly sshPasswords: boolean | undefined
-  /** A name of the time zone database. Undefined: what the image says. */
+  /** A name from the time zone database. Undefined: the image's default. */
   readonly timeZone: string | undefined
   readonly locale: string | undefined
   readonly writeFiles: readonly WriteFile[]

@@ -5,10 +5,10 @@ import type { OwnK3sBlock } from './schema/muster.ts'
 import type { Stated, Statements } from './statements.ts'
 import { agreed, stated } from './statements.ts'
 
-/** The address of the API that one of the servers holds. */
+/** The virtual IP of the Kubernetes API, held by one of the servers. */
 export interface ApiAddressConfig {
   readonly address: string
-  /** Length of its network's prefix; undefined: it is an address in the network of the machines' own addresses. */
+  /** Prefix length of its subnet; undefined: it is in the same subnet as the nodes. */
   readonly bits: number | undefined
   /** The network interface that gets it; undefined: the one whose network the address is in. */
   readonly device: string | undefined
@@ -16,7 +16,7 @@ export interface ApiAddressConfig {
   readonly vrrpId?: number
 }
 
-/** What a configuration says about the address. */
+/** The API address as configured. */
 export interface ApiAddressReading {
   readonly config: ApiAddressConfig | undefined
   /** A name for the certificate of the API; empty: none. */
@@ -25,7 +25,7 @@ export interface ApiAddressReading {
   readonly path: string
 }
 
-/** The keys of muster or of Kairos that say it. */
+/** The keys that set the address, muster's or Kairos'. */
 export interface ApiAddressKeys {
   readonly address: Stated<string> | undefined
   readonly device: Stated<string> | undefined
@@ -37,35 +37,39 @@ export function readApiAddress(
   kairos: ApiAddressKeys,
   statements: Statements,
 ): ApiAddressReading {
-  const said = agreed(statements, stated('muster.k3s.api_address', own?.api_address), kairos.address)
+  const configured = agreed(statements, stated('muster.k3s.api_address', own?.api_address), kairos.address)
   const device = agreed(statements, stated('muster.k3s.api_interface', own?.api_interface), kairos.device)
   const vrrp = own?.api_vrrp_id === undefined ? {} : { vrrpId: own.api_vrrp_id }
-  if (said === undefined && 'vrrpId' in vrrp)
+  if (configured === undefined && 'vrrpId' in vrrp)
     statements.warning(
       'muster.k3s.api_vrrp_id',
       'has no effect without `api_address`',
       'Add `api_address`, or remove this key.',
     )
-  if (said === undefined) return { config: undefined, name: '', path: '' }
-  const { path, value } = said
+  if (configured === undefined) return { config: undefined, name: '', path: '' }
+  const { path, value } = configured
   const [address = '', bitsText] = value.split('/')
   if (parseAddress(address) !== undefined && (bitsText === undefined || parsePrefix(value) !== undefined)) {
     const bits = bitsText === undefined ? undefined : Number(bitsText)
     return { config: { address, bits, device: device?.value, ...vrrp }, name: address, path }
   }
   if (path === 'muster.k3s.api_address') {
-    statements.error(path, 'is not an IP address', "Write a free one of the machines' network: `192.0.2.10`.")
+    statements.error(
+      path,
+      'is not an IP address',
+      "Use a free address in the nodes' subnet, such as `192.0.2.10`.",
+    )
     return { config: undefined, name: '', path }
   }
   statements.warning(
     path,
-    `\`${value}\` is a name, not an address: it is in the API's certificate, but no server holds it`,
-    'Write the address that the name stands for.',
+    `\`${value}\` is a host name, not an IP address: it is added to the API certificate, but no virtual IP is set up`,
+    'Use the IP address that the name resolves to.',
   )
   return { config: undefined, name: value, path }
 }
 
-/** Networks in which no server can hold an address for others. */
+/** Ranges that cannot contain a virtual IP. */
 const unusable = [
   '0.0.0.0/8',
   '127.0.0.0/8',
@@ -76,7 +80,7 @@ const unusable = [
   'ff00::/8',
 ]
 
-/** Refuses an address that is not one of the machines' own network. */
+/** Rejects an address in a range that cannot be the nodes' subnet. */
 export function checkApiAddress(
   { config, path }: ApiAddressReading,
   { addresses, k3s }: ClusterSpec,
@@ -85,10 +89,10 @@ export function checkApiAddress(
   const address = config && parseAddress(config.address)
   if (address === undefined) return
   const others: readonly (readonly [string, readonly string[]])[] = [
-    ['a range that machines cannot share', unusable],
-    ['the overlay', [addresses.ipv4]],
-    ['the pods', k3s.clusterCidr.split(',')],
-    ['the services', k3s.serviceCidr.split(',')],
+    ['a reserved range', unusable],
+    ['the overlay network', [addresses.ipv4]],
+    ['the pod network', k3s.clusterCidr.split(',')],
+    ['the service network', k3s.serviceCidr.split(',')],
   ]
   for (const [name, networks] of others) {
     const found = networks.find((text) => {
@@ -96,7 +100,7 @@ export function checkApiAddress(
       return network !== undefined && contains(network, address)
     })
     if (found === undefined) continue
-    const message = `${config?.address} belongs to ${name} (${found}), not to the network of the machines`
-    return statements.error(path, message, 'Choose a free address of the network in which the machines are.')
+    const message = `${config?.address} is in ${name} (${found}), not in the nodes' subnet`
+    return statements.error(path, message, "Use a free address in the nodes' subnet.")
   }
 }

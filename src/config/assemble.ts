@@ -39,7 +39,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     statements,
   )
   const controlPlane = readControlPlane(own, kairos, statements)
-  const founding = readFounding(own, kairos, statements)
+  const bootstrap = readBootstrapSetting(own, kairos, statements)
   const spec = {
     controlPlane: controlPlane?.value ?? defaultSpec.controlPlane,
     addresses: { ipv4: own.addresses?.ipv4 ?? defaultSpec.addresses.ipv4 },
@@ -70,7 +70,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     zone: own.zone ?? '',
     roles: readRoles(own, kairos, statements),
     spec,
-    bootstrap: founding?.value,
+    bootstrap: bootstrap?.value,
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),
     discovery: readDiscovery(own, kairos, listen.port, statements),
     listen,
@@ -86,22 +86,22 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       serverEnvironment: environmentOf(root.k3s?.env),
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },
-    stateDirectory: placeOf('state_directory', own, statements, reader),
-    socket: placeOf('socket', own, statements, reader),
+    stateDirectory: readFixedPath('state_directory', own, statements, reader),
+    socket: readFixedPath('socket', own, statements, reader),
     logLevel:
       agreed(statements, stated('muster.log_level', own.log_level), kairos.logLevel)?.value ??
       defaults.logLevel,
     machine: readMachine(root, statements, reader),
     saidBy: {
       token: (stated('muster.token', own.token) ?? kairos.token)?.path,
-      bootstrap: founding?.path,
+      bootstrap: bootstrap?.path,
       controlPlane: controlPlane?.path,
       ipv4: stated('muster.addresses.ipv4', own.addresses?.ipv4)?.path,
     },
   }
 }
 
-/** Other nodes refuse a spec or a record that exceeds the limits of the wire format: the cluster would never be founded. */
+/** Other nodes reject a spec or record that exceeds the limits of the wire format, so bootstrap would never finish. */
 function checkBounds(spec: ClusterSpec, zone: string | undefined, statements: Statements): void {
   if ((zone ?? '').length > zoneMax) statements.error('muster.zone', `is longer than ${zoneMax} characters`)
   try {
@@ -113,21 +113,21 @@ function checkBounds(spec: ClusterSpec, zone: string | undefined, statements: St
   }
 }
 
-/** A path that is fixed on machines of muster: only some paths survive a restart, and units need a known socket. */
-function placeOf(
+/** A path that is fixed on muster's image: only some paths survive a reboot, and units need a known socket. */
+function readFixedPath(
   key: 'state_directory' | 'socket',
   own: MusterBlock,
   statements: Statements,
   reader: Reader,
 ): string {
-  const usual = key === 'socket' ? defaults.socket : defaults.stateDirectory
-  const wanted = own[key] ?? usual
-  if (reader === 'agent' || wanted === usual) return wanted
+  const fixed = key === 'socket' ? defaults.socket : defaults.stateDirectory
+  const wanted = own[key] ?? fixed
+  if (reader === 'agent' || wanted === fixed) return wanted
   statements.warning(
     `muster.${key}`,
-    `is ignored on a machine that runs muster's image: it is ${usual} there`,
+    `is ignored on a machine that runs the muster image, which always uses ${fixed}`,
   )
-  return usual
+  return fixed
 }
 
 function readControlPlane(
@@ -135,15 +135,19 @@ function readControlPlane(
   kairos: KairosReading,
   statements: Statements,
 ): Stated<number> | undefined {
-  const said = agreed(statements, stated('muster.control_plane', own.control_plane), kairos.controlPlane)
-  if (said !== undefined && said.value % 2 === 0) {
+  const configured = agreed(
+    statements,
+    stated('muster.control_plane', own.control_plane),
+    kairos.controlPlane,
+  )
+  if (configured !== undefined && configured.value % 2 === 0) {
     statements.warning(
-      said.path,
-      `an even number is rounded down: this gives ${said.value - 1} server${said.value === 2 ? '' : 's'}`,
+      configured.path,
+      `an even number is rounded down to ${configured.value - 1} server${configured.value === 2 ? '' : 's'}`,
       'Use an odd number.',
     )
   }
-  return said
+  return configured
 }
 
 function readRoles(own: MusterBlock, kairos: KairosReading, statements: Statements): readonly NodeRole[] {
@@ -157,7 +161,7 @@ function readRoles(own: MusterBlock, kairos: KairosReading, statements: Statemen
   )
 }
 
-function readFounding(
+function readBootstrapSetting(
   own: MusterBlock,
   kairos: KairosReading,
   statements: Statements,
@@ -177,8 +181,8 @@ function readFounding(
   if (own.bootstrap?.auto === false) {
     statements.warning(
       'muster.bootstrap.auto',
-      '`false` alone changes nothing: the cluster is founded with all machines that appear',
-      'Write `expect: N` instead, with the number of your machines.',
+      '`false` has no effect on its own: the cluster still bootstraps with every node that is discovered',
+      'Set `expect: N` instead, where N is the number of nodes.',
     )
   }
   return undefined
@@ -194,7 +198,7 @@ function readDiscovery(
   if ((own.peers?.length ?? 0) > limits.charterListMax) {
     statements.error(
       'muster.peers',
-      `lists more than ${limits.charterListMax} machines; a few that are always on suffice`,
+      `lists more than ${limits.charterListMax} peers; a few that are always online are enough`,
     )
   }
   for (const [index, peer] of (own.peers ?? []).entries()) {
@@ -204,8 +208,8 @@ function readDiscovery(
     else {
       statements.error(
         `muster.peers.${index}`,
-        'is not an address of a machine',
-        'Write `192.0.2.10`, `host.example.org:4710`, `[2001:db8::1]:4710` or `/ip4/192.0.2.10/tcp/4710`.',
+        'is not a valid peer address',
+        'Use `192.0.2.10`, `host.example.org:4710`, `[2001:db8::1]:4710` or `/ip4/192.0.2.10/tcp/4710`.',
       )
     }
   }
@@ -227,15 +231,15 @@ function readTimers(block: MusterBlock['timers'], statements: Statements): SpecT
     timers[timerFields[key]] = durationMs(span)
     const shortestMs = shortestTimers[timerFields[key]]
     if (durationMs(span) < shortestMs)
-      statements.error(`muster.timers.${key}`, `is shorter than ${shortestMs}ms`)
-    if (durationMs(span) > timerMsMax) statements.error(`muster.timers.${key}`, 'is longer than a day')
+      statements.error(`muster.timers.${key}`, `must be at least ${shortestMs}ms`)
+    if (durationMs(span) > timerMsMax) statements.error(`muster.timers.${key}`, 'must be at most 24h')
   }
   if (timers.probeTimeoutMs >= timers.probeIntervalMs) {
     const path =
       block?.probe_timeout === undefined ? 'muster.timers.probe_interval' : 'muster.timers.probe_timeout'
     statements.error(
       path,
-      `a probe must be over before the next begins: timeout ${timers.probeTimeoutMs} ms, interval ${timers.probeIntervalMs} ms`,
+      `the probe timeout (${timers.probeTimeoutMs}ms) must be shorter than the probe interval (${timers.probeIntervalMs}ms)`,
     )
   }
   return timers
@@ -243,7 +247,7 @@ function readTimers(block: MusterBlock['timers'], statements: Statements): SpecT
 
 function readExternalIp(addresses: string | undefined, statements: Statements): string {
   if (addresses?.split(',').every((address) => parseAddress(address) !== undefined) === false) {
-    statements.error('muster.k3s.external_ip', 'is neither an address nor two with a comma between them')
+    statements.error('muster.k3s.external_ip', 'must be an IP address, or two separated by a comma')
   }
   return addresses ?? ''
 }
@@ -254,7 +258,7 @@ function readHostname({ hostname }: RootBlock, statements: Statements): string |
   return hostname
 }
 
-/** Leaves out `K3S_…`: k3s would use a stray `K3S_URL` or `K3S_TOKEN` for a flag that follows from the plan. */
+/** Drops `K3S_…`: a stray `K3S_URL` or `K3S_TOKEN` would override what muster derives from the plan. */
 function environmentOf(variables: Variables | undefined): Record<string, string> {
   return Object.fromEntries(
     Object.entries(variables ?? {})

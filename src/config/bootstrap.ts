@@ -20,18 +20,14 @@ export function readBootstrap(
   if (second !== undefined) {
     statements.error(
       `${base}.${second}`,
-      `contradicts ${statements.place(`${base}.${mode}`)}: a cluster can be founded in only one way`,
+      `conflicts with ${statements.place(`${base}.${mode}`)}: only one bootstrap mode can be set`,
       'Keep one of `expect`, `voters`, `single` and `auto`.',
     )
     return undefined
   }
   for (const key of ['tolerate', 'slack'] as const) {
     if (block[key] !== undefined && mode !== 'expect') {
-      statements.error(
-        `${base}.${key}`,
-        `only works together with \`expect\``,
-        'Add `expect: <number of machines>`.',
-      )
+      statements.error(`${base}.${key}`, 'requires `expect`', 'Add `expect: <number of nodes>`.')
       return undefined
     }
   }
@@ -50,7 +46,7 @@ function readExpect(
   const slack = block.slack ?? 0
   if (block.tolerate === undefined) {
     if (block.slack === undefined) return { mode: 'expect', expect }
-    statements.error(`${base}.slack`, 'only works together with `tolerate`', 'Remove it, or add `tolerate`.')
+    statements.error(`${base}.slack`, 'requires `tolerate`', 'Remove it, or add `tolerate`.')
     return undefined
   }
   const quorum = expect - block.tolerate
@@ -58,11 +54,11 @@ function readExpect(
   const tolerable = Math.ceil((expect - slack) / 2) - 1
   statements.error(
     `${base}.tolerate`,
-    `without ${block.tolerate} of ${expect} machines ${Math.max(quorum, 0)} are left, and ${expect + slack} machines ` +
-      `(\`expect\` and \`slack\`) can hold two such groups: two clusters could be founded`,
+    `could bootstrap two separate clusters: with ${block.tolerate} of ${expect} nodes missing, ${Math.max(quorum, 0)} are enough to bootstrap, ` +
+      `and ${expect + slack} nodes (\`expect\` plus \`slack\`) can form two such groups`,
     tolerable >= 0
-      ? `At most \`tolerate: ${tolerable}\` is safe with ${expect} machines and a slack of ${slack}.`
-      : `A slack of ${slack} is too much for ${expect} machines.`,
+      ? `At most \`tolerate: ${tolerable}\` is safe with ${expect} nodes and a slack of ${slack}.`
+      : `A slack of ${slack} is too large for ${expect} nodes.`,
   )
   return undefined
 }
@@ -70,7 +66,7 @@ function readExpect(
 function readVoters(voters: readonly string[], statements: Statements): BootstrapSetting | undefined {
   const twice = voters.findIndex((voter, index) => voters.indexOf(voter) !== index)
   if (twice >= 0) {
-    statements.error(`${base}.voters.${twice}`, 'names a machine that is already in the list')
+    statements.error(`${base}.voters.${twice}`, 'is a duplicate: this node is already in the list')
     return undefined
   }
   return { mode: 'voters', voters: voters.toSorted() }

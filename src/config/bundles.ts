@@ -9,15 +9,15 @@ const knownBundles: ReadonlySet<string> = new Set(
   suc system-upgrade-controller`.split(/\s+/),
 )
 
-/** A configuration without the settings of Kairos' bundles, each of which is a warning. */
+/** Removes the settings of Kairos bundles from a configuration, with a warning for each. */
 export function withoutBundleSettings(root: LocatedMap, report: Report): LocatedMap {
   const entries = new Map(root.entries)
   for (const [key, { at, value }] of root.entries) {
     const isOther = !rootKeys.includes(key) && value.kind === 'map' && closest(key, rootKeys) === undefined
     if (!knownBundles.has(key) && !(isOther && key !== 'kairos' && root.entries.has('bundles'))) continue
     entries.delete(key)
-    const message = 'has no effect: these are settings of a bundle, and muster has no bundles'
-    report.warning(at, key, message, 'Write the manifest to `/var/lib/rancher/k3s/server/manifests`.')
+    const message = 'has no effect: it configures a Kairos bundle, and muster does not support bundles'
+    report.warning(at, key, message, 'Put the manifest in `/var/lib/rancher/k3s/server/manifests`.')
   }
   return { ...root, entries }
 }

@@ -1,7 +1,7 @@
 import type { Position, Report } from './diagnostics.ts'
 import type { Located, LocatedEntry, LocatedList, LocatedMap } from './positions.ts'
 
-// Files for cloud-init say some things in another way. This turns them into muster's keys, each with its place in the file.
+// Translates cloud-init keys into their muster equivalents, keeping each one's position in the file.
 
 type Entries = Map<string, LocatedEntry>
 
@@ -13,17 +13,18 @@ export function fromCloudInit(root: LocatedMap, report: Report): LocatedMap {
     entries.delete(key)
     return entry
   }
-  nameHost(entries, take('fqdn'))
-  runFirst(entries, take('bootcmd'))
+  setHostname(entries, take('fqdn'))
+  prependCommands(entries, take('bootcmd'))
   const imported = take('ssh_import_id')
   if (imported !== undefined) addImported(entries, imported, report)
   const given = defaultUser(take('user'), take('password'))
   const passwords = passwordsIn(take('chpasswd'), report)
-  const former = entries.get('users')
-  if (former?.value.kind === 'list' || given !== undefined || passwords.length > 0) {
-    const listed = former?.value.kind === 'list' ? former.value.items.flatMap((item) => listedUser(item)) : []
+  const existing = entries.get('users')
+  if (existing?.value.kind === 'list' || given !== undefined || passwords.length > 0) {
+    const listed =
+      existing?.value.kind === 'list' ? existing.value.items.flatMap((item) => listedUser(item)) : []
     const users = [...listed, ...(given === undefined ? [] : [given]), ...passwords]
-    const at = former?.at ?? users[0]?.at ?? root.at
+    const at = existing?.at ?? users[0]?.at ?? root.at
     if (users.length > 0)
       entries.set('users', {
         at,
@@ -33,7 +34,7 @@ export function fromCloudInit(root: LocatedMap, report: Report): LocatedMap {
         ),
       })
     else entries.delete('users')
-  } else if (isText(former?.value, 'default')) entries.delete('users')
+  } else if (isText(existing?.value, 'default')) entries.delete('users')
   return { ...root, entries }
 }
 
@@ -57,14 +58,14 @@ function isText(value: Located | undefined, text: string): boolean {
 }
 
 /** `fqdn:` without a `hostname:`. */
-function nameHost(entries: Entries, fqdn: LocatedEntry | undefined): void {
+function setHostname(entries: Entries, fqdn: LocatedEntry | undefined): void {
   if (fqdn?.value.kind !== 'scalar' || fqdn.value.text === '' || entries.has('hostname')) return
   const { at, text } = fqdn.value
   entries.set('hostname', { at: fqdn.at, value: scalar(at, text.replace(/\..*$/, '')) })
 }
 
 /** `bootcmd:`, as a step before all others. */
-function runFirst(entries: Entries, commands: LocatedEntry | undefined): void {
+function prependCommands(entries: Entries, commands: LocatedEntry | undefined): void {
   if (commands?.value.kind !== 'list' || commands.value.items.length === 0) return
   const { at } = commands
   const script = commands.value.items.map((item) => lineOf(item)).join('\n')
@@ -77,16 +78,16 @@ function runFirst(entries: Entries, commands: LocatedEntry | undefined): void {
   entries.set('stages', { at: stages?.at ?? at, value: { kind: 'map', at, entries: others } })
 }
 
-/** A command as a line for the shell; a list has its words. */
+/** A command as a shell line. A list is an argument vector. */
 function lineOf(command: Located): string {
   if (command.kind === 'scalar') return command.text
-  const words = command.kind === 'list' ? command.items : []
-  return words.map((word) => quoted(word.kind === 'scalar' ? word.text : '')).join(' ')
+  const args = command.kind === 'list' ? command.items : []
+  return args.map((arg) => quoted(arg.kind === 'scalar' ? arg.text : '')).join(' ')
 }
 
-/** A word for the shell, as it is. */
-export function quoted(word: string): string {
-  return `'${word.replaceAll("'", String.raw`'\''`)}'`
+/** Quotes one argument for the shell. */
+export function quoted(arg: string): string {
+  return `'${arg.replaceAll("'", String.raw`'\''`)}'`
 }
 
 /** The user of `user:` and `password:`, which is the form of Proxmox. An image has no default user: root takes its place. */
@@ -97,7 +98,7 @@ function defaultUser(
   const at = user?.at ?? password?.at
   if (at === undefined) return undefined
   const admin = list(at, [scalar(at, 'admin')])
-  const said: LocatedMap =
+  const explicit: LocatedMap =
     user?.value.kind === 'map'
       ? user.value
       : map(
@@ -107,10 +108,10 @@ function defaultUser(
             : { name: scalar(at, 'root') },
         )
   const own = map(at, {
-    ...(isText(said.entries.get('name')?.value, 'root') ? {} : { groups: admin }),
+    ...(isText(explicit.entries.get('name')?.value, 'root') ? {} : { groups: admin }),
     passwd: password?.value,
   })
-  return { ...said, entries: new Map([...own.entries, ...said.entries]) }
+  return { ...explicit, entries: new Map([...own.entries, ...explicit.entries]) }
 }
 
 /** An item of `users:`, which may be a name alone. `default` is the user of `user:`. */
@@ -155,18 +156,18 @@ function passwordsIn(entry: LocatedEntry | undefined, report: Report): readonly 
     report.warning(
       user.at,
       'chpasswd',
-      'has no effect for this user: a random password is not made',
-      'Write one.',
+      'has no effect for this user: random passwords are not supported',
+      'Set a password.',
     )
     return false
   })
 }
 
-/** Other names of fields of a user. */
-const otherNames: readonly string[] = ['hashed_passwd', 'plain_text_passwd']
+/** Aliases of `passwd`. */
+const passwordAliases: readonly string[] = ['hashed_passwd', 'plain_text_passwd']
 
-/** Fields of a user that a machine of muster has no use for. */
-const idleFields: readonly string[] = [
+/** User fields that muster ignores. */
+const ignoredFields: readonly string[] = [
   'create_groups',
   'doas',
   'expiredate',
@@ -179,13 +180,13 @@ const idleFields: readonly string[] = [
 function plainUser(user: Located, report: Report): Located {
   if (user.kind !== 'map') return user
   const entries: Entries = new Map(user.entries)
-  for (const key of idleFields) {
+  for (const key of ignoredFields) {
     const entry = entries.get(key)
     if (entry !== undefined)
-      report.warning(entry.at, `users.*.${key}`, 'has no effect on a machine of muster')
+      report.warning(entry.at, `users.*.${key}`, 'is not supported by muster and has no effect')
     entries.delete(key)
   }
-  for (const key of otherNames) {
+  for (const key of passwordAliases) {
     const entry = entries.get(key)
     if (entry !== undefined && !entries.has('passwd')) entries.set('passwd', entry)
     entries.delete(key)
@@ -196,13 +197,13 @@ function plainUser(user: Located, report: Report): Located {
   return { ...user, entries }
 }
 
-/** Adds keys at GitHub to `ssh_authorized_keys`, of a user or of all. */
+/** Adds GitHub keys to `ssh_authorized_keys`, of one user or at the top level. */
 function addImported(entries: Entries, names: LocatedEntry, report: Report): void {
   const items = names.value.kind === 'list' ? names.value.items : [names.value]
   const keys = items.flatMap((item) => {
     const name = item.kind === 'scalar' ? /^gh:([\w-]+)$/.exec(item.text)?.[1] : undefined
     if (name !== undefined) return [scalar(item.at, `github:${name}`)]
-    const message = 'has no effect: keys are fetched from GitHub and GitLab alone'
+    const message = 'has no effect: keys can only be fetched from GitHub and GitLab'
     report.warning(
       item.at,
       'ssh_import_id',
@@ -211,8 +212,8 @@ function addImported(entries: Entries, names: LocatedEntry, report: Report): voi
     )
     return []
   })
-  const former = entries.get('ssh_authorized_keys')
-  const own = former?.value.kind === 'list' ? former.value.items : []
+  const existing = entries.get('ssh_authorized_keys')
+  const own = existing?.value.kind === 'list' ? existing.value.items : []
   if (keys.length > 0)
     entries.set('ssh_authorized_keys', { at: names.at, value: list(names.at, [...own, ...keys]) })
 }

@@ -8,7 +8,7 @@ export interface Position {
   readonly column: number
 }
 
-/** An error or a warning about a configuration, with its place. */
+/** An error or a warning about a configuration, with its position. */
 export interface Diagnostic extends Position {
   readonly severity: 'error' | 'warning'
   /** Dotted key, for example `muster.bootstrap.expect`; empty: the file as a whole. */
@@ -69,7 +69,7 @@ export function createReport(texts: ReadonlyMap<string, string>): Report {
     warning: add('warning'),
     hide: (secret) => {
       // A secret can be folded over several lines: hide each part.
-      for (const piece of secret.split(/\s+/)) if (piece.length >= 4) secrets.add(piece)
+      for (const part of secret.split(/\s+/)) if (part.length >= 4) secrets.add(part)
     },
     finish: () =>
       entries

@@ -4,7 +4,7 @@ import { locate } from './positions.ts'
 import type { ConfigSource, Located, LocatedMap } from './positions.ts'
 import { isSecretName, operatorKeyPattern } from './secrets.ts'
 
-// Secrets of a configuration that more people can read than should.
+// Warnings about secrets in a configuration that are readable by more users than they should be.
 
 /** Warns of files with secrets that others can read, and of operator keys, which belong on no machine. */
 export function warnOfExposure(
@@ -19,7 +19,7 @@ export function warnOfExposure(
       report.warning(
         top,
         '',
-        `${exposure.readers} can read this file, and with it ${listed(keys)}`,
+        `${exposure.readers} can read this file, which contains ${listed(keys)}`,
         exposure.remedy,
       )
     for (const [index, line] of text.split('\n').entries()) {
@@ -36,9 +36,9 @@ export function warnOfExposure(
 }
 
 export const operatorKeyHere =
-  'an operator key: every machine would have it, and whoever takes a machine could sign orders for the cluster'
+  'an operator key: it would be copied to every machine, and anyone who compromises one could take control of the cluster'
 
-/** Dotted keys of a cloud-config that hold secrets. A text that is none has no keys. */
+/** Dotted keys of a cloud-config that hold secrets. Empty if the text is not a cloud-config. */
 export function secretKeysIn(text: string): readonly string[] {
   const root = locate({ path: '', text }, createReport(new Map()))
   return root === undefined ? [] : secretKeysOf(root)
@@ -50,7 +50,7 @@ function secretKeysOf(value: Located, path: readonly string[] = []): readonly st
   if (value.kind === 'map')
     return [...value.entries].flatMap(([key, entry]) => secretKeysOf(entry.value, [...path, key]))
   const { text } = value
-  // `*` and `!` are no passwords.
+  // `*` and `!` mark a locked account; they are not passwords.
   return isSecretName(path.at(-1) ?? '') && !/^[*!]?$/.test(text) ? [path.join('.')] : []
 }
 

@@ -3,22 +3,22 @@ import { configPath } from '../core/k3s/files.ts'
 import type { K3sFile, K3sFilesJudgement, K3sRole } from '../core/k3s/types.ts'
 import { isOwnedFlag, isServerFlag } from './k3s-flags.ts'
 
-// k3s reads /etc/rancher/k3s/config.yaml and then each file in config.yaml.d, in the order of their names. A later file
-// replaces the keys of earlier ones, and the command line those of all files. muster writes one of these files, and passes
-// the tokens and the directory of the data on the command line. So most of what an earlier k3s has left does no harm.
+// k3s reads /etc/rancher/k3s/config.yaml, then each file in config.yaml.d in alphabetical order. Later files override
+// earlier ones, and the command line overrides all files. muster writes one of these files and passes the tokens and
+// the data directory on the command line, so most leftovers of an earlier k3s are harmless.
 
 /** Short names of flags, which are keys too. */
 const shortNames: ReadonlyMap<string, string> = new Map(
   Object.entries({ d: 'data-dir', i: 'node-ip', s: 'server', t: 'token' }),
 )
 
-/** Flags that muster sets itself, and an agent knows as well. */
+/** Flags that muster sets itself and that `k3s agent` also accepts. */
 const sharedOwnedFlags: ReadonlySet<string> = new Set(
   `bind-address config data-dir flannel-iface lb-server-port node-external-ip node-ip node-name server token token-file
   with-node-id`.split(/\s+/),
 )
 
-/** Where muster has its file, besides others. */
+/** The drop-in directory that holds muster's file. */
 const directory = configPath.slice(0, configPath.lastIndexOf('/'))
 
 const servers: readonly K3sRole[] = ['server-init', 'server']
@@ -34,16 +34,16 @@ interface Setting {
 }
 
 /**
- * Judges the files that k3s reads besides the command line, in its order: what keeps it from starting in a role.
- * @param hasData there is a database of etcd, so that k3s looks for no other one
+ * Checks the config files of k3s, given in the order it reads them, for keys that would break it in each role.
+ * @param hasData etcd already has data, so k3s ignores settings for another datastore
  */
 export function judgeK3sFiles(files: readonly K3sFile[], hasData: boolean): K3sFilesJudgement {
   const settings = files.flatMap(settingsIn)
   const foreign = settings.filter(({ path }) => path !== configPath)
   const conflicts = [...servers, 'agent' as const].flatMap((role) => {
     const faults = foreign.flatMap((setting) => {
-      const harm = role === 'agent' ? harmToAgent(setting) : harmToServer(setting, role, hasData)
-      return harm === undefined ? [] : [`\`${setting.name}\` in ${setting.path}: ${harm}`]
+      const conflict = role === 'agent' ? agentConflict(setting) : serverConflict(setting, role, hasData)
+      return conflict === undefined ? [] : [`\`${setting.name}\` in ${setting.path}: ${conflict}`]
     })
     return faults.length === 0 ? [] : [[role, faults.join('; ')] as const]
   })
@@ -56,32 +56,33 @@ export function isK3sFile(path: string): boolean {
   return `${path}.d` === directory || (path.startsWith(`${directory}/`) && /\.ya?ml$/i.test(path))
 }
 
-function harmToAgent({ name, isLater }: Setting): string | undefined {
+function agentConflict({ name, isLater }: Setting): string | undefined {
   if (isServerFlag(name) || (isOwnedFlag(name) && !sharedOwnedFlags.has(name)))
-    return 'only servers know this key, and the k3s of a worker ends at it'
-  return name === 'server' && isLater ? 'it replaces the server that muster names' : undefined
+    return 'this key is only valid on servers, and k3s on a worker would exit'
+  return name === 'server' && isLater ? 'it overrides the server address that muster sets' : undefined
 }
 
-function harmToServer(
+function serverConflict(
   { name, value, isLater }: Setting,
   role: K3sRole,
   hasData: boolean,
 ): string | undefined {
   if (['', 'false'].includes(value)) return undefined
-  if (name === 'cluster-reset' || name === 'cluster-reset-restore-path') return 'k3s would reset etcd and end'
-  if (name === 'disable-etcd') return 'k3s would not take part in etcd'
+  if (name === 'cluster-reset' || name === 'cluster-reset-restore-path')
+    return 'k3s would reset etcd and exit'
+  if (name === 'disable-etcd') return 'k3s would not join etcd'
   if (['https-listen-port', 'supervisor-port'].includes(name) && !['0', '6443'].includes(value))
-    return 'the other machines look for k3s at port 6443'
+    return 'the other nodes expect k3s on port 6443'
   if (name === 'bind-address' && !['0.0.0.0', '::'].includes(value))
-    return 'k3s would not listen at the addresses of muster'
+    return 'k3s would not listen on the addresses that muster uses'
   if (hasData) return undefined
-  if (name === 'datastore-endpoint') return 'k3s would keep its data there, and not in its own etcd'
+  if (name === 'datastore-endpoint') return 'k3s would use that datastore instead of embedded etcd'
   if (name === 'server' && role === 'server-init')
-    return 'k3s would wait for that server instead of beginning a cluster'
-  return name === 'server' && isLater ? 'it replaces the server that muster names' : undefined
+    return 'k3s would wait for that server instead of bootstrapping a cluster'
+  return name === 'server' && isLater ? 'it overrides the server address that muster sets' : undefined
 }
 
-/** None in a file that is no YAML map: k3s says itself what is wrong with it. */
+/** Returns nothing for a file that is not a YAML map: k3s reports that error itself. */
 function settingsIn({ path, text }: K3sFile): readonly Setting[] {
   let content: unknown
   try {

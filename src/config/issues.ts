@@ -12,7 +12,7 @@ import { retypeStray, strayIn } from './yaml-mistakes.ts'
 type Issue = z.core.$ZodIssue
 
 /**
- * Reports what the schema found, in plain words and with its position. `schema` contains the known keys, which are
+ * Reports schema violations as readable diagnostics with their positions. `schema` supplies the known keys that are
  * suggested for unknown ones.
  */
 export function reportIssues(
@@ -27,7 +27,7 @@ export function reportIssues(
     if (issue.code === 'unrecognized_keys') {
       for (const key of issue.keys) {
         const [name = '', ...glued] = key.split(':')
-        // `{token:SECRET}` is a key without a value: YAML wants a space after the colon.
+        // `{token:SECRET}` is a key without a value: YAML needs a space after the colon.
         if (glued.length > 0) report.hide(glued.join(':'))
         if (soundsSecret(name)) report.hide(String(valueAt(plain, [...issue.path, key])))
       }
@@ -36,19 +36,17 @@ export function reportIssues(
       continue
     }
     const value = valueAt(plain, issue.path)
-    const wanted = schemaAt(issue.path, schema)
+    const expected = schemaAt(issue.path, schema)
     const missing = value === undefined && issue.code === 'invalid_type'
-    const message = missing
-      ? 'is required, but missing'
-      : (faultOfSpan(value, wanted) ?? messageOf(issue, value))
-    const suggestion = spanOf(value, wanted) ?? suggestionFor(issue, value, wanted)
+    const message = missing ? 'is required' : (durationError(value, expected) ?? messageOf(issue, value))
+    const suggestion = suggestUnit(value, expected) ?? suggestionFor(issue, value, expected)
     report.error(positionOf(root, issue.path), path, message, suggestion)
   }
 }
 
 /**
- * Puts the text of numbers and the like where the schema wants text: `hostname: 1234` is a name. Undefined if that
- * changes nothing.
+ * Converts numbers and booleans back to their source text where the schema expects a string: `hostname: 1234` is a
+ * name. Undefined if nothing changes.
  */
 export function withWrittenTexts(plain: unknown, issues: readonly Issue[], root: LocatedMap): unknown {
   const isOther = (value: unknown): boolean => ['number', 'boolean'].includes(typeof value)
@@ -74,14 +72,14 @@ function messageOf(issue: Issue, value: unknown): string {
       return `expected ${typeName(issue.expected)}, found ${describe(value)}`
     case 'too_small':
       return typeof value === 'number'
-        ? `must be at least ${issue.minimum}, is ${value}`
+        ? `must be at least ${issue.minimum}, found ${value}`
         : typeof value === 'string'
           ? 'must not be empty'
-          : `needs at least ${issue.minimum} item(s)`
+          : `must have at least ${issue.minimum} item(s)`
     case 'too_big':
       return typeof value === 'number'
-        ? `must be at most ${issue.maximum}, is ${value}`
-        : `holds more than ${issue.maximum} item(s)`
+        ? `must be at most ${issue.maximum}, found ${value}`
+        : `must have at most ${issue.maximum} item(s)`
     case 'invalid_value':
       return `expected ${listOf(issue.values.map(String).filter((word) => word !== ''))}${foundOther(value)}`
     case 'invalid_format':
@@ -96,60 +94,62 @@ function messageOf(issue: Issue, value: unknown): string {
   }
 }
 
-function suggestionFor(issue: Issue, value: unknown, wanted: JsonSchema | undefined): string | undefined {
+function suggestionFor(issue: Issue, value: unknown, expected: JsonSchema | undefined): string | undefined {
   const isMap = typeof value === 'object' && value !== null && !Array.isArray(value)
-  if (isMap && !wantsMap(wanted) && Object.keys(value).length === 1)
-    return 'If it is text, put it in quotes: a colon with a space behind it makes a key.'
+  if (isMap && !wantsMap(expected) && Object.keys(value).length === 1)
+    return 'If this is a string, quote it: YAML reads a colon followed by a space as a key.'
   if (issue.code === 'invalid_value' && typeof value === 'string') {
     const near = closest(value, issue.values.map(String))
     return near === undefined ? undefined : `Did you mean \`${near}\`?`
   }
   if (issue.code !== 'invalid_type' || typeof value !== 'string') {
     const isOne = issue.code === 'invalid_type' && issue.expected === 'array' && typeof value !== 'object'
-    return isOne ? asList(wanted) : undefined
+    return isOne ? asList(expected) : undefined
   }
-  if (issue.expected === 'boolean' && /^(yes|on|y|true|1)$/i.test(value)) return 'Write `true`.'
-  if (issue.expected === 'boolean' && /^(no|off|n|false|0)$/i.test(value)) return 'Write `false`.'
+  if (issue.expected === 'boolean' && /^(yes|on|y|true|1)$/i.test(value)) return 'Use `true`.'
+  if (issue.expected === 'boolean' && /^(no|off|n|false|0)$/i.test(value)) return 'Use `false`.'
   if ((issue.expected === 'number' || issue.expected === 'int') && /^-?\d+$/.test(value)) {
-    const { minimum = -Infinity, maximum = Infinity } = wanted ?? {}
+    const { minimum = -Infinity, maximum = Infinity } = expected ?? {}
     const isAllowed = Number(value) >= minimum && Number(value) <= maximum
     return isAllowed
-      ? `Write it without quotes: \`${Number(value)}\`.`
-      : `Write a number from ${minimum} to ${maximum}, without quotes.`
+      ? `Remove the quotes: \`${Number(value)}\`.`
+      : `Use a number from ${minimum} to ${maximum}, without quotes.`
   }
   if (issue.expected === 'object' || issue.expected === 'record')
-    return strayIn(value) === undefined ? blankAfterColon(value) : `It has ${strayIn(value)}. ${retypeStray}`
-  return issue.expected === 'array' ? asList(wanted) : undefined
+    return strayIn(value) === undefined
+      ? blankAfterColon(value)
+      : `It contains ${strayIn(value)}. ${retypeStray}`
+  return issue.expected === 'array' ? asList(expected) : undefined
 }
 
-function asList(wanted: JsonSchema | undefined): string {
-  const [first] = Object.keys(wanted?.items?.properties ?? {})
+function asList(expected: JsonSchema | undefined): string {
+  const [first] = Object.keys(expected?.items?.properties ?? {})
   return first === undefined
-    ? 'Write it as a list: a line with `- ` for each item.'
-    : `Write it as a list: each item begins with a line such as \`- ${first}: …\`.`
+    ? 'Use a list: one line starting with `- ` per item.'
+    : `Use a list: each item starts with a line such as \`- ${first}: …\`.`
 }
 
-function wantsMap(wanted: JsonSchema | undefined): boolean {
-  return wanted?.properties !== undefined || typeof wanted?.additionalProperties === 'object'
+function wantsMap(expected: JsonSchema | undefined): boolean {
+  return expected?.properties !== undefined || typeof expected?.additionalProperties === 'object'
 }
 
-function isSpan(wanted: JsonSchema | undefined): boolean {
-  return typeof wanted?.default === 'string' && /^\d+(ms|s|m|h)$/.test(wanted.default)
+function isDuration(expected: JsonSchema | undefined): boolean {
+  return typeof expected?.default === 'string' && /^\d+(ms|s|m|h)$/.test(expected.default)
 }
 
-function faultOfSpan(value: unknown, wanted: JsonSchema | undefined): string | undefined {
-  return isSpan(wanted) && /^0+(ms|s|m|h)?$/.test(String(value)) ? 'must be more than 0' : undefined
+function durationError(value: unknown, expected: JsonSchema | undefined): string | undefined {
+  return isDuration(expected) && /^0+(ms|s|m|h)?$/.test(String(value)) ? 'must be greater than 0' : undefined
 }
 
-/** One day: no span of a configuration is longer. */
+/** One day, the longest duration that a configuration accepts. */
 const secondsMax = 86_400
 
-/** A suggestion for a time without a unit: most likely, seconds are meant. */
-function spanOf(value: unknown, wanted: JsonSchema | undefined): string | undefined {
-  if (!isSpan(wanted) || !/^\d{1,9}$/.test(String(value))) return undefined
+/** Suggests a unit for a duration that has none. Seconds are the most likely. */
+function suggestUnit(value: unknown, expected: JsonSchema | undefined): string | undefined {
+  if (!isDuration(expected) || !/^\d{1,9}$/.test(String(value))) return undefined
   const count = Number(value)
-  if (count === 0) return `The usual value is \`${String(wanted?.default)}\`.`
-  return `Write \`${count}${count > secondsMax ? 'ms' : 's'}\`.`
+  if (count === 0) return `The default is \`${String(expected?.default)}\`.`
+  return `Add a unit: \`${count}${count > secondsMax ? 'ms' : 's'}\`.`
 }
 
 /** Names the type that was found, except for text: there, only the content is wrong. */
@@ -159,13 +159,13 @@ function foundOther(value: unknown): string {
 
 function typeName(expected: string): string {
   const names: Readonly<Record<string, string>> = {
-    string: 'text',
+    string: 'a string',
     number: 'a number',
-    int: 'a whole number',
+    int: 'an integer',
     boolean: 'true or false',
     array: 'a list',
-    object: 'a map of keys',
-    record: 'a map of keys',
+    object: 'a map',
+    record: 'a map',
   }
   return names[expected] ?? expected
 }
@@ -173,10 +173,10 @@ function typeName(expected: string): string {
 /** Never shows a text, which may be a secret. The excerpt shows the line, with secrets hidden. */
 function describe(value: unknown): string {
   if (value === undefined || value === null) return 'nothing'
-  if (typeof value === 'string') return value === '' ? 'an empty text' : 'text'
+  if (typeof value === 'string') return value === '' ? 'an empty string' : 'a string'
   if (typeof value === 'number') return `the number ${value}`
   if (typeof value === 'boolean') return String(value)
-  return Array.isArray(value) ? 'a list' : 'a map of keys'
+  return Array.isArray(value) ? 'a list' : 'a map'
 }
 
 function listOf(words: readonly string[]): string {

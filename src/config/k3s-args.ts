@@ -47,14 +47,14 @@ export function parseK3sArguments(args: readonly string[]): {
         else add(match[1]!, index, match[2])
       } else if (word.startsWith('-')) {
         close()
-        problems.push({ index, message: `\`${word}\` is not a long flag; write it as \`--name=value\`` })
+        problems.push({ index, message: `\`${word}\` is not a long flag; use the form \`--name=value\`` })
       } else if (open !== undefined) {
         add(open.name, open.index, word)
         open = undefined
       } else {
         problems.push({
           index,
-          message: `\`${word}\` is neither a flag, which begins with \`--\`, nor the value of one`,
+          message: `\`${word}\` is neither a flag nor a flag's value; flags start with \`--\``,
         })
       }
     }

@@ -5,8 +5,7 @@ import { closest } from './suggest.ts'
 // long as one of the three newest minor versions has it. `node scripts/k3s-flags.ts PATH` compares a k3s with this table.
 
 /**
- * Flags that muster sets itself because they follow from the plan, or whose defaults it relies on, such as the ports of
- * k3s.
+ * Flags that muster derives from the plan, or whose defaults it relies on, such as the ports of k3s.
  */
 export const ownedFlags: ReadonlySet<string> = new Set([
   ...neverByUser,
@@ -20,7 +19,7 @@ export const ownedFlags: ReadonlySet<string> = new Set([
   'write-kubeconfig-mode',
 ])
 
-/** Flags that make `k3s agent` exit, since only servers know them; besides these all that begin with `etcd-`. */
+/** Server-only flags, on which `k3s agent` exits. All flags that begin with `etcd-` are server-only too. */
 const serverFlags: ReadonlySet<string> = new Set(
   `cluster-cidr cluster-dns cluster-domain service-cidr service-node-port-range servicelb-namespace egress-selector-mode
   disable disable-scheduler disable-cloud-controller disable-kube-proxy disable-network-policy disable-helm-controller
@@ -47,7 +46,7 @@ export function isServerFlag(name: string): boolean {
   return serverFlags.has(name) || name.startsWith('etcd-')
 }
 
-/** Whether muster sets this flag of k3s itself, or cannot work with it: in a spec it would have no effect, or a bad one. */
+/** Whether muster sets this flag itself or cannot work with it. In a spec it would be ignored or harmful. */
 export function isOwnedFlag(name: string): boolean {
   return ownedFlags.has(name) || name.startsWith('datastore-')
 }
@@ -61,7 +60,7 @@ const secretFlags: ReadonlySet<string> = new Set([
   'vpn-auth',
 ])
 
-/** What is wrong with a flag in the settings of the cluster, and where it belongs. */
+/** Why a flag does not belong in the cluster settings, and where to put it instead. */
 export interface FlagAdvice {
   readonly message: string
   readonly suggestion: string
@@ -71,8 +70,8 @@ export interface FlagAdvice {
 export function secretFlagAdvice(name: string): FlagAdvice | undefined {
   if (!secretFlags.has(name)) return undefined
   return {
-    message: `the value of \`--${name}\` is a secret, and every machine of the network can read the settings of the cluster`,
-    suggestion: `Write \`${name}: …\` into /etc/rancher/k3s/config.yaml.d/60-site.yaml of each machine that needs it, readable by root alone.`,
+    message: `the value of \`--${name}\` is a secret, and every node can read the cluster settings`,
+    suggestion: `Put \`${name}: …\` in /etc/rancher/k3s/config.yaml.d/60-site.yaml on each node that needs it, readable only by root.`,
   }
 }
 
@@ -81,12 +80,12 @@ export function isKnownFlag(name: string): boolean {
   return sharedFlags.has(name) || isServerFlag(name) || isOwnedFlag(name)
 }
 
-/** A shorter word is like too many others. */
+/** Shorter names are close to too many flags for a useful suggestion. */
 const shortest = 4
 
 /**
- * The flag that a mistyped one most likely means. Undefined for a known flag, and for one that is like none: a later k3s
- * may have it. A server ignores a flag that it does not know; a worker does not start.
+ * The flag that a typo most likely means. Undefined for a known flag, and for one that resembles none: a newer k3s may
+ * have it. A server ignores an unknown flag; a worker fails to start.
  */
 export function meantFlag(name: string): string | undefined {
   if (isKnownFlag(name)) return undefined

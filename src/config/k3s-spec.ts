@@ -44,7 +44,7 @@ interface FlagReading {
   readonly others: Readonly<Record<string, readonly string[]>>
 }
 
-/** Reads the settings of k3s that are the same on every machine, from muster's own keys and from flags. */
+/** Reads the cluster-wide k3s settings, from muster's own keys and from flags. */
 export function readK3sSpec({ own, server, agent, apiName }: K3sBlocks, statements: Statements): K3sReading {
   const ownFlags = readServerFlags('muster.k3s.server_args', own?.server_args, statements)
   const kairosFlags = readServerFlags('k3s.args', server?.args, statements)
@@ -67,12 +67,12 @@ export function readK3sSpec({ own, server, agent, apiName }: K3sBlocks, statemen
   const serviceCidr = textOf('service-cidr', 'service_cidr')
   const flannelBackend = textOf('flannel-backend', 'flannel_backend')
   if (flannelBackend?.value === 'host-gw') {
-    statements.error(flannelBackend.path, hostGatewayRefusal, 'Leave it out.')
+    statements.error(flannelBackend.path, hostGatewayRefusal, 'Remove it.')
   } else if (flannelBackend !== undefined && !flannelBackends.some((each) => each === flannelBackend.value)) {
     statements.error(
       flannelBackend.path,
-      `\`${flannelBackend.value}\` is not a flannel backend that k3s can run here`,
-      'Write `vxlan`, `wireguard-native` or `none`.',
+      `\`${flannelBackend.value}\` is not a supported flannel backend`,
+      'Use `vxlan`, `wireguard-native` or `none`.',
     )
   }
   const embeddedRegistry = server?.embedded_registry === true ? { 'embedded-registry': ['true'] } : {}
@@ -102,7 +102,7 @@ export function readK3sSpec({ own, server, agent, apiName }: K3sBlocks, statemen
   }
 }
 
-/** k3s gives the tenth address of the services to the cluster's DNS. */
+/** k3s assigns the tenth address of the service network to the cluster DNS. */
 function tenthAddress(serviceCidr: string | undefined): string | undefined {
   const network = parsePrefix(serviceCidr?.split(',')[0] ?? '')
   return network && formatAddress({ ...network, value: network.value + 10n })
@@ -134,7 +134,7 @@ function usableFlags(base: string, args: readonly string[], statements: Statemen
     if (name.startsWith('datastore-')) {
       statements.error(
         path,
-        `\`--${name}\` is not supported: the cluster keeps its own etcd`,
+        `\`--${name}\` is not supported: the cluster uses embedded etcd`,
         'Remove the flag.',
       )
       return false
@@ -142,8 +142,8 @@ function usableFlags(base: string, args: readonly string[], statements: Statemen
     if (name === 'node-external-ip') {
       statements.error(
         path,
-        '`--node-external-ip` is for one machine, but these flags are for all: each would claim the address',
-        'Write it as `muster.k3s.external_ip` in the file of that machine.',
+        '`--node-external-ip` is a per-node setting, but these flags apply to every node',
+        "Set `muster.k3s.external_ip` in that node's own file.",
       )
       return false
     }
@@ -151,18 +151,18 @@ function usableFlags(base: string, args: readonly string[], statements: Statemen
       const verb = name.replace('node-', '')
       statements.warning(
         path,
-        `\`--${name}\` is for all ${base === 'k3s.args' ? 'servers' : 'workers'}: flags must be the same in the files of all machines`,
-        `For one machine write \`${name}+: […]\` into its /etc/rancher/k3s/config.yaml.d/60-site.yaml, or use \`kubectl ${verb} node\`.`,
+        `\`--${name}\` applies to all ${base === 'k3s.args' ? 'servers' : 'workers'}: flags must be identical in every node's configuration`,
+        `For a single node, put \`${name}+: […]\` in its /etc/rancher/k3s/config.yaml.d/60-site.yaml, or use \`kubectl ${verb} node\`.`,
       )
     }
     const secret = secretFlagAdvice(name)
     if (secret !== undefined) statements.warning(path, secret.message, secret.suggestion)
     const meant = meantFlag(name)
     if (meant !== undefined) {
-      const harm = base.includes('agent') ? 'no worker would start' : 'k3s would ignore it'
+      const consequence = base.includes('agent') ? 'workers would fail to start' : 'k3s would ignore it'
       statements.warning(
         path,
-        `\`--${name}\` is no flag of k3s that muster knows: ${harm}`,
+        `unknown k3s flag \`--${name}\`: ${consequence}`,
         `Did you mean \`--${meant}\`?`,
       )
     }
@@ -197,7 +197,7 @@ function readAgentFlags(
       const place = base.startsWith('muster') ? '`muster.k3s.server_args`' : '`k3s.args`'
       statements.error(
         `${base}.${index}`,
-        `\`--${name}\` is a flag of servers: a worker would not start`,
+        `\`--${name}\` is a server-only flag: workers would fail to start`,
         `Move it to ${place}.`,
       )
     } else flags[name] = values

@@ -2,7 +2,7 @@ import { kubeletFlagFault, labelsFault, splitAssignment, taintFault } from './ku
 import type { ValueFault } from './kubelet-values.ts'
 import type { Rule } from './read.ts'
 
-// Values of k3s flags at which k3s exits (k3s, pkg/cli/cmds and pkg/cli/server).
+// Flag values that make k3s exit (k3s, pkg/cli/cmds and pkg/cli/server).
 
 const switches: ReadonlySet<string> = new Set(
   `alsologtostderr debug disable-agent disable-apiserver disable-apiserver-lb disable-cloud-controller
@@ -16,7 +16,7 @@ const switches: ReadonlySet<string> = new Set(
 type Form = readonly [pattern: RegExp, expected: string]
 
 const boolean: Form = [/^([01tTfF]|true|True|TRUE|false|False|FALSE)$/, '`true` or `false`']
-const count: Form = [/^[+-]?\d+$/, 'a whole number']
+const count: Form = [/^[+-]?\d+$/, 'an integer']
 const duration: Form = [/^(\d+(\.\d+)?(ns|us|ms|s|m|h))+$/, 'a duration such as `10m`']
 
 const forms: ReadonlyMap<string, Form> = new Map<string, Form>([
@@ -39,8 +39,8 @@ export function flagValueFault(name: string, value: string): ValueFault | undefi
   const [pattern, expected] = (switches.has(name) ? boolean : forms.get(name)) ?? []
   if (pattern?.test(value) !== false) return undefined
   return {
-    message: `\`${value}\` is not a valid value of \`${name}\`: k3s would exit`,
-    suggestion: `Write ${expected}.`,
+    message: `\`${value}\` is not a valid value for \`${name}\`: k3s would exit`,
+    suggestion: `Use ${expected}.`,
   }
 }
 
@@ -53,12 +53,12 @@ function componentFlagFault(flag: string, argument: string): ValueFault | undefi
   if (/^[a-zA-Z][\w.-]*$/.test(name))
     return flag === 'kubelet-arg' ? kubeletFlagFault(name, value) : undefined
   return {
-    message: `a value of \`${flag}\` must have the form \`name=value\`, and \`${name.split(/\s/)[0]}\` is not followed by \`=\` or is not a name`,
-    suggestion: 'Write one flag per value, with `=` and no spaces around it.',
+    message: `\`${flag}\` expects \`name=value\`, but \`${name.split(/\s/)[0]}\` is not a flag name followed by \`=\``,
+    suggestion: 'Use one flag per value, with no spaces around the `=`.',
   }
 }
 
-/** Reports the flags of a configuration at which k3s or the kubelet would exit. */
+/** Reports flags that would make k3s or the kubelet exit. */
 export const flagValuesRule: Rule = (_, flags = []) =>
   flags.flatMap(({ path, line, name, value }) => {
     const fault = flagValueFault(name, value)

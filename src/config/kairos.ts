@@ -9,40 +9,40 @@ import { notYet, stated } from './statements.ts'
 /** How a key of Kairos is read: a row of the table in docs/configuration.md. */
 export interface KairosKey {
   readonly key: string
-  /** What it becomes here. */
+  /** Its equivalent in muster, or why it has none. */
   readonly becomes: string
 }
 
 /** Every documented Kairos key for clusters and what becomes of it. A test compares it with the schema. */
 export const kairosKeys: readonly KairosKey[] = [
   { key: 'p2p.network_token', becomes: '`muster.token`' },
-  { key: 'p2p.network_id', becomes: 'read, not yet acted on: machines with one token are one network' },
-  { key: 'p2p.role', becomes: '`muster.roles` with this one role; `master` is `control-plane`' },
-  { key: 'p2p.dns', becomes: 'read, not yet acted on' },
+  { key: 'p2p.network_id', becomes: 'ignored: all nodes with the same token form one cluster' },
+  { key: 'p2p.role', becomes: '`muster.roles` with only this role; `master` means `control-plane`' },
+  { key: 'p2p.dns', becomes: 'ignored' },
   { key: 'p2p.loglevel', becomes: '`muster.log_level`' },
   {
     key: 'p2p.minimum_nodes',
     becomes:
-      '`muster.bootstrap.expect`, with a warning: a minimum does not say how many machines there are, so twice as many are refused at the founding',
+      '`muster.bootstrap.expect`, with a warning: `expect` is the actual number of nodes, not a minimum, and bootstrap is refused if twice as many appear',
   },
   { key: 'p2p.disable_dht', becomes: '`muster.discovery.dht`, inverted' },
   {
     key: 'p2p.dynamic_roles',
-    becomes: 'read, not yet acted on: other machines always take over the roles of lost servers',
+    becomes: 'ignored: lost servers are always replaced automatically',
   },
-  { key: 'p2p.vpn.create', becomes: 'read, not yet acted on: the overlay is always created' },
-  { key: 'p2p.vpn.use', becomes: 'read, not yet acted on: k3s always runs over the overlay' },
-  { key: 'p2p.vpn.env', becomes: 'read, not yet acted on: there is no edgevpn' },
+  { key: 'p2p.vpn.create', becomes: 'ignored: the overlay is always created' },
+  { key: 'p2p.vpn.use', becomes: 'ignored: k3s always runs over the overlay' },
+  { key: 'p2p.vpn.env', becomes: 'ignored: muster does not use edgevpn' },
   {
     key: 'p2p.auto.enable',
-    becomes: '`false` is read, not yet acted on: roles are always given by the plan',
+    becomes: '`false` is ignored: muster always assigns the roles',
   },
-  { key: 'p2p.auto.ha.enable', becomes: '`false` is `muster.control_plane: 1`' },
+  { key: 'p2p.auto.ha.enable', becomes: '`false` means `muster.control_plane: 1`' },
   {
     key: 'p2p.auto.ha.master_nodes',
-    becomes: '`muster.control_plane`, plus one: Kairos counts the servers beside the first',
+    becomes: '`muster.control_plane`, plus one: Kairos does not count the first server',
   },
-  { key: 'p2p.auto.ha.external_db', becomes: 'an error: the cluster keeps its own etcd' },
+  { key: 'p2p.auto.ha.external_db', becomes: 'an error: the cluster uses embedded etcd' },
   {
     key: 'k3s.enabled',
     becomes:
@@ -51,47 +51,49 @@ export const kairosKeys: readonly KairosKey[] = [
   {
     key: 'k3s.args',
     becomes:
-      '`muster.k3s.server_args`; `--disable`, `--cluster-cidr` and the like become the keys of that name. Must be the same on all machines, workers too',
+      '`muster.k3s.server_args`; `--disable`, `--cluster-cidr` and similar flags map to the keys of the same name. Must be identical on all nodes, including workers',
   },
   {
     key: 'k3s.env',
-    becomes: 'environment of k3s as a server, without what begins with `K3S_`; `K3S_DATASTORE_…` is an error',
+    becomes:
+      'environment of k3s on servers; `K3S_…` variables are dropped, and `K3S_DATASTORE_…` is an error',
   },
-  { key: 'k3s.replace_args', becomes: 'read, not yet acted on: what follows from the plan is always given' },
-  { key: 'k3s.replace_env', becomes: 'read, not yet acted on' },
-  { key: 'k3s.embedded_registry', becomes: 'the flag `embedded-registry` of servers' },
+  { key: 'k3s.replace_args', becomes: 'ignored: muster always passes its own flags' },
+  { key: 'k3s.replace_env', becomes: 'ignored' },
+  { key: 'k3s.embedded_registry', becomes: 'the server flag `--embedded-registry`' },
   {
     key: 'k3s-agent.enabled',
     becomes:
-      'nothing: the plan gives the roles. `muster.roles: [worker]` keeps a machine from becoming a server',
+      'no effect: muster assigns the roles. Set `muster.roles: [worker]` to keep a node from becoming a server',
   },
   {
     key: 'k3s-agent.args',
-    becomes: '`muster.k3s.agent_args`. Must be the same on all machines, servers too',
+    becomes: '`muster.k3s.agent_args`. Must be identical on all nodes, including servers',
   },
   {
     key: 'k3s-agent.env',
-    becomes: 'environment of k3s as an agent, without what begins with `K3S_`; `K3S_DATASTORE_…` is an error',
+    becomes:
+      'environment of k3s on workers; `K3S_…` variables are dropped, and `K3S_DATASTORE_…` is an error',
   },
   {
     key: 'k3s-agent.replace_args',
-    becomes: 'read, not yet acted on: what follows from the plan is always given',
+    becomes: 'ignored: muster always passes its own flags',
   },
-  { key: 'k3s-agent.replace_env', becomes: 'read, not yet acted on' },
-  { key: 'k3s-agent.embedded_registry', becomes: 'read, not yet acted on: set it in `k3s`' },
+  { key: 'k3s-agent.replace_env', becomes: 'ignored' },
+  { key: 'k3s-agent.embedded_registry', becomes: 'ignored: set it under `k3s`' },
   {
     key: 'kubevip.enable',
-    becomes: '`false`: `kubevip.eip` and `kubevip.interface` are ignored',
+    becomes: '`false` disables `kubevip.eip` and `kubevip.interface`',
   },
   {
     key: 'kubevip.eip',
     becomes:
-      '`muster.k3s.api_address`; a name is only put into the certificate. For a load balancer of your own, write `muster.k3s.tls_san` instead',
+      '`muster.k3s.api_address`; a host name is only added to the certificate. For your own load balancer, use `muster.k3s.tls_san` instead',
   },
   { key: 'kubevip.interface', becomes: '`muster.k3s.api_interface`' },
   ...['version', 'image', 'manifest_url', 'static_pod', 'args'].map((name) => ({
     key: `kubevip.${name}`,
-    becomes: 'read, not yet acted on',
+    becomes: 'ignored',
   })),
 ]
 
@@ -117,16 +119,16 @@ export function readKairos(root: RootBlock, statements: Statements): KairosReadi
   if (root['k3s-agent']?.enabled === true && root.muster?.roles === undefined && p2p?.role === undefined) {
     statements.warning(
       'k3s-agent.enabled',
-      'the plan gives the roles, and this machine may become a server',
-      'Write `muster.roles: [worker]` to forbid that.',
+      'does not make this node a worker: muster assigns the roles, and may make it a server',
+      'Set `muster.roles: [worker]` to prevent that.',
     )
   }
   const role = p2p?.role
   if (role !== undefined || root['k3s-agent']?.enabled === true) {
     statements.warning(
       role === undefined ? 'k3s-agent.enabled' : 'p2p.role',
-      '`kubevip.eip` and the flags under `k3s:` and `k3s-agent:` must be the same in the files of all machines, also of those with another role: otherwise they do not found a cluster together',
-      'Write all of them into every file: each machine takes the flags of its role.',
+      '`kubevip.eip` and the flags under `k3s:` and `k3s-agent:` must be identical on all nodes, whatever their role, or the nodes cannot bootstrap a cluster together',
+      "Put all of them in every node's file. Each node uses the flags for its role.",
     )
   }
   return {
@@ -155,7 +157,7 @@ function k3sEnabledOf(
   statements.warning(
     'k3s.enabled',
     `\`false\` is ignored: k3s runs because of ${statements.place(other)}, as on Kairos`,
-    'Write `muster.k3s.enabled: false` for machines without k3s.',
+    'Set `muster.k3s.enabled: false` on nodes that should not run k3s.',
   )
   return undefined
 }
@@ -165,7 +167,7 @@ function controlPlaneOf(p2p: P2pBlock | undefined, statements: Statements): Stat
   if (ha?.external_db !== undefined && ha.external_db !== '') {
     statements.error(
       'p2p.auto.ha.external_db',
-      'an external database is not supported: the servers of the cluster keep their own etcd',
+      'an external database is not supported: the cluster uses embedded etcd',
       'Remove the key, and set `muster.control_plane` to 3 or 5.',
     )
   }
@@ -174,7 +176,7 @@ function controlPlaneOf(p2p: P2pBlock | undefined, statements: Statements): Stat
       return { path: 'p2p.auto.ha.enable', value: 1 }
     statements.error(
       'p2p.auto.ha.master_nodes',
-      `contradicts ${statements.place('p2p.auto.ha.enable')}, which means one server`,
+      `conflicts with ${statements.place('p2p.auto.ha.enable')}, which means a single server`,
       'Remove one of them.',
     )
     return undefined
@@ -187,8 +189,8 @@ function expectOf(p2p: P2pBlock | undefined, statements: Statements): Stated<num
   if (minimum === undefined) return undefined
   statements.warning(
     'p2p.minimum_nodes',
-    `is read as \`muster.bootstrap.expect: ${minimum}\`: a network with ${2 * minimum} machines or more cannot found a cluster`,
-    'Write the number of your machines as `muster.bootstrap.expect`.',
+    `is treated as \`muster.bootstrap.expect: ${minimum}\`, so bootstrap is refused if there are ${2 * minimum} or more nodes`,
+    'Set `muster.bootstrap.expect` to the actual number of nodes.',
   )
   return { path: 'p2p.minimum_nodes', value: minimum }
 }
@@ -212,18 +214,22 @@ function logLevelOf(level: string | undefined): LogLevel | undefined {
 function warnOfP2p({ network_id, dns, dynamic_roles, vpn, auto }: P2pBlock, statements: Statements): void {
   // `kairos` is the default of Kairos, and does not separate networks.
   if (network_id !== undefined && network_id !== 'kairos') {
-    notYet(statements, 'p2p.network_id', 'machines with one token are one network, whatever their ids')
+    notYet(
+      statements,
+      'p2p.network_id',
+      'all nodes with the same token form one cluster, whatever their network id',
+    )
   }
   if (dns === true) notYet(statements, 'p2p.dns')
   if (dynamic_roles === true)
-    notYet(statements, 'p2p.dynamic_roles', 'other machines always take over the roles of lost servers')
+    notYet(statements, 'p2p.dynamic_roles', 'lost servers are always replaced automatically')
   if (vpn?.create === false) notYet(statements, 'p2p.vpn.create', 'the overlay is always created')
   if (vpn?.use === false) notYet(statements, 'p2p.vpn.use', 'k3s always runs over the overlay')
-  if (vpn?.env !== undefined) notYet(statements, 'p2p.vpn.env', 'there is no edgevpn')
-  if (auto?.enable === false) notYet(statements, 'p2p.auto.enable', 'roles are always given by the plan')
+  if (vpn?.env !== undefined) notYet(statements, 'p2p.vpn.env', 'muster does not use edgevpn')
+  if (auto?.enable === false) notYet(statements, 'p2p.auto.enable', 'muster always assigns the roles')
 }
 
-/** Variables that k3s reads for flags that follow from the plan. */
+/** Variables that k3s reads in place of flags that muster derives from the plan. */
 const plannedVariables =
   /^K3S_(URL|(AGENT_)?TOKEN(_FILE)?|NODE_NAME|CONFIG_FILE|DATA_DIR|CLUSTER_(INIT|RESET)|KUBECONFIG_\w+)$/
 
@@ -236,19 +242,19 @@ function warnOfK3s(
   for (const key of Object.keys(block.env ?? {}).filter((each) => each.startsWith('K3S_'))) {
     const path = `${name}.env.${key}`
     if (key.startsWith('K3S_DATASTORE_')) {
-      const message = 'an external database is not supported: the cluster keeps its own etcd'
+      const message = 'an external database is not supported: the cluster uses embedded etcd'
       statements.error(path, message, 'Remove the variable.')
     } else if (plannedVariables.test(key)) {
-      statements.warning(path, `\`${key}\` is left out: it follows from the plan`)
+      statements.warning(path, `\`${key}\` is ignored: muster manages this setting`)
     } else {
-      statements.warning(path, `\`${key}\` is left out`, `Write it as a flag in \`${name}.args\`.`)
+      statements.warning(path, `\`${key}\` is ignored`, `Pass it as a flag in \`${name}.args\`.`)
     }
   }
   if (block.replace_args === true)
-    notYet(statements, `${name}.replace_args`, 'what follows from the plan is always given')
+    notYet(statements, `${name}.replace_args`, 'muster always passes its own flags')
   if (block.replace_env === true) notYet(statements, `${name}.replace_env`)
   if (name === 'k3s-agent' && block.embedded_registry === true) {
-    notYet(statements, 'k3s-agent.embedded_registry', 'set it in `k3s`')
+    notYet(statements, 'k3s-agent.embedded_registry', 'set it under `k3s`')
   }
 }
 

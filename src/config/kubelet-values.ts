@@ -1,6 +1,6 @@
 import { closest } from './suggest.ts'
 
-// Labels, taints and flags at which the kubelet exits, and k3s with it (Kubernetes, cmd/kubelet/app/options and
+// Labels, taints and flags that make the kubelet exit, and k3s with it (Kubernetes, cmd/kubelet/app/options and
 // pkg/util/taints).
 
 /** What is wrong with the value of a flag. */
@@ -21,7 +21,7 @@ const ownLabels: ReadonlySet<string> = new Set(
 const word = /^[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?$/
 const domain = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
 const wordRule =
-  'Keys and values have up to 63 letters, digits, `-`, `_` and `.`, and begin and end with a letter or digit.'
+  'Keys and values may contain up to 63 letters, digits, `-`, `_` and `.`, and must start and end with a letter or digit.'
 
 function isKeyAndValue(key: string, value: string): boolean {
   const parts = key.split('/')
@@ -43,7 +43,7 @@ export function labelsFault(labels: string): ValueFault | undefined {
     if (!isKeyAndValue(key, value))
       return {
         message: `\`${label}\` is not a valid label: the kubelet would exit`,
-        suggestion: `Write \`key=value\`. ${wordRule}`,
+        suggestion: `Use \`key=value\`. ${wordRule}`,
       }
     const isReserved = /(^|\.)(kubernetes|k8s)\.io\//.test(key)
     if (isReserved && !ownLabels.has(key) && !/(^|\.)(node|kubelet)\.kubernetes\.io\//.test(key))
@@ -63,7 +63,7 @@ export function taintFault(taint: string): ValueFault | undefined {
   return {
     message: `\`${taint}\` is not a valid taint: k3s would exit`,
     suggestion:
-      'Write `key=value:NoSchedule`, one taint per flag. The other effects are `PreferNoSchedule` and `NoExecute`.',
+      'Use `key=value:NoSchedule`, one taint per flag. The other effects are `PreferNoSchedule` and `NoExecute`.',
   }
 }
 
@@ -114,7 +114,7 @@ export function kubeletFlagFault(name: string, value: string): ValueFault | unde
       .every((each) =>
         /^\s*$|^\s*[a-zA-Z]+\.[a-zA-Z]+\s*<\s*[\d.]+(%|[KMGTPE]i|[mkMGTPE]|e\d+)?\s*$/.test(each),
       )
-    const suggestion = `Write \`${name}=memory.available<500Mi,nodefs.available<10%\`.`
+    const suggestion = `Use the form \`${name}=memory.available<500Mi,nodefs.available<10%\`.`
     return isValid
       ? undefined
       : { message: `\`${value}\` is not a list of thresholds: the kubelet would exit`, suggestion }
@@ -126,7 +126,7 @@ export function kubeletFlagFault(name: string, value: string): ValueFault | unde
   if (absentFlags.has(name)) return { message, suggestion: dropIn }
   // Another version may have it.
   return {
-    message: `unknown kubelet flag \`--${name}\`: the kubelet exits at a flag that it lacks`,
+    message: `unknown kubelet flag \`--${name}\`: the kubelet exits if it does not support it`,
     suggestion: dropIn,
     severity: 'warning',
   }

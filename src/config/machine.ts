@@ -24,12 +24,16 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     if (root[key] === undefined || always.has(key)) continue
     const remedy = idleKeys[key]
     if (remedy !== undefined) {
-      statements.warning(key, 'has no effect on a machine of muster', remedy === '' ? undefined : remedy)
+      statements.warning(
+        key,
+        'is not supported by muster and has no effect',
+        remedy === '' ? undefined : remedy,
+      )
       continue
     }
     if (!onMachines.has(key)) notYet(statements, key, instead[key])
     else if (reader === 'agent') {
-      statements.warning(key, 'only works on a machine that runs from an image of muster')
+      statements.warning(key, 'only takes effect on a machine that runs the muster image')
     }
   }
   const stages = Object.fromEntries(
@@ -88,8 +92,8 @@ const onMachines: ReadonlySet<string> = new Set([
 
 /** Top-level keys without effect, and what to use instead. */
 const instead: Readonly<Partial<Record<keyof RootBlock, string>>> = {
-  upgrade: '`muster upgrade` starts an upgrade, and its flags say what it does',
-  reset: '`muster reset` starts a reset, and its flags say what it does',
+  upgrade: 'use `muster upgrade` and its flags instead',
+  reset: 'use `muster reset` and its flags instead',
 }
 
 function checkStageName(name: string, statements: Statements, reader: Reader): void {
@@ -98,13 +102,13 @@ function checkStageName(name: string, statements: Statements, reader: Reader): v
     statements.report.warning(statements.keyAt(['stages', name]), `stages.${name}`, message, suggestion)
   if (!stageNames.includes(stage) && !stageNames.includes(name)) {
     const near = closest(stage, stageNames)
-    const message = `the stage \`${name}\` is unknown; it runs only if something calls it`
+    const message = `unknown stage \`${name}\`: it only runs if called explicitly`
     return warn(message, near === undefined ? undefined : `Did you mean \`${near}\`?`)
   }
   if (reader === 'machine' && !runStages.includes(stage)) {
     warn(
-      `the stage \`${name}\` does not run by itself on a machine of muster`,
-      `Stages that run are ${runStages.map((each) => `\`${each}\``).join(', ')}; \`muster machine apply --stage ${name}\` runs this one.`,
+      `the stage \`${name}\` does not run automatically`,
+      `These stages do: ${runStages.map((each) => `\`${each}\``).join(', ')}. To run this one, use \`muster machine apply --stage ${name}\`.`,
     )
   }
 }
@@ -113,7 +117,7 @@ function checkStep(step: StageStep, stage: string, index: number, statements: St
   for (const [key, reason] of Object.entries(unsupportedStepKeys)) {
     if (step[key as keyof StageStep] === undefined) continue
     const path = ['stages', stage, String(index), key]
-    statements.report.warning(statements.keyAt(path), path.join('.'), `is not carried out: ${reason}`)
+    statements.report.warning(statements.keyAt(path), path.join('.'), `is ignored: ${reason}`)
   }
   const { hostname, ...others } = step
   const place = ['stages', stage, String(index)]
@@ -124,12 +128,12 @@ function checkStep(step: StageStep, stage: string, index: number, statements: St
   const fault = hostname === undefined ? undefined : faultOfHostname(hostname)
   if (fault === undefined) return
   const path = [...place, 'hostname']
-  statements.report.warning(statements.keyAt(path), path.join('.'), `is not carried out: ${fault}`)
+  statements.report.warning(statements.keyAt(path), path.join('.'), `is ignored: ${fault}`)
 }
 
 function warnOfTemplates(value: unknown, path: readonly string[], statements: Statements): void {
   if (typeof value === 'string' && value.includes('{{')) {
-    const message = 'templates work only in host names; this text is used as it is'
+    const message = 'templates are only expanded in host names; this value is used literally'
     statements.report.warning(statements.keyAt(path), path.join('.'), message)
   } else if (typeof value === 'object' && value !== null) {
     // k3s renders the templates of containerd itself.
@@ -173,7 +177,7 @@ function warnOfInstallers(
   for (const [index, command] of (commands ?? []).entries()) {
     if (!installers.test([command].flat().join(' '))) continue
     const place = [...path, String(index)]
-    const message = 'installs a second k3s beside the one that muster runs'
+    const message = 'installs a second k3s next to the one that muster manages'
     statements.report.warning(statements.keyAt(place), place.join('.'), message, 'Remove this line.')
   }
 }

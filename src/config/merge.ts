@@ -10,13 +10,13 @@ import type { Position } from './diagnostics.ts'
 export function mergeLocated(base: LocatedMap, over: LocatedMap, block?: string): LocatedMap {
   const entries = new Map<string, LocatedEntry>(base.entries)
   for (const [key, entry] of over.entries) {
-    const former = entries.get(key)
+    const existing = entries.get(key)
     const within = block ?? key
-    if (former === undefined) entries.set(key, entry)
-    else if (former.value.kind === 'map' && entry.value.kind === 'map') {
-      entries.set(key, { at: entry.at, value: mergeLocated(former.value, entry.value, within) })
-    } else if (former.value.kind === 'list' && entry.value.kind === 'list' && within !== 'muster') {
-      const items = [...former.value.items, ...entry.value.items]
+    if (existing === undefined) entries.set(key, entry)
+    else if (existing.value.kind === 'map' && entry.value.kind === 'map') {
+      entries.set(key, { at: entry.at, value: mergeLocated(existing.value, entry.value, within) })
+    } else if (existing.value.kind === 'list' && entry.value.kind === 'list' && within !== 'muster') {
+      const items = [...existing.value.items, ...entry.value.items]
       entries.set(key, { at: entry.at, value: { ...entry.value, items } })
     } else if (!isEmpty(entry.value)) entries.set(key, entry)
   }
@@ -25,6 +25,7 @@ export function mergeLocated(base: LocatedMap, over: LocatedMap, block?: string)
 
 /** Blocks of Kairos in which an empty text means that the key is not set. */
 const kairosBlocks: readonly string[] = ['p2p', 'kubevip', 'install', 'upgrade', 'reset', 'users', 'stages']
+
 /**
  * Turns empty texts in Kairos' blocks and at the top (`config_url: ""`) into keys without a value. Among variables, an
  * empty text is a value.
@@ -34,8 +35,8 @@ export function withoutEmptyTexts(file: LocatedMap, isTop = true): LocatedMap {
   for (const [key, { at, value }] of file.entries) {
     const isEmptyText = value.kind === 'scalar' && value.value === ''
     const isRead = isTop ? kairosBlocks.includes(key) : !variableMaps.includes(key)
-    const said = isRead ? withoutEmptyTextsIn(value) : value
-    entries.set(key, { at, value: isEmptyText ? { ...value, value: null } : said })
+    const cleaned = isRead ? withoutEmptyTextsIn(value) : value
+    entries.set(key, { at, value: isEmptyText ? { ...value, value: null } : cleaned })
   }
   return { ...file, entries }
 }

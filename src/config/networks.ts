@@ -41,16 +41,20 @@ export function checkNetworks(spec: ClusterSpec, paths: NetworkPaths, statements
   const overlay = checkOverlay(spec.addresses.ipv4, paths.overlay, statements)
   const cluster = checkK3sNetwork(spec.k3s.clusterCidr, paths.cluster, statements)
   const service = checkK3sNetwork(spec.k3s.serviceCidr, paths.service, statements)
-  checkRoom(spec.k3s, cluster, paths.cluster, statements)
-  const pods: Named = { path: paths.cluster, name: `the pods (${spec.k3s.clusterCidr})`, networks: cluster }
+  checkPodCapacity(spec.k3s, cluster, paths.cluster, statements)
+  const pods: Named = {
+    path: paths.cluster,
+    name: `the pod network (${spec.k3s.clusterCidr})`,
+    networks: cluster,
+  }
   const services: Named = {
     path: paths.service,
-    name: `the services (${spec.k3s.serviceCidr})`,
+    name: `the service network (${spec.k3s.serviceCidr})`,
     networks: service,
   }
   checkFamilies(pods, services, statements)
   const all: readonly Named[] = [
-    { path: paths.overlay, name: `the overlay (${spec.addresses.ipv4})`, networks: overlay },
+    { path: paths.overlay, name: `the overlay network (${spec.addresses.ipv4})`, networks: overlay },
     pods,
     services,
   ]
@@ -59,12 +63,8 @@ export function checkNetworks(spec: ClusterSpec, paths: NetworkPaths, statements
       if (!first.networks.some((a) => second.networks.some((b) => prefixesOverlap(a, b)))) continue
       // The defaults do not overlap, so at least one of the two was configured.
       const [blamed, other] = first.path === undefined ? [second, first] : [first, second]
-      const place = other.path === undefined ? 'the default' : statements.place(other.path)
-      statements.error(
-        blamed.path ?? '',
-        `overlaps the network of ${other.name}, ${place}`,
-        'Choose another range.',
-      )
+      const origin = other.path === undefined ? 'the default' : `set by ${statements.place(other.path)}`
+      statements.error(blamed.path ?? '', `overlaps ${other.name}, ${origin}`, 'Choose another range.')
     }
   }
   checkDns(spec.k3s.clusterDns, service, paths.service, statements)
@@ -82,12 +82,12 @@ export function overlayFaults(
     warning: (_, message, suggestion) => faults.push({ path, message, suggestion, severity: 'warning' }),
   })
   for (const [name, networks] of [
-    ['pods', clusterCidr],
-    ['services', serviceCidr],
+    ['pod', clusterCidr],
+    ['service', serviceCidr],
   ] as const) {
     const others = networks.split(',').flatMap((each) => parsePrefix(each) ?? [])
     if (overlay === undefined || !others.some((other) => prefixesOverlap(overlay, other))) continue
-    const message = `overlaps the network of the ${name} (${networks})`
+    const message = `overlaps the ${name} network (${networks})`
     faults.push({ path, message, suggestion: 'Choose another range.' })
   }
   return faults
@@ -101,17 +101,13 @@ function checkOverlay(
   if (path === undefined) return [network(text)]
   const parsed = parsePrefix(text)
   if (parsed?.family !== 4) {
-    statements.error(
-      path,
-      'is not an IPv4 network',
-      'Write an address and a prefix length, such as `10.144.0.0/16`.',
-    )
+    statements.error(path, 'is not an IPv4 network', 'Use CIDR notation, such as `10.144.0.0/16`.')
     return []
   }
   if (!isExact(text, parsed)) {
     statements.error(
       path,
-      'is an address within a network, not the network',
+      'is a host address, not a network address',
       `Did you mean \`${formatPrefix(parsed)}\`?`,
     )
   }
@@ -119,22 +115,22 @@ function checkOverlay(
     const hosts = Math.max(2 ** (32 - parsed.bits) - 2, 0)
     statements.error(
       path,
-      `the network is too small: room for ${hosts} machine(s)`,
-      `Use /${overlayBitsMax} or larger; /16 is usual.`,
+      `the network is too small: it has room for ${hosts} node(s)`,
+      `Use /${overlayBitsMax} or larger; /16 is typical.`,
     )
   }
   if (parsed.bits < overlayBitsMin)
-    statements.error(path, 'the network is too large', `Use /${overlayBitsMin} or smaller; /16 is usual.`)
+    statements.error(path, 'the network is too large', `Use /${overlayBitsMin} or smaller; /16 is typical.`)
   if (unusable.some((each) => prefixesOverlap(each, parsed))) {
     statements.error(
       path,
-      'machines cannot have addresses of this network',
+      'is a reserved range that cannot be assigned to nodes',
       'Use a private range such as `10.144.0.0/16`.',
     )
   } else if (!privateNetworks.some((each) => each.bits <= parsed.bits && contains(each, parsed))) {
     statements.warning(
       path,
-      'is not a private range: machines on the internet with such addresses cannot be reached',
+      'is not a private range: internet hosts with these addresses would become unreachable',
     )
   }
   return [parsed]
@@ -149,53 +145,49 @@ function checkK3sNetwork(text: string, path: string | undefined, statements: Sta
       if (!isExact(part, parsed) && path !== undefined) {
         statements.error(
           path,
-          'is an address within a network, not the network',
+          'is a host address, not a network address',
           `Did you mean \`${formatPrefix(parsed)}\`?`,
         )
       }
       networks.push(parsed)
     } else if (path !== undefined) {
-      statements.error(
-        path,
-        `\`${part}\` is not a network`,
-        'Write an address and a prefix length, such as `10.42.0.0/16`.',
-      )
+      statements.error(path, `\`${part}\` is not a network`, 'Use CIDR notation, such as `10.42.0.0/16`.')
     }
   }
   return networks
 }
 
-/** Prefix length of each machine's part of the pods' IPv4 network, unless a flag changes it. */
-const podBitsOfMachine = 24
+/** Prefix length of each node's share of the IPv4 pod network, unless a flag changes it. */
+const podBitsPerNode = 24
 
-function checkRoom(
+function checkPodCapacity(
   { serverArgs }: K3sSpec,
   cluster: readonly Prefix[],
   path: string | undefined,
   statements: Statements,
 ): void {
-  const isOtherwise = serverArgs['kube-controller-manager-arg']?.some((each) =>
+  const hasCustomMask = serverArgs['kube-controller-manager-arg']?.some((each) =>
     each.includes('node-cidr-mask'),
   )
-  const small = cluster.find(({ family, bits }) => family === 4 && bits >= podBitsOfMachine)
-  if (small === undefined || isOtherwise === true) return
-  const room = small.bits === podBitsOfMachine ? '1 machine' : 'no machine'
+  const small = cluster.find(({ family, bits }) => family === 4 && bits >= podBitsPerNode)
+  if (small === undefined || hasCustomMask === true) return
+  const room = small.bits === podBitsPerNode ? 'only 1 node' : 'no nodes'
   statements.error(
     path ?? '',
-    `has room for ${room}: each takes a /${podBitsOfMachine} of it`,
-    'Use /16. This cannot be changed after the founding.',
+    `has room for ${room}: each node needs a /${podBitsPerNode}`,
+    'Use a /16. It cannot be changed after bootstrap.',
   )
 }
 
-/** k3s exits if pods and services have different IP families, and the founding fixes their networks for good. */
+/** k3s exits if pods and services have different IP families, and neither network can change after bootstrap. */
 function checkFamilies(pods: Named, services: Named, statements: Statements): void {
   const familiesOf = ({ networks }: Named): string => networks.map(({ family }) => family).join()
   const odd = [pods, services].find((each) => !['', '4', '4,6'].includes(familiesOf(each)))
   if (odd !== undefined) {
     statements.error(
       odd.path ?? '',
-      'is neither one IPv4 network nor an IPv4 and an IPv6 one, in this order',
-      'Write `10.42.0.0/16`, or `10.42.0.0/16,fd42::/56`.',
+      'must be one IPv4 network, or an IPv4 network followed by an IPv6 network',
+      'Use `10.42.0.0/16` or `10.42.0.0/16,fd42::/56`.',
     )
     return
   }
@@ -203,11 +195,11 @@ function checkFamilies(pods: Named, services: Named, statements: Statements): vo
   if ([pods, services].some(({ networks }) => networks.length === 0)) return
   if (familiesOf(pods) === familiesOf(services)) return
   const [blamed, other] = services.path === undefined ? [pods, services] : [services, pods]
-  const place = other.path === undefined ? 'the default' : statements.place(other.path)
+  const origin = other.path === undefined ? 'the default' : `set by ${statements.place(other.path)}`
   statements.error(
     blamed.path ?? '',
-    `is not of the same IP families as the network of ${other.name}, ${place}`,
-    'Write an IPv4 network for both, or an IPv4 and an IPv6 one for both.',
+    `must have the same IP families as ${other.name}, ${origin}`,
+    'Make both IPv4, or both dual-stack.',
   )
 }
 
@@ -226,8 +218,8 @@ function checkDns(
     } else if (alike.length > 0 && !alike.some((each) => contains(each, address))) {
       statements.error(
         path,
-        'the DNS address is not in the network of the services',
-        `Compare ${servicePath ?? 'the default'}.`,
+        'the DNS address is outside the service network',
+        `Use an address within ${servicePath ?? 'the default service network'}.`,
       )
     }
   }

@@ -1,7 +1,7 @@
 import type { Report } from './diagnostics.ts'
 import type { Located } from './positions.ts'
 
-/** Keys whose readers drop such quotes themselves: tokens and keys have none. */
+/** Keys whose parsers strip such quotes themselves, since tokens and keys never contain any. */
 const tolerant: ReadonlySet<string> = new Set([
   'token',
   'network_token',
@@ -11,8 +11,8 @@ const tolerant: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Warns of texts in typographic quotes, which a web page or a word processor has put there. For YAML they belong to the
- * text: a password would have them.
+ * Warns about strings in typographic quotes, usually pasted from a web page or word processor. YAML treats them as part
+ * of the string, so they would end up in a password.
  */
 export function warnOfOddQuotes(value: Located, report: Report, path: readonly string[] = []): void {
   if (value.kind === 'map') {
@@ -22,7 +22,7 @@ export function warnOfOddQuotes(value: Located, report: Report, path: readonly s
     for (const [index, item] of value.items.entries()) warnOfOddQuotes(item, report, [...path, String(index)])
   } else if (/^[“”„‟«»‘’‚‛‹›][^\n]*[“”„‟«»‘’‚‛‹›]$/.test(value.text)) {
     const quotes = `${value.text[0]}${value.text.at(-1)}`
-    const message = `the quotes ${quotes} are a part of the text`
-    report.warning(value.at, path.join('.'), message, 'Type plain quotes, `"`, or none.')
+    const message = `the typographic quotes ${quotes} become part of the value`
+    report.warning(value.at, path.join('.'), message, 'Use straight quotes (`"`), or none.')
   }
 }

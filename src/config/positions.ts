@@ -37,7 +37,7 @@ export interface LocatedScalar {
 /** One file: its path and its text. */
 export interface ConfigSource extends SavedText {
   readonly path: string
-  /** Undefined: nobody else can read the file. */
+  /** Undefined: only the owner can read the file. */
   readonly exposure?: Exposure | undefined
 }
 
@@ -110,7 +110,7 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
       const { line, column, message, suggestion, secret = '' } = mistake
       report.hide(secret)
       report.error({ file, line, column }, '', message, suggestion)
-      // Whatever the parser says of the lines behind it follows from this.
+      // Parser errors on later lines are only consequences of this one.
       break
     }
     report.error(at, '', deep === undefined ? syntaxMessage(problem.message) : tooDeep)
@@ -123,10 +123,10 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
     const root = locateNode(document.contents, walk, '', 0)
     if (root.kind === 'map') return root
     if (root.kind === 'scalar' && root.value === null) return undefined
-    const noMap = 'a configuration is a map of keys to values'
+    const noMap = 'the configuration must be a YAML map'
     const { message, suggestion } = otherKind(text) ?? {
       message: noMap,
-      suggestion: 'Begin with a key such as `muster:`.',
+      suggestion: 'Start with a key such as `muster:`.',
     }
     report.error(root.at, '', message, suggestion)
   } catch (error) {
@@ -135,15 +135,15 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
   return undefined
 }
 
-/** `!` and `*` begin something else than text. */
-const inQuotes = 'If it is text, put it in quotes.'
+/** In YAML, `!` starts a tag and `*` an alias. */
+const inQuotes = 'If this is a string, quote it.'
 
 const tooDeep = `the values are nested too deeply: more than ${depthMax} levels`
 
 function syntaxMessage(message: string): string {
   return message.includes('multiple documents')
-    ? 'the file holds several YAML documents (`---`); put each into its own file'
-    : `not valid YAML: ${message}`
+    ? 'the file contains several YAML documents (`---`); put each in its own file'
+    : `invalid YAML: ${message}`
 }
 
 function locateNode(node: Node | null, walk: Walk, path: string, depth: number): Located {
@@ -179,7 +179,7 @@ function locateEntries(map: YAMLMap, walk: Walk, path: string, depth: number): M
     const at = walk.position(pair.key.range?.[0])
     const key = isScalar(pair.key) ? writtenIn(pair.key).text : undefined
     if (key === undefined || key === '__proto__') {
-      walk.report.error(at, path, 'a key must be plain text', inQuotes)
+      walk.report.error(at, path, 'a key must be a plain string', inQuotes)
       continue
     }
     const odd = isScalar(pair.key) ? /^\s/.exec(String(pair.key.value))?.[0] : undefined
@@ -197,7 +197,7 @@ function locateEntries(map: YAMLMap, walk: Walk, path: string, depth: number): M
     }
     const first = entries.get(key)
     if (first !== undefined) {
-      walk.report.error(at, join(path, key), `the key appears twice; first in line ${first.at.line}`)
+      walk.report.error(at, join(path, key), `duplicate key; first defined on line ${first.at.line}`)
       continue
     }
     entries.set(key, { at, value: locateNode(pair.value, walk, join(path, key), depth + 1) })
@@ -216,7 +216,7 @@ function writtenIn(node: Scalar): Pick<LocatedScalar, 'value' | 'text'> {
   return { value: typeof value === 'boolean' ? value : String(value), text: source || String(value) }
 }
 
-/** A text without the special blanks and invisible characters around it, which YAML takes for a part of it. */
+/** Strips surrounding Unicode spaces and invisible characters, which YAML would keep as part of the string. */
 function withoutStrays(value: string): Pick<LocatedScalar, 'value' | 'text'> {
   if (strayIn(value) === undefined) return { value, text: value }
   const text = value.replaceAll(/^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu, '')

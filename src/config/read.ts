@@ -23,7 +23,7 @@ import type { Statements } from './statements.ts'
 export interface ConfigReading {
   /** Undefined if there is an error. */
   readonly config?: AgentConfig
-  /** All errors and warnings at once, in the order of files and lines. */
+  /** All errors and warnings, sorted by file and line. */
   readonly diagnostics: readonly Diagnostic[]
   /** The dotted key of every value in the files, and the position that it comes from. */
   readonly origins: ReadonlyMap<string, Position>
@@ -43,7 +43,7 @@ export interface RuleViolation {
   readonly line?: number | undefined
 }
 
-/** A check by those who apply a configuration, for example the installer. It only gets the well-formed part. */
+/** An extra check by whatever applies a configuration, such as the installer. It only sees the well-formed part. */
 export type Rule = (config: AgentConfig, flags?: readonly WrittenFlag[]) => readonly RuleViolation[]
 
 /** The same rule with warnings in place of errors, for a machine that has the configuration already and must boot. */
@@ -126,7 +126,7 @@ function positionInBlock(
 function check(
   root: LocatedMap,
   { report }: Statements,
-  understand: (block: RootBlock) => AgentConfig,
+  interpret: (block: RootBlock) => AgentConfig,
 ): AgentConfig | undefined {
   let plain = toPlain(root)
   let first = rootSchema.safeParse(plain)
@@ -135,18 +135,18 @@ function check(
     plain = written
     first = rootSchema.safeParse(plain)
   }
-  if (first.success) return understand(first.data)
+  if (first.success) return interpret(first.data)
   reportIssues(first.error.issues, root, plain, report)
   // Check the meaning of the well-formed part too, so that all errors are reported at once. Without the refused values,
   // something else can be incomplete: it is removed too, without a report.
-  let rest = withoutRefused(plain, first.error.issues)
+  let remaining = withoutRefused(plain, first.error.issues)
   for (let round = 0; round < pruneRoundsMax; round++) {
-    const next = rootSchema.safeParse(rest)
+    const next = rootSchema.safeParse(remaining)
     if (next.success) {
-      understand(next.data)
+      interpret(next.data)
       return undefined
     }
-    rest = withoutRefused(rest, next.error.issues)
+    remaining = withoutRefused(remaining, next.error.issues)
   }
   return undefined
 }
@@ -170,8 +170,8 @@ function refuseTwoTokens(files: readonly LocatedMap[], report: Report): void {
     report.error(
       other.at,
       other.key,
-      `a second token; the first is ${first.key} in ${first.at.file}:${first.at.line}`,
-      'A machine belongs to one network: keep one of them.',
+      `conflicts with another token, set by ${first.key} in ${first.at.file}:${first.at.line}`,
+      'A node can belong to only one cluster. Keep one token.',
     )
   }
 }

@@ -59,7 +59,7 @@ export function soundsSecret(name: string): boolean {
   return closest(name, ['token', 'network_token', 'passwd', 'password', 'secret']) !== undefined
 }
 
-/** Hides tokens, operator keys, and passwords and signatures in addresses. The other words of a sentence stay. */
+/** Hides tokens, operator keys, and passwords and signatures in URLs. All other text is kept. */
 export function withoutCredentials(text: string): string {
   return text
     .replaceAll(knownForms, '$1…')
@@ -89,7 +89,7 @@ const variableKeys: ReadonlySet<string> = new Set([
   'agentEnvironment',
 ])
 
-/** A configuration to look at, with `(hidden)` for passwords, variables, contents of files and the like. */
+/** A configuration that is safe to show, with `(hidden)` for passwords, variables, file contents and the like. */
 export function withoutSecrets(tree: unknown, key = '', isVariable = false): unknown {
   if (Array.isArray(tree))
     return tree.map((item, index) =>

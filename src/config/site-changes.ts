@@ -4,9 +4,9 @@ import { locate, toPlain } from './positions.ts'
 import type { Reader } from './machine.ts'
 import { withoutSecrets } from './secrets.ts'
 
-// What another text of the site's file would change on machines that are in a cluster already.
+// What a new version of the site file would change on nodes that are already in a cluster.
 
-/** One value that differs between two texts. What is secret is `(hidden)` in both. */
+/** One value that differs between two versions. Secrets are `(hidden)` in both. */
 export interface SiteChange {
   /** Dotted key as in the file. An item of a list has its name, its path or its number. */
   readonly key: string
@@ -35,7 +35,7 @@ function valuesOf(text: string): ReadonlyMap<string, Value> {
   const found = new Map<string, Value>()
   const visit = (written: unknown, shown: unknown, key: string): void => {
     const names = namesIn(written)
-    // An empty map says nothing.
+    // An empty map sets nothing.
     if (names === undefined) return void (written === undefined || found.set(key, { written, shown }))
     const [inner, innerShown] = [Object.values(written as object), Object.values(shown as object)]
     for (const [index, name] of names.entries())
@@ -45,7 +45,7 @@ function valuesOf(text: string): ReadonlyMap<string, Value> {
   return found
 }
 
-/** The names of what is in a map, or in a list of maps; undefined: this is one value. */
+/** The keys of a map, or the item names of a list of maps; undefined for a leaf value. */
 function namesIn(value: unknown): readonly string[] | undefined {
   if (isMap(value)) return Object.keys(value)
   if (!Array.isArray(value) || value.length === 0 || !value.every(isMap)) return undefined
@@ -62,8 +62,8 @@ function isSame(one: unknown, other: unknown): boolean {
   return JSON.stringify(one) === JSON.stringify(other)
 }
 
-/** Keys of one machine alone. On all machines, they would give each the name, the place or the role of another. */
-const machineKeys: readonly string[] = [
+/** Per-node keys. Rolled out to all nodes, they would give every node the same name, zone or role. */
+const perNodeKeys: readonly string[] = [
   'hostname',
   'fqdn',
   'muster.zone',
@@ -76,7 +76,7 @@ const machineKeys: readonly string[] = [
   'k3s-agent.enabled',
 ]
 
-/** Keys of one machine alone that another text of the site's file would set, change or remove. */
+/** The per-node keys that a new version of the site file would set, change or remove. */
 export function machineKeysChanged(before: string, after: string): readonly string[] {
   const [from, to] = [machineValuesOf(before), machineValuesOf(after)]
   return [...new Set([...from.keys(), ...to.keys()])].filter((key) => !isSame(from.get(key), to.get(key)))
@@ -84,29 +84,29 @@ export function machineKeysChanged(before: string, after: string): readonly stri
 
 function machineValuesOf(text: string): ReadonlyMap<string, unknown> {
   const values = [...valuesOf(text)].map(([key, { written }]) => [key, written] as const)
-  return new Map(values.filter(([key, value]) => isOfOneMachine(key, value)))
+  return new Map(values.filter(([key, value]) => isPerNode(key, value)))
 }
 
-function isOfOneMachine(key: string, value: unknown): boolean {
+function isPerNode(key: string, value: unknown): boolean {
   if (/^write_files\..*\.network\.content$/.test(key)) return isStaticAddress(String(value))
   // With a template, each machine gets its own.
-  return machineKeys.includes(key) && value !== '' && value !== true && !String(value).includes('{{')
+  return perNodeKeys.includes(key) && value !== '' && value !== true && !String(value).includes('{{')
 }
 
-/** Whether a file of networkd gives an address to any machine whose cards are named like that. */
+/** Whether a networkd file assigns a static address by interface name alone, which would match on every machine. */
 function isStaticAddress(file: string): boolean {
-  const isOfCards = /^\s*(?:Name=(?:.*\s)?(?:e[mnt*]|\*)|Type=ether)/m.test(file)
-  const isOfOneCard = /^\s*(?:PermanentMACAddress|MACAddress|Host)=/m.test(file)
-  return isOfCards && !isOfOneCard && /^\s*Address=/m.test(file)
+  const matchesByName = /^\s*(?:Name=(?:.*\s)?(?:e[mnt*]|\*)|Type=ether)/m.test(file)
+  const matchesOneMachine = /^\s*(?:PermanentMACAddress|MACAddress|Host)=/m.test(file)
+  return matchesByName && !matchesOneMachine && /^\s*Address=/m.test(file)
 }
 
 /**
- * Whether two configurations are the same for a machine that is in a cluster and runs from its disk: what counts only for
- * a founding or an installation may differ, and so may the token, as long as it is of the same network.
+ * Whether two configurations are equivalent for an installed node that is already in a cluster. Settings used only at
+ * bootstrap or install may differ, and so may the token, as long as it belongs to the same network.
  */
 export function isSameForMember(before: AgentConfig, after: AgentConfig, reader: Reader): boolean {
   const effective = ({ machine, ...config }: AgentConfig): object => {
-    const { install, ...rest } = machine
+    const { install, ...others } = machine
     const mounts = [install?.['bind_mounts'], install?.['ephemeral_mounts']]
     const unused = {
       token: 0,
@@ -117,7 +117,7 @@ export function isSameForMember(before: AgentConfig, after: AgentConfig, reader:
       bootstrapDelayMs: 0,
       saidBy: 0,
     }
-    return { ...config, ...unused, machine: reader === 'machine' ? { ...rest, mounts } : 0 }
+    return { ...config, ...unused, machine: reader === 'machine' ? { ...others, mounts } : 0 }
   }
   return isSame(effective(before), effective(after))
 }

@@ -3,10 +3,10 @@ import type { ConfigSource } from './positions.ts'
 import { locate, locatedAt } from './positions.ts'
 import { tokenKeys } from './read.ts'
 
-// Which part of a machine's configuration is the site's, the same on all machines: what an order replaces. The rest is
-// of this machine alone.
+// The site file is the part of a configuration that all nodes share, and that a rollout replaces. All other files hold
+// per-node settings.
 
-/** The file of the site among those of a machine: the first one with a token. A machine's own files have none. */
+/** Finds the site file: the first one that sets a token. Per-node files have none. */
 export function siteFileOf<Source extends ConfigSource>(sources: readonly Source[]): Source | undefined {
   return sources.find((source) => {
     const root = locate(source, createReport(new Map()))
@@ -21,13 +21,14 @@ export function siteFileOf<Source extends ConfigSource>(sources: readonly Source
 }
 
 /**
- * The text of a configuration in the form that is compared and travels. Media pad it, and editors end it as they like.
+ * The canonical text that is compared and distributed: install media pad the file, and editors differ in how they end
+ * it.
  */
 export function siteText(text: string): string {
   return `${text.trimEnd()}\n`
 }
 
-/** The same sources with another text for the site's file. `added` stands for it where there is none. */
+/** The same sources with the site file's text replaced. If there is no such file, `added` is inserted. */
 export function withSiteFile<Source extends ConfigSource>(
   sources: readonly Source[],
   added: Source,

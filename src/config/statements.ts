@@ -2,7 +2,7 @@ import type { Position, Report } from './diagnostics.ts'
 import type { LocatedMap } from './positions.ts'
 import { positionOf } from './positions.ts'
 
-/** Finds and reports keys, for checks of what a configuration means. */
+/** Locates keys and reports problems with them, for the checks that follow schema validation. */
 export interface Statements {
   readonly report: Report
   /** Position of a key, by the names of the keys that lead to it. */
@@ -29,9 +29,9 @@ export function createStatements(root: LocatedMap, report: Report): Statements {
   }
 }
 
-/** Warns that a key was read and checked, but has no effect yet. */
+/** Warns that a key is valid but has no effect. */
 export function notYet(statements: Statements, path: string, consequence = ''): void {
-  statements.warning(path, `read, not yet acted on${consequence === '' ? '' : `: ${consequence}`}`)
+  statements.warning(path, `is accepted but ignored${consequence === '' ? '' : `: ${consequence}`}`)
 }
 
 /** A value, with the key that set it. */
@@ -46,16 +46,16 @@ export interface Stated<T> {
  */
 export function agreed<T>(
   statements: Statements,
-  ...said: readonly (Stated<T> | undefined)[]
+  ...candidates: readonly (Stated<T> | undefined)[]
 ): Stated<T> | undefined {
-  const [first, ...others] = said.filter((each) => each !== undefined)
+  const [first, ...others] = candidates.filter((each) => each !== undefined)
   if (first === undefined) return undefined
   for (const other of others) {
     if (JSON.stringify(other.value) !== JSON.stringify(first.value)) {
       statements.error(
         other.path,
-        `contradicts ${statements.place(first.path)}`,
-        `Keep one of them; \`${first.path}\` is the one to keep.`,
+        `conflicts with ${statements.place(first.path)}`,
+        `Remove this key and keep \`${first.path}\`.`,
       )
     }
   }

@@ -6,8 +6,8 @@ import type { LocatedMap } from './positions.ts'
 import { positionOf } from './positions.ts'
 import { blankAfterColon, closest } from './suggest.ts'
 
-// What to write instead of a key that is unknown. A hint names a key of the same place, or one that the place itself holds
-// or belongs to: a key with the same name elsewhere means something else.
+// Suggestions for unknown keys. Only keys in the same map, or one level above or below it, are suggested: a key with
+// the same name elsewhere means something else.
 
 /** The unknown keys of one map. */
 export interface UnknownKeys {
@@ -18,9 +18,9 @@ export interface UnknownKeys {
   readonly present: readonly string[]
 }
 
-/** Keys of earlier versions, and why they were removed. */
-const formerKeys: Readonly<Record<string, string>> = {
-  'muster.overlay.device': `the device is called \`${overlayDeviceName}\` on every machine: k3s and the firewall know it by this name`,
+/** Keys that were removed, and why. */
+const removedKeys: Readonly<Record<string, string>> = {
+  'muster.overlay.device': `is no longer supported: the interface is always named \`${overlayDeviceName}\`, because k3s and the firewall rely on that name`,
 }
 
 /** Keys that other systems have in this place; `*` is any place in a list. */
@@ -39,7 +39,7 @@ export function reportUnknownKeys(
   const here = schemaAt(parent, schema)
   const siblings = Object.keys(here?.properties ?? {})
   const free = siblings.filter((each) => !present.includes(each))
-  const say = (key: string, message: string, suggestion?: string): void =>
+  const reportKey = (key: string, message: string, suggestion?: string): void =>
     report.error(
       positionOf(root, [...parent, key], 'key'),
       [...parent, nameOf(key)].join('.'),
@@ -49,13 +49,13 @@ export function reportUnknownKeys(
 
   const unnamed = keys.filter((key) => {
     const path = [...parent, key].map((part) => (typeof part === 'number' ? '*' : part)).join('.')
-    const former = formerKeys[path]
+    const removal = removedKeys[path]
     const near = closest(key, free)
     const remedy =
       remedies[path] ?? nestedSpelling(key, parent, schema) ?? (near && `Did you mean \`${near}\`?`)
-    if (nameOf(key) !== key) say(key, `unknown key \`${nameOf(key)}:…\``, blankAfterColon(key))
-    else if (former !== undefined) say(key, former, 'Remove the key.')
-    else if (remedy !== undefined) say(key, `unknown key \`${key}\``, remedy)
+    if (nameOf(key) !== key) reportKey(key, `unknown key \`${nameOf(key)}:…\``, blankAfterColon(key))
+    else if (removal !== undefined) reportKey(key, removal, 'Remove the key.')
+    else if (remedy !== undefined) reportKey(key, `unknown key \`${key}\``, remedy)
     else return true
     return false
   })
@@ -64,10 +64,10 @@ export function reportUnknownKeys(
   if (home !== undefined && first !== undefined && others.length > 0) {
     const names = home.keys.map((key) => `\`${key}\``)
     const list = `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
-    say(
+    reportKey(
       first,
       `${list} belong under \`${home.name}:\``,
-      `Write \`${home.name}:\` above them, and \`- \` before the first.`,
+      `Add \`${home.name}:\` above them, and \`- \` before the first.`,
     )
   }
   for (const key of unnamed) {
@@ -78,18 +78,18 @@ export function reportUnknownKeys(
       : (inOwnBlock(key, parent, schema) ??
         oneLevelUp(key, parent, schema) ??
         (siblings.length <= 12 && siblings.length > 0
-          ? `Known here: ${siblings.toSorted().join(', ')}.`
+          ? `Valid keys here: ${siblings.toSorted().join(', ')}.`
           : undefined))
-    say(key, `unknown key \`${key}\``, suggestion)
+    reportKey(key, `unknown key \`${key}\``, suggestion)
   }
 }
 
-/** `{token:SECRET}` is a key without a value: YAML wants a space after the colon. */
+/** `{token:SECRET}` is a key without a value: YAML needs a space after the colon. */
 function nameOf(key: string): string {
   return key.split(':')[0] ?? ''
 }
 
-/** A key of a map below the one with the unknown keys, under which these belong. */
+/** The child map that misplaced keys most likely belong under. */
 interface Home {
   readonly name: string
   /** It takes a list of such maps. */
@@ -118,7 +118,7 @@ function homeOf(keys: readonly string[], here: JsonSchema, isTop: boolean): Home
     })
   const most = Math.max(0, ...homes.map((home) => home.keys.length))
   const best = homes.filter((home) => home.keys.length === most)
-  // One key with a usual name, such as `name`, has many homes.
+  // A common key such as `name` fits under many maps.
   return most === 0 || (best.length > 1 && !isTop) ? undefined : best[0]
 }
 
@@ -146,8 +146,8 @@ function oneLevelUp(key: string, parent: readonly PropertyKey[], schema: JsonSch
   // `name` has another meaning on each level.
   if (typeof above !== 'string' || key === 'name') return undefined
   const known = schemaAt(parent.slice(0, -1), schema)?.properties?.[key]
-  // A key without a type is there for other systems.
-  return known?.type !== undefined ? `It belongs one level up, beside \`${above}:\`.` : undefined
+  // A key without a type is only accepted for compatibility.
+  return known?.type !== undefined ? `It belongs one level up, next to \`${above}:\`.` : undefined
 }
 
 /** A suggestion for `system.size: 1`, which is a single key with a dot in YAML. */
@@ -155,5 +155,5 @@ function nestedSpelling(key: string, parent: readonly PropertyKey[], schema: Jso
   const parts = key.split('.')
   if (parts.length === 1 || schemaAt([...parent, ...parts], schema) === undefined) return undefined
   const last = parts.pop()
-  return `Write it nested: ${parts.map((part) => `\`${part}:\``).join(', ')}, and \`${last}:\` below it.`
+  return `Nest the keys: ${parts.map((part) => `\`${part}:\``).join(', ')}, with \`${last}:\` indented below it.`
 }

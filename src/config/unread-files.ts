@@ -1,6 +1,6 @@
 import type { Statements } from './statements.ts'
 
-// Files that a machine writes and nobody reads: those of programs that the image lacks.
+// Warnings about files that nothing on the machine would read, mostly because their program is not in the image.
 
 interface Absent {
   readonly files: RegExp
@@ -9,11 +9,11 @@ interface Absent {
 }
 
 const networkd =
-  'Write a `.network` file of systemd-networkd into /etc/systemd/network: docs/machine.md has an example.'
-const timers = 'Use the stage `reconcile`, which runs every hour, or a systemd timer.'
+  'Put a systemd-networkd `.network` file in /etc/systemd/network instead. See docs/machine.md for an example.'
+const timers = 'Use the `reconcile` stage, which runs hourly, or a systemd timer.'
 const timesyncd = 'Set the time servers with `timesyncd: {NTP: …}` in a stage.'
-const atBoot = 'Use `runcmd`: it runs at each boot.'
-const kernelWords = 'Put arguments of the kernel into the image: `npm run image -- --kernel-arguments …`.'
+const atBoot = 'Use `runcmd`, which runs at every boot.'
+const kernelArguments = 'Build kernel arguments into the image: `npm run image -- --kernel-arguments …`.'
 
 const containerd =
   'k3s reads /etc/rancher/k3s/registries.yaml and /var/lib/rancher/k3s/agent/etc/containerd/config-v3.toml.tmpl.'
@@ -35,7 +35,7 @@ const absent: readonly Absent[] = [
   { files: /^\/(etc|run|lib)\/netplan\//, program: 'netplan', instead: networkd },
   {
     files: /^\/etc\/sysconfig\/network/,
-    program: 'the network scripts of Red Hat and SUSE',
+    program: 'the Red Hat or SUSE network-scripts package',
     instead: networkd,
   },
   { files: /^\/etc\/network\//, program: 'ifupdown', instead: networkd },
@@ -44,16 +44,20 @@ const absent: readonly Absent[] = [
   { files: /^\/etc\/wpa_supplicant\//, program: 'wpa_supplicant' },
   { files: /^\/etc\/(ntp\.conf|ntpsec\/|chrony)/, program: 'another time service', instead: timesyncd },
   { files: /^\/(etc\/(cron|anacron)|var\/spool\/cron)/, program: 'cron', instead: timers },
-  { files: /^\/etc\/(rc\.local$|init\.d\/|rc\d\.d\/)/, program: 'the init of System V', instead: atBoot },
-  { files: /^\/(etc\/(default\/grub|grub\.d\/)|boot\/grub)/, program: 'GRUB', instead: kernelWords },
+  { files: /^\/etc\/(rc\.local$|init\.d\/|rc\d\.d\/)/, program: 'System V init', instead: atBoot },
+  { files: /^\/(etc\/(default\/grub|grub\.d\/)|boot\/grub)/, program: 'GRUB', instead: kernelArguments },
   { files: /^\/etc\/sysusers\.d\//, program: 'systemd-sysusers', instead: 'Use `users`.' },
   {
     files: /^\/etc\/(pki\/ca-trust|ca-certificates\/trust-source|pki\/trust)\//,
-    program: 'the trust store of Red Hat, SUSE or Arch',
-    instead: 'Write the certificate to /usr/local/share/ca-certificates/NAME.crt.',
+    program: 'the Red Hat, SUSE or Arch trust store',
+    instead: 'Put the certificate in /usr/local/share/ca-certificates/NAME.crt.',
   },
   { files: /^\/etc\/containerd\//, program: 'a standalone containerd', instead: containerd },
-  { files: /^\/(etc|var\/lib)\/rancher\/rke2\//, program: 'RKE2', instead: 'Write `k3s` in the path.' },
+  {
+    files: /^\/(etc|var\/lib)\/rancher\/rke2\//,
+    program: 'RKE2',
+    instead: 'Replace `rke2` with `k3s` in the path.',
+  },
   { files: /^\/etc\/cloud\//, program: 'cloud-init' },
   { files: /^\/etc\/rsyslog/, program: 'rsyslog' },
   { files: /^\/etc\/logrotate/, program: 'logrotate' },
@@ -83,15 +87,18 @@ export function warnOfUnread(
 function faultOf(file: string): { readonly message: string; readonly suggestion?: string } | undefined {
   const reader = absent.find(({ files }) => files.test(file))
   if (reader !== undefined) {
-    const message = `only ${reader.program} reads this file, and the image lacks it, unless you built it in`
+    const message = `this file is only read by ${reader.program}, which is not in the default image`
     return { message, ...(reader.instead === undefined ? {} : { suggestion: reader.instead }) }
   }
   const directory = file.slice(0, file.lastIndexOf('/'))
   const [, program, ends] = endings.find(([pattern]) => pattern.test(directory)) ?? []
   if (ends?.every((end) => !file.toLowerCase().endsWith(end)) === true)
-    return { message: `${program} ignores this file`, suggestion: `End its name in \`${ends[0]}\`.` }
+    return {
+      message: `${program} ignores this file`,
+      suggestion: `The file name must end in \`${ends[0]}\`.`,
+    }
   if (directory === '/etc/sudoers.d' && /\.|~$/.test(file.slice(directory.length)))
-    return { message: 'sudo ignores files with a dot in their name, or `~` at its end' }
+    return { message: 'sudo ignores files whose names contain a dot or end in `~`' }
   const meant = /^\/etc\/(?:rancher\/k3s|rancher|k3s)\/(config|registr)(?:y|ies)?\.ya?ml$/.exec(file)?.[1]
   const usual = `/etc/rancher/k3s/${meant === 'config' ? 'config' : 'registries'}.yaml`
   if (meant !== undefined && file !== usual)
@@ -99,9 +106,12 @@ function faultOf(file: string): { readonly message: string; readonly suggestion?
   const name = /^\/etc\/systemd\/network\/([^/]+)$/.exec(file)?.[1]
   if (name === undefined) return undefined
   if (!/\.(network|netdev|link)$/.test(name))
-    return { message: 'networkd reads only names that end in `.network`, `.netdev` or `.link`' }
-  // The image's own file for all cards begins with this sign.
+    return { message: 'systemd-networkd only reads files that end in `.network`, `.netdev` or `.link`' }
+  // The name of the image's catch-all file starts with this character.
   return name >= '~' && name.endsWith('.network')
-    ? { message: "the image's own file comes before it in the alphabet", suggestion: 'Begin with a digit.' }
+    ? {
+        message: "the image's default network file sorts before this one and takes precedence",
+        suggestion: 'Start the file name with a digit.',
+      }
     : undefined
 }

@@ -1,8 +1,8 @@
 import { blankAfterColon } from './suggest.ts'
 
-// What people did when YAML cannot be read: the parser tells where it stumbled, which is often the line before or after.
+// Guesses the actual mistake behind a YAML syntax error. The parser often reports the line before or after it.
 
-/** A mistake in the words of somebody who writes a file. */
+/** A mistake, described for the person who wrote the file. */
 export interface Mistake {
   readonly line: number
   readonly column: number
@@ -12,21 +12,21 @@ export interface Mistake {
   readonly secret?: string
 }
 
-/** Blanks that are none for YAML, and characters that nobody sees. */
+/** Unicode spaces that YAML does not treat as whitespace, and invisible characters. */
 const stray = /[\u00A0\u1680\u2000-\u200F\u2028-\u202F\u205F-\u2064\u3000\uFEFF\u00AD]/
 
-/** Names the first odd blank or invisible character of a text; undefined: there is none. */
+/** Names the first Unicode space or invisible character in a text; undefined if there is none. */
 export function strayIn(text: string): string | undefined {
   const character = stray.exec(text)?.[0]
   if (character === undefined) return undefined
   const code = `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`
   return /\s/.test(character) && character !== '\uFEFF'
-    ? `a special blank (${code})`
+    ? `a non-standard space (${code})`
     : `an invisible character (${code})`
 }
 
 export const retypeStray =
-  'It came along when the text was copied: delete it, and type a plain blank where one belongs.'
+  'It probably came from copy and paste. Delete it, or replace it with a regular space.'
 
 /** What is most likely wrong near a line that the parser refuses; undefined if nothing is obvious. */
 export function likelyMistake(text: string, line: number, problem: string): Mistake | undefined {
@@ -34,7 +34,7 @@ export function likelyMistake(text: string, line: number, problem: string): Mist
   return (
     strayNear(lines, line) ??
     oddLine(lines, line) ??
-    brokenWord(lines, line) ??
+    wrappedValue(lines, line) ??
     wrongIndent(lines, line) ??
     (problem.includes('closing') ? openQuote(lines, line) : undefined)
   )
@@ -57,31 +57,31 @@ function oddLine(lines: readonly string[], line: number): Mistake | undefined {
   const text = lines[line - 1] ?? ''
   const column = text.search(/\S/) + 1
   if (/^\s*```/.test(text)) {
-    const message = 'this line belongs to the page that the text was copied from'
+    const message = 'this Markdown code fence was copied along with the configuration'
     return { line, column, message, suggestion: 'Remove the lines with ```.' }
   }
   if (/^ *\t/.test(text)) {
-    const suggestion = 'Replace the tab by blanks.'
+    const suggestion = 'Replace the tab with spaces.'
     return {
       line,
       column: text.indexOf('\t') + 1,
-      message: 'YAML does not allow a tab before a key',
+      message: 'YAML does not allow tabs for indentation',
       suggestion,
     }
   }
   const blank = blankAfterColon(text)
   if (blank !== undefined)
-    return { line, column, message: 'the space after the colon is missing', suggestion: blank }
+    return { line, column, message: 'missing space after the colon', suggestion: blank }
   const [, key, value] = /^\s*([\w-]+)\s*=\s*(\S+)/.exec(text) ?? []
   if (key !== undefined && value !== undefined) {
-    const suggestion = `Write \`${key}: …\`.`
-    return { line, column, message: 'a key is followed by a colon, not by `=`', suggestion }
+    const suggestion = `Use \`${key}: …\`.`
+    return { line, column, message: 'a key must be followed by a colon, not `=`', suggestion }
   }
   const start = /^\s*(?:- )?[\w-]+: +([@%`“”„‘’‚«»])/.exec(text)?.[1]
   if (start === undefined) return undefined
   if (!'@%`'.includes(start)) {
-    const message = `\`${start}\` is no quote for YAML`
-    return { line, column: text.indexOf(start) + 1, message, suggestion: 'Type plain quotes: `"` or `\'`.' }
+    const message = `\`${start}\` is not a YAML quote character`
+    return { line, column: text.indexOf(start) + 1, message, suggestion: 'Use straight quotes: `"` or `\'`.' }
   }
   const suggestion = 'Put the value in quotes.'
   return {
@@ -92,27 +92,27 @@ function oddLine(lines: readonly string[], line: number): Mistake | undefined {
   }
 }
 
-/** A line that has neither a key nor an item: the rest of a value that a mail or a terminal has wrapped. */
-function isRest(text: string | undefined): boolean {
+/** A line with neither a key nor an item: the continuation of a value that an email or a terminal has wrapped. */
+function isContinuation(text: string | undefined): boolean {
   return text !== undefined && /^[^\s#&*!|>%@`{}[\]-][^:#]*$/.test(text)
 }
 
-/** A token or a key that goes on at the beginning of a line. */
-function brokenWord(lines: readonly string[], line: number): Mistake | undefined {
-  const rest = [line, line + 1].find((number) => number > 1 && isRest(lines[number - 1]))
-  if (rest === undefined) return undefined
-  let start = rest - 1
-  while (start > 1 && isRest(lines[start - 1])) start--
+/** A token or key that was wrapped onto the next line. */
+function wrappedValue(lines: readonly string[], line: number): Mistake | undefined {
+  const wrapped = [line, line + 1].find((number) => number > 1 && isContinuation(lines[number - 1]))
+  if (wrapped === undefined) return undefined
+  let start = wrapped - 1
+  while (start > 1 && isContinuation(lines[start - 1])) start--
   const [, key, value = ''] = /^\s*(?:- +)*(?:([\w-]+): +)?(\S.*)$/.exec(lines[start - 1] ?? '') ?? []
   if (value === '') return undefined
-  let end = rest
-  while (isRest(lines[end])) end++
+  let end = wrapped
+  while (isContinuation(lines[end])) end++
   const what = key === undefined ? 'the value' : `\`${key}\``
   return {
-    line: rest,
+    line: wrapped,
     column: 1,
-    message: `${what} of line ${start} is broken: it goes on at the beginning of this line`,
-    suggestion: 'Write it in one line.',
+    message: `${what} on line ${start} was wrapped and continues on this line`,
+    suggestion: 'Put it on a single line.',
     secret: lines
       .slice(start - 1, end)
       .join(' ')
@@ -120,7 +120,7 @@ function brokenWord(lines: readonly string[], line: number): Mistake | undefined
   }
 }
 
-/** A key or an item that began. */
+/** An enclosing key or list item. */
 interface Level {
   readonly indent: number
   readonly name: string
@@ -128,7 +128,7 @@ interface Level {
   readonly isOpen: boolean
 }
 
-/** A key that begins in no column of the keys around it, near this line. */
+/** Finds a key near this line whose indentation matches none of the keys around it. */
 function wrongIndent(lines: readonly string[], near: number): Mistake | undefined {
   let levels: Level[] = []
   let textBelow: number | undefined
@@ -148,8 +148,9 @@ function wrongIndent(lines: readonly string[], near: number): Mistake | undefine
     if (above !== undefined && above.indent !== indent && !isChild)
       return index + 1 < near - 1
         ? undefined
-        : misfit(index + 1, indent, name, above, isItem && above.name === '-' ? undefined : inner[0])
-    if (above === undefined && inner.length > 0) return misfit(index + 1, indent, name, undefined, inner[0])
+        : indentMistake(index + 1, indent, name, above, isItem && above.name === '-' ? undefined : inner[0])
+    if (above === undefined && inner.length > 0)
+      return indentMistake(index + 1, indent, name, undefined, inner[0])
     levels = levels.filter((level) => level.indent < indent)
     if (isItem) levels.push({ indent, name: '-', isOpen: name === '' && value === '' })
     if (name !== '')
@@ -159,7 +160,7 @@ function wrongIndent(lines: readonly string[], near: number): Mistake | undefine
   return undefined
 }
 
-function misfit(
+function indentMistake(
   line: number,
   indent: number,
   name: string,
@@ -169,15 +170,15 @@ function misfit(
   const [outerBy, innerBy] = [indent - (outer?.indent ?? -Infinity), (inner?.indent ?? Infinity) - indent]
   const what = name === '' ? 'this item' : `\`${name}\``
   const nameOf = (level: Level): string => (level.name === '-' ? 'the item' : `\`${level.name}\``)
-  const columnOf = (level: Level): string => `${nameOf(level)} above it begins in column ${level.indent + 1}`
-  const blanks = (count: number): string => (count === 1 ? 'one blank' : `${count} blanks`)
+  const columnOf = (level: Level): string => `${nameOf(level)} above it starts in column ${level.indent + 1}`
+  const spaces = (count: number): string => (count === 1 ? 'one space' : `${count} spaces`)
   const message =
     inner === undefined
-      ? `${blanks(outerBy)} too many before ${what}: ${columnOf(outer!)}`
+      ? `${what} is indented ${spaces(outerBy)} too far: ${columnOf(outer!)}`
       : outer === undefined || innerBy < outerBy
-        ? `${blanks(innerBy)} too few before ${what}: ${columnOf(inner)}`
-        : `${what} begins in column ${indent + 1}, but ${nameOf(outer)} above it in column ${outer.indent + 1}, and ${nameOf(inner)} in column ${inner.indent + 1}`
-  const suggestion = 'Keys and items that belong together begin in the same column.'
+        ? `${what} is indented ${spaces(innerBy)} too little: ${columnOf(inner)}`
+        : `${what} starts in column ${indent + 1}, but ${nameOf(outer)} above it starts in column ${outer.indent + 1} and ${nameOf(inner)} in column ${inner.indent + 1}`
+  const suggestion = 'Keys and items at the same level must start in the same column.'
   return { line, column: indent + 1, message, suggestion }
 }
 
@@ -186,33 +187,33 @@ function openQuote(lines: readonly string[], before: number): Mistake | undefine
   const index = lines.slice(0, before).findLastIndex((text) => /[:-] +(["'])(?:(?!\1).)*$/.test(text))
   if (index === -1) return undefined
   const column = lines[index]!.search(/(["'])(?:(?!\1).)*$/) + 1
-  const suggestion = 'Put the same quote at the end of the text.'
-  return { line: index + 1, column, message: 'the quote that begins here is not closed', suggestion }
+  const suggestion = 'Add the matching quote at the end of the string.'
+  return { line: index + 1, column, message: 'this quote is never closed', suggestion }
 }
 
-/** Files that cloud-init takes as well, which are no configuration. */
+/** Other kinds of user-data that cloud-init accepts and muster does not. */
 const otherUserData: readonly (readonly [RegExp, string, string])[] = [
-  [/^#!/, 'a script', 'Write its commands under `runcmd:`.'],
+  [/^#!/, 'a script', 'Put its commands under `runcmd:`.'],
   [
     /^(Content-Type|MIME-Version):/i,
-    'in several parts (MIME)',
-    'Use the part that begins with `#cloud-config` alone.',
+    'a MIME multipart archive',
+    'Use only the part that starts with `#cloud-config`.',
   ],
   [
     /^#(include|cloud-boothook|part-handler|cloud-config-archive)/,
-    'of another kind of cloud-init',
-    'Write a `#cloud-config`.',
+    'another kind of cloud-init user-data',
+    'Use a `#cloud-config` file.',
   ],
 ]
 
-/** What a text is that cannot be read as a map of keys, and what to do. Undefined: nothing known. */
+/** Recognises user-data that is not a cloud-config, and suggests what to do. Undefined: no known kind. */
 export function otherKind(
   text: string,
 ): { readonly message: string; readonly suggestion: string } | undefined {
   const found = otherUserData.find(([pattern]) => pattern.test(text))
   return (
     found && {
-      message: `a configuration is a map of keys to values, and this file is ${found[1]}`,
+      message: `the configuration must be a YAML map, but this file is ${found[1]}`,
       suggestion: found[2],
     }
   )

@@ -4,11 +4,12 @@ import { growPartSchema, runCommandsSchema } from './system.ts'
 
 // Keys of cloud-init, so that a file that was written for it can be used as it is.
 
-const files = 'Write the file by `write_files`.'
-const certificates = 'Write each certificate to `/usr/local/share/ca-certificates/NAME.crt` by `write_files`.'
-const image = 'Put them into the image: `npm run image -- --packages NAME`.'
+const files = 'Create the file with `write_files`.'
+const certificates =
+  'Use `write_files` to put each certificate in `/usr/local/share/ca-certificates/NAME.crt`.'
+const image = 'Build them into the image: `npm run image -- --packages NAME`.'
 
-/** Keys that a machine of muster has no use for, and what to use instead; empty: nothing is missing. */
+/** Keys that muster ignores, and what to use instead; empty: no replacement is needed. */
 export const idleKeys: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     `allow_public_ssh_keys ansible apk_repos apt apt_pipelining authkey_hash autoinstall byobu_by_default chef
@@ -27,25 +28,25 @@ export const idleKeys: Readonly<Record<string, string>> = {
   'ca-certs': certificates,
   disk_setup: 'Use `install.extra-partitions`.',
   fs_setup: 'Use `install.extra-partitions`.',
-  mounts: 'Add the line to `/etc/fstab` by `write_files`, with `append: true`.',
-  network: 'Write a file for networkd, below `/etc/systemd/network`, by `write_files`.',
+  mounts: 'Add the line to `/etc/fstab` with `write_files` and `append: true`.',
+  network: 'Use `write_files` to put a systemd-networkd file in `/etc/systemd/network`.',
   ntp: 'Use `timesyncd` in a step of `stages.boot`.',
   packages: image,
   resolv_conf: 'Use `dns` in a step of `stages.boot`.',
   wireguard: files,
 }
 
-const idleSchema = anything('A key of cloud-init. It has no effect.')
+const idleSchema = anything('A cloud-init key that muster accepts but ignores.')
 
-/** Schemas of the keys of cloud-init that are none of muster's own. */
+/** Schemas of the cloud-init keys that muster does not define itself. */
 export const cloudInitKeys: Readonly<Record<string, z.ZodType>> = {
   ...Object.fromEntries(Object.keys(idleKeys).map((key) => [key, idleSchema])),
   growpart: growPartSchema,
   // These become other keys before the schema is applied (cloud-init.ts).
-  bootcmd: runCommandsSchema.describe('Commands that run at boot before everything else.'),
-  chpasswd: anything('Passwords of users.'),
-  fqdn: text('Host name with its domain. Only the name counts, and `hostname` comes first.'),
-  password: text('Password of `user`, or of root.'),
-  ssh_import_id: anything('Names at GitHub (`gh:NAME`), for `ssh_authorized_keys`.'),
-  user: anything('A user who may do everything with sudo.'),
+  bootcmd: runCommandsSchema.describe('Commands that run at boot, before everything else.'),
+  chpasswd: anything('User passwords.'),
+  fqdn: text('Fully qualified host name. Only the first label is used, and `hostname` takes precedence.'),
+  password: text('Password for `user`, or for root.'),
+  ssh_import_id: anything('GitHub accounts (`gh:NAME`) whose keys are added to `ssh_authorized_keys`.'),
+  user: anything('A user with full sudo rights.'),
 }

@@ -58,13 +58,13 @@ export function texts(description: string, example?: readonly string[]): z.ZodTy
 }
 
 /** One of a fixed set of words. */
-export function oneOf<const Word extends string>(
-  words: readonly Word[],
+export function oneOf<const Value extends string>(
+  values: readonly Value[],
   description: string,
-  defaultValue?: Word,
-): z.ZodType<Word | undefined> {
+  defaultValue?: Value,
+): z.ZodType<Value | undefined> {
   return z
-    .enum(words)
+    .enum(values)
     .optional()
     .meta(describe(description, { default: defaultValue }))
 }
@@ -74,7 +74,7 @@ export function variables(description: string): z.ZodType<Variables | undefined>
   return z
     .record(
       z.string(),
-      z.union([z.string(), z.number(), z.boolean()], { error: 'expected text or a number' }),
+      z.union([z.string(), z.number(), z.boolean()], { error: 'expected a string or a number' }),
     )
     .optional()
     .meta(describe(description, {}))
@@ -93,22 +93,22 @@ export function path(description: string, defaultValue?: string): z.ZodType<stri
   return pattern(/^\/./, 'an absolute path', description, defaultValue)
 }
 
-/** A span of time: a whole number and its unit, for example `500ms`, `3s`, `5m` or `1h`. */
+/** A duration: an integer and a unit, for example `500ms`, `3s`, `5m` or `1h`. */
 export function duration(description: string, defaultMs: number): z.ZodType<string | undefined> {
   // Zero is allowed only if it is the default.
   const shape = defaultMs === 0 ? /^\d{1,9}(ms|s|m|h)$/ : /^[1-9]\d{0,8}(ms|s|m|h)$/
-  return pattern(shape, 'a span of time such as 500ms, 3s or 5m', description, formatDuration(defaultMs))
+  return pattern(shape, 'a duration such as 500ms, 3s or 5m', description, formatDuration(defaultMs))
 }
 
 const unitsMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 }
 
-/** Milliseconds of a span of time that its schema accepted. */
+/** Converts a duration that passed its schema to milliseconds. */
 export function durationMs(span: string): number {
   const [, digits, unit] = /^(\d+)(\w+)$/.exec(span) ?? []
   return Number(digits) * (unitsMs[unit ?? ''] ?? Number.NaN)
 }
 
-/** The shortest text of a number of milliseconds. */
+/** Formats milliseconds as the shortest duration string. */
 export function formatDuration(milliseconds: number): string {
   if (milliseconds === 0) return '0s'
   const [unit, size] = Object.entries(unitsMs).find(([, each]) => milliseconds % each === 0) ?? ['ms', 1]

@@ -20,8 +20,8 @@ const partition = z
 const image = z
   .strictObject({
     size: size('Size in MiB.'),
-    source: text('Where it comes from, `dir:…` or `file:…`.'),
-    uri: text('The same as `source`.'),
+    source: text('Image source: `dir:…` or `file:…`.'),
+    uri: text('Alias of `source`.'),
     fs: text('File system.'),
     label: text('Label.'),
     'grub-entry-name': text('Name in the boot menu.'),
@@ -32,14 +32,14 @@ const bundles = z
   .array(
     z.strictObject({
       targets: texts('What to install.'),
-      repository: text('Where from.'),
-      rootfs_path: text('Where to.'),
-      db_path: text('Where the list is kept.'),
-      local_file: flag('A file on this machine.'),
+      repository: text('Repository to install from.'),
+      rootfs_path: text('Where to install it.'),
+      db_path: text('Path of the package database.'),
+      local_file: flag('Whether the target is a local file.'),
     }),
   )
   .optional()
-  .describe('Bundles of programs.')
+  .describe('Kairos bundles.')
 
 /** Schema of Kairos' `bundles:`. */
 export const bundlesSchema: z.ZodType = bundles
@@ -47,17 +47,17 @@ export const bundlesSchema: z.ZodType = bundles
 /** Schema of Kairos' `install:`. */
 export const installSchema: z.ZodType<InstallBlock | undefined> = z
   .strictObject({
-    auto: flag('Install at boot, without a command.'),
+    auto: flag('Install automatically at boot.'),
     device: pattern(
       /^(auto|\/.+)$/,
       '`auto` or a path such as `/dev/disk/by-id/…`',
-      '`auto`, which is the default, a device, or a path of /dev/disk/by-*.',
+      'Disk to install to: `auto` (the default), a device, or a path under /dev/disk/by-*.',
     ),
-    reboot: flag('Restart afterwards.', true),
-    poweroff: flag('Switch off afterwards.'),
-    source: text('Image to install, `dir:…` or `file:…`. Default: the one on the medium.'),
-    firmware: text('`efi`: no other is supported.'),
-    'part-table': text('`gpt`: no other is supported.'),
+    reboot: flag('Reboot after installing.', true),
+    poweroff: flag('Power off after installing.'),
+    source: text('Image to install: `dir:…` or `file:…`. Default: the image on the install media.'),
+    firmware: text('Only `efi` is supported.'),
+    'part-table': text('Only `gpt` is supported.'),
     partitions: z
       .strictObject({
         oem: partition,
@@ -69,47 +69,47 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
       })
       .optional()
       .describe(
-        'Sizes, with the names that Kairos uses: `state` is each of the two slots, `oem` is `muster-config`. Default: what suits the disk.',
+        'Partition sizes, under their Kairos names: `state` is each of the two image slots, and `oem` is `muster-config`. Default: chosen to fit the disk.',
       ),
     'extra-partitions': anything(
-      'More partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext2`, `vfat` or `none`) and `label`. Without `fs`, one with a label gets ext2, as on Kairos, and another one no file system.',
+      'Additional partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext2`, `vfat` or `none`) and `label`. If `fs` is omitted, a partition with a label gets ext2, as on Kairos, and one without is left unformatted.',
     ),
-    'no-format': flag('Keep the partitions.'),
-    force: flag('Replace an existing installation: the same as `reinstall: wipe`.'),
-    encrypted_partitions: texts('Labels of partitions that are encrypted.'),
-    skip_copy_kcrypt_plugin: flag('Leave out the encryption plug-in.'),
-    grub_options: variables('Variables of the boot loader.'),
+    'no-format': flag('Keep the existing partitions.'),
+    force: flag('Replace an existing installation. Same as `reinstall: wipe`.'),
+    encrypted_partitions: texts('Labels of the partitions to encrypt.'),
+    skip_copy_kcrypt_plugin: flag('Skip the encryption plugin.'),
+    grub_options: variables('Boot loader variables.'),
     'grub-entry-name': text('Name in the boot menu.'),
     bundles,
-    env: texts('Lines of /etc/environment.'),
-    bind_mounts: texts('Paths that persist.'),
-    ephemeral_mounts: texts('Paths that do not persist.'),
+    env: texts('Lines for /etc/environment.'),
+    bind_mounts: texts('Paths that persist across reboots.'),
+    ephemeral_mounts: texts('Paths that are reset at every boot.'),
     system: image,
     passive: image,
     'recovery-system': image,
     'extra-dirs-rootfs': texts('Directories to create.'),
     wipe: oneOf(
       ['none', 'foreign'],
-      'What may be overwritten: `foreign` means data of other systems.',
+      'Which disks may be overwritten. `foreign` allows disks that hold data of another system.',
       'none',
     ),
     reinstall: oneOf(
       ['never', 'wipe'],
-      'What to do with an existing installation of muster: start it, or replace it, once for each image and configuration of a medium.',
+      'What to do if muster is already installed: `never` boots the existing installation; `wipe` replaces it, once per combination of image and configuration on the install media.',
       'never',
     ),
     nousers: flag('Install even if no user is defined.'),
-    ssh_hardening: flag('A stricter SSH server.'),
-    image: text('Image to install; an older spelling of `source`.'),
+    ssh_hardening: flag('Use stricter SSH server settings.'),
+    image: text('Older name of `source`.'),
   })
   .optional()
-  .describe('How the system is installed.')
+  .describe('Install settings.')
 
 /** Schema of Kairos' `upgrade:`. */
 export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
   .strictObject({
-    reboot: flag('Restart afterwards.'),
-    poweroff: flag('Switch off afterwards.'),
+    reboot: flag('Reboot after upgrading.'),
+    poweroff: flag('Power off after upgrading.'),
     recovery: flag('Upgrade the recovery system.'),
     system: image,
     'recovery-system': image,
@@ -117,13 +117,13 @@ export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
     'extra-dirs-rootfs': texts('Directories to create.'),
   })
   .optional()
-  .describe('How the system is upgraded.')
+  .describe('Kairos upgrade settings. Ignored: use `muster upgrade`.')
 
 /** Schema of Kairos' `reset:`. */
 export const resetSchema: z.ZodType<InstallBlock | undefined> = z
   .strictObject({
-    reboot: flag('Restart afterwards.'),
-    poweroff: flag('Switch off afterwards.'),
+    reboot: flag('Reboot after the reset.'),
+    poweroff: flag('Power off after the reset.'),
     system: image,
     'reset-persistent': flag('Wipe the persistent partition.'),
     'reset-oem': flag('Wipe the OEM partition.'),
@@ -131,4 +131,4 @@ export const resetSchema: z.ZodType<InstallBlock | undefined> = z
     'extra-dirs-rootfs': texts('Directories to create.'),
   })
   .optional()
-  .describe('How the system is reset.')
+  .describe('Kairos reset settings. Ignored: use `muster reset`.')

@@ -6,7 +6,7 @@ import type { SpecTimers } from '../../core/model/spec.ts'
 import { defaults } from '../defaults.ts'
 import { duration, flag, oneOf, path, text, texts, whole } from './fields.ts'
 
-/** How the cluster is founded: one of `expect`, `voters`, `single`, `auto`. */
+/** How the cluster is bootstrapped: one of `expect`, `voters`, `single`, `auto`. */
 export interface BootstrapBlock {
   expect?: number | undefined
   tolerate?: number | undefined
@@ -100,43 +100,43 @@ const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
     expect: whole(
       1,
       limits.membersMax,
-      'The number of machines that found the cluster; fewer wait. If there are twice as many, they refuse, because each half could found a cluster.',
+      'Number of nodes to wait for before bootstrapping the cluster. If twice as many appear, bootstrap is refused, because each half could form its own cluster.',
     ),
     tolerate: whole(
       0,
       limits.membersMax,
-      'With `expect`: how many of these machines may be missing at the founding.',
+      'With `expect`: how many of those nodes may be missing at bootstrap.',
     ),
     slack: whole(
       0,
       limits.membersMax,
-      'With `tolerate`: how many more machines than `expect` may exist (wiped, cloned or added before the founding).',
+      'With `tolerate`: how many nodes beyond `expect` may exist before bootstrap (wiped, cloned or added machines).',
       0,
     ),
     voters: z
       .array(
         z.string().regex(/^[1-9A-HJ-NP-Za-km-z]{32,64}$/, {
-          error: 'expected a node id (`muster status` prints it)',
+          error: 'expected a node id, as shown by `muster status`',
         }),
       )
       .min(1)
       .max(limits.charterListMax)
       .optional()
-      .describe('Node ids of machines; a majority of them founds the cluster.'),
+      .describe('Ids of the nodes that bootstrap the cluster. A majority of them must be online.'),
     single: flag(
-      'This machine founds a cluster by itself, and others join it afterwards; the same as `expect: 1`. If several machines are switched on together, none does: use `expect` with their number.',
+      'Bootstrap a one-node cluster that other nodes join later. Same as `expect: 1`. If several nodes are powered on together, none of them bootstraps; use `expect` instead.',
     ),
     delay: duration(
-      'How long after its start the agent begins to vote, so that it sees surplus machines first.',
+      'How long the agent waits after starting before it votes on bootstrap, so that it can discover any extra nodes first.',
       0,
     ),
     auto: flag(
-      'Found the cluster with all machines that appear, at least three, once there was no new one for `timers.settle`.',
+      'Bootstrap with every node that is discovered (at least three), once no new node has appeared for `timers.settle`.',
     ),
   })
   .optional()
   .describe(
-    'How the cluster is founded: one of `expect`, `voters`, `single`, `auto`. The token takes precedence (`muster token new --expect`). If neither says anything: `auto`.',
+    'How the cluster is bootstrapped: one of `expect`, `voters`, `single` or `auto`. A setting in the token (`muster token new --expect`) takes precedence. Default: `auto`.',
   )
 
 /** Flannel backends that work over the overlay. */
@@ -144,76 +144,83 @@ export const flannelBackends = ['vxlan', 'wireguard-native', 'none'] as const
 
 /** Why flannel's backend `host-gw` is refused. */
 export const hostGatewayRefusal: string =
-  '`host-gw` cannot be chosen: muster uses it by itself where every machine that founds the cluster knows it'
+  '`host-gw` cannot be set explicitly: muster uses it automatically if every node supports it at bootstrap'
 
 const k3s: z.ZodType<OwnK3sBlock | undefined> = z
   .strictObject({
-    enabled: flag('Whether this machine runs k3s. With `false`, it only has the overlay and the plan.', true),
-    path: path('The k3s binary.', defaults.k3sPath),
+    enabled: flag(
+      'Whether this node runs k3s. With `false`, it only joins the overlay network and follows the plan.',
+      true,
+    ),
+    path: path('Path of the k3s binary.', defaults.k3sPath),
     external_ip: text(
-      'The address at which others reach this machine, if it is not its own (or IPv4 and IPv6, with a comma). Services of type LoadBalancer show it. Only for this machine; k3s reads it at its next start.',
+      'External IP of this node, if it differs from its own address. For dual-stack, give IPv4 and IPv6 separated by a comma. LoadBalancer Services advertise it. Per-node; takes effect when k3s next starts.',
       '203.0.113.7',
     ),
     api_address: text(
-      "A free address of the machines' network for the API, IPv4 or IPv6. One server holds it, and another one takes it over within seconds. It needs `keepalived`. If it is not in a network of the machines' own addresses, add a prefix length, and `api_interface`.",
+      "Virtual IP for the Kubernetes API: a free IPv4 or IPv6 address in the nodes' subnet. One server holds it, and it fails over to another within seconds. Requires `keepalived`. For an address outside the nodes' subnets, add a prefix length and set `api_interface`.",
       '192.0.2.10',
     ),
     api_interface: text(
-      'The network interface for `api_address`. Default: the one whose network the address is in. Only for this machine.',
+      'Network interface for `api_address`. Default: the interface whose subnet contains the address. Per-node.',
       'eth0',
     ),
     api_vrrp_id: whole(
       1,
       255,
-      'The VRRP id (`virtual_router_id`) for `api_address`. No other VRRP group on the network may use it. Default: derived from the address.',
+      'VRRP id (`virtual_router_id`) for `api_address`. It must be unique on the network. Default: derived from the address.',
     ),
     api_from: texts(
-      'Who may reach the Kubernetes API and the kubelet of this machine, besides the machines of the cluster (`members`) and their pods: networks or addresses. Default: everybody. Only for this machine.',
+      "Networks or addresses allowed to reach this node's Kubernetes API and kubelet. The cluster's own nodes (`members`) and pods are always allowed. Default: unrestricted. Per-node.",
       ['members', '192.0.2.0/24'],
     ),
     routed_from: texts(
-      'Networks or addresses that may reach pods, services and overlay addresses by a route through this node. Default: none. NodePorts, hostPorts and load balancers do not need it. Only for this node.',
+      'Networks or addresses allowed to route through this node to pods, services and overlay addresses. Not needed for NodePorts, hostPorts or load balancers. Default: none. Per-node.',
       ['192.0.2.0/24'],
     ),
     version: text(
-      'Machines with this version of k3s are preferred as servers; muster installs none.',
+      'Nodes that run this k3s version are preferred as servers. muster does not install it.',
       'v1.36.3+k3s1',
     ),
-    cluster_cidr: text(`Network of the pods. Default: \`${defaultSpec.k3s.clusterCidr}\`.`),
-    service_cidr: text(`Network of the services. Default: \`${defaultSpec.k3s.serviceCidr}\`.`),
-    cluster_dns: text('Address of the cluster DNS. Default: the tenth address of the services.'),
-    cluster_domain: text(`Domain of the cluster. Default: \`${defaultSpec.k3s.clusterDomain}\`.`),
+    cluster_cidr: text(`Pod network. Default: \`${defaultSpec.k3s.clusterCidr}\`.`),
+    service_cidr: text(`Service network. Default: \`${defaultSpec.k3s.serviceCidr}\`.`),
+    cluster_dns: text('Cluster DNS address. Default: the tenth address of the service network.'),
+    cluster_domain: text(`Cluster domain. Default: \`${defaultSpec.k3s.clusterDomain}\`.`),
     flannel_backend: z
       .string()
       .refine((backend) => backend !== 'host-gw', { error: hostGatewayRefusal })
       .pipe(z.enum(flannelBackends))
       .optional()
       .meta({
-        description: `How pods talk between nodes. Default: \`${defaultSpec.k3s.flannelBackend}\`, and in clusters that 0.2.0 or later has founded the overlay alone.`,
+        description: `Flannel backend for pod traffic between nodes. Default: \`${defaultSpec.k3s.flannelBackend}\`; clusters bootstrapped by 0.2.0 or later route pod traffic directly over the overlay instead.`,
         enum: flannelBackends,
       }),
-    disable: texts('Packaged components that are left out.', ['traefik', 'servicelb']),
-    tls_san: texts("More names for the API's certificate.", ['k8s.example.org']),
-    server_args: texts('More flags for servers, each beginning with `--`.', ['--kube-apiserver-arg=v=2']),
-    agent_args: texts('More flags for workers, each beginning with `--`.', ['--node-label=tier=edge']),
+    disable: texts('Packaged k3s components to disable.', ['traefik', 'servicelb']),
+    tls_san: texts('Additional names for the API certificate.', ['k8s.example.org']),
+    server_args: texts('Additional k3s flags for servers, each starting with `--`.', [
+      '--kube-apiserver-arg=v=2',
+    ]),
+    agent_args: texts('Additional k3s flags for workers, each starting with `--`.', [
+      '--node-label=tier=edge',
+    ]),
   })
   .optional()
   .describe(
-    'Settings of k3s, the same on every machine except `enabled`, `path`, `external_ip`, `api_interface`, `api_from` and `routed_from`.',
+    'k3s settings. They must be identical on every node, except `enabled`, `path`, `external_ip`, `api_interface`, `api_from` and `routed_from`.',
   )
 
 const timerDescriptions: Readonly<Record<TimerKey, string>> = {
-  probe_interval: 'One peer is probed in each interval.',
-  probe_timeout: 'After this time without an answer, a probe is tried through other machines.',
-  gossip_interval: 'News is sent in batches, one in each interval.',
-  anti_entropy_interval: 'Full comparison with one random peer.',
-  leader_timeout: 'A leader that is silent for this long is replaced.',
-  accept_timeout: 'A voter that waits this long for a certificate finishes the plan itself.',
-  init_timeout: 'The time that the first server has to show progress, and a new one to join etcd.',
-  dead_after: 'Silence after which a majority may declare a node dead.',
-  promote_after: 'How long a node must be healthy before it becomes a server.',
-  settle: 'With `auto`: time without a new machine before the founding.',
-  boot_grace: 'For this long after a start, no node is declared dead.',
+  probe_interval: 'Interval between liveness probes. Each probe goes to one peer.',
+  probe_timeout: "How long to wait for a probe's reply before retrying through other nodes.",
+  gossip_interval: 'Interval between batches of gossip.',
+  anti_entropy_interval: 'Interval between full membership syncs with a random peer.',
+  leader_timeout: 'How long a leader may be unresponsive before it is replaced.',
+  accept_timeout: "How long a voter waits for a plan's certificate before it completes the round itself.",
+  init_timeout: 'Time allowed for the first server to show progress, and for a new server to join etcd.',
+  dead_after: 'How long a node must be unreachable before a majority may declare it dead.',
+  promote_after: 'How long a node must be healthy before it can be promoted to server.',
+  settle: 'With `auto`: how long to wait for more nodes before bootstrapping.',
+  boot_grace: 'Grace period after startup during which no node is declared dead.',
 }
 
 const timers: z.ZodType<MusterBlock['timers']> = z
@@ -226,92 +233,98 @@ const timers: z.ZodType<MusterBlock['timers']> = z
     ),
   )
   .optional()
-  .describe('Timers of the protocol, for slow or very fast networks. They are agreed at the founding.')
+  .describe('Protocol timers, for slow or very fast networks. The nodes agree on them at bootstrap.')
 
 /** Schema of the block `muster:`. */
 export const musterSchema: z.ZodType<MusterBlock | undefined> = z
   .strictObject({
     token: text(
-      'The network token: machines that share it are one network. `muster token new` creates it; a token of Kairos works too.',
+      'The network token. Nodes with the same token find each other and form one cluster. Create one with `muster token new`; a Kairos token works too.',
     ),
-    token_file: path('A file that holds the token, instead of `token`.'),
+    token_file: path('Path of a file that contains the token, as an alternative to `token`.'),
     admission: oneOf(
       ['open', 'approve', 'voucher'],
-      'Who may join the cluster: `open`: everybody with the token; `approve`: whom the operator lets in (`muster admit`); `voucher`: also machines with a `voucher`. The same on all machines that found the cluster; afterwards `muster admission` changes it. Default: `voucher` if there is one, otherwise `open`.',
+      'Who may join the cluster. `open`: any node with the token. `approve`: only nodes that the operator admits with `muster admit`. `voucher`: also nodes with a valid `voucher`. Must be identical on all nodes at bootstrap; change it later with `muster admission`. Default: `voucher` if a voucher is set, otherwise `open`.',
     ),
     voucher: text(
-      "The operator's leave for a number of machines to join until a date (`muster voucher new`), the same on all of them.",
+      'A signed permission for up to N machines to join until it expires (`muster voucher new`). Use the same voucher on all of them.',
     ),
     bootstrap,
     control_plane: whole(
       1,
       7,
-      'How many machines are servers of the cluster; the others are workers. An even number is rounded down: 4 gives 3 servers, 2 gives 1.',
+      'Number of servers; all other nodes are workers. An even number is rounded down: 4 gives 3 servers, 2 gives 1.',
       defaultSpec.controlPlane,
     ),
     addresses: z
       .strictObject({
         ipv4: text(
-          `The overlay's IPv4 network, /8 to /28. It must overlap neither the LAN nor the networks of pods and services. Default: \`${defaultSpec.addresses.ipv4}\`.`,
+          `IPv4 network of the overlay, /8 to /28. It must not overlap the LAN, the pod network or the service network. Default: \`${defaultSpec.addresses.ipv4}\`.`,
         ),
       })
       .optional()
-      .describe('Addresses of the overlay. IPv6 addresses follow from the token.'),
+      .describe('Overlay addresses. IPv6 addresses are derived from the token.'),
     discovery: z
       .strictObject({
         mdns: flag(
-          'Find machines on the same link by multicast DNS, which names private addresses only.',
+          'Discover nodes on the local network with multicast DNS. Only private addresses are announced.',
           true,
         ),
-        beacon: flag('A small link-local beacon for links where multicast DNS cannot work.', true),
+        beacon: flag(
+          'Discover nodes with a link-local beacon, which works where multicast DNS does not.',
+          true,
+        ),
         dht: flag(
-          'A private rendezvous over machines whose address is known (`peers`, or remembered ones).',
+          'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs).',
           true,
         ),
       })
       .optional()
-      .describe('How other machines are found.'),
-    peers: texts('Addresses of machines to ask first: `host`, `host:port` or a multiaddr.', [
+      .describe('How nodes discover each other.'),
+    peers: texts('Addresses of nodes to contact first: `host`, `host:port` or a multiaddr.', [
       '192.0.2.10',
       '/dns4/a.example.org/tcp/4710',
     ]),
-    zone: text('Failure domain of this machine (rack, room); servers are spread over zones.', 'rack-1'),
+    zone: text(
+      'Failure domain of this node, such as a rack or room. Servers are spread across zones.',
+      'rack-1',
+    ),
     roles: z
       .array(z.enum(['control-plane', 'worker', 'master']))
       .min(1)
       .max(2)
       .optional()
-      .meta({ description: 'What this machine may become.', default: ['control-plane', 'worker'] }),
+      .meta({ description: 'Roles that this node may be assigned.', default: ['control-plane', 'worker'] }),
     listen: z
       .strictObject({
-        port: whole(0, 65_535, 'TCP port for other machines; 0: any free one.', defaults.port),
+        port: whole(0, 65_535, 'TCP port for peer connections. 0 picks a free port.', defaults.port),
         overlay_port: whole(
           0,
           65_535,
-          "UDP port of the overlay's packets; 0: any free one.",
+          'UDP port for overlay traffic. 0 picks a free port.',
           defaults.overlayPort,
         ),
       })
       .optional()
-      .describe('Ports.'),
+      .describe('Ports that the agent listens on.'),
     overlay: z
       .strictObject({
         mtu: whole(
           1_280,
           9_000,
-          'Largest packet in the overlay. Default: what the links to other machines allow. Never less than 1280, the minimum of IPv6.',
+          'MTU of the overlay, at least 1280 (the IPv6 minimum). Default: derived from the links to the other nodes.',
         ),
       })
       .optional()
-      .describe('The overlay device.'),
+      .describe('Settings of the overlay interface.'),
     k3s,
     timers,
-    state_directory: path('Where the machine keeps its identity and its state.', defaults.stateDirectory),
+    state_directory: path('Directory where the node stores its identity and state.', defaults.stateDirectory),
     socket: path(
-      "The agent's socket. The command line finds another one by `--socket` or `MUSTER_SOCKET`.",
+      "Path of the agent's API socket. If you change it, point the CLI to it with `--socket` or `MUSTER_SOCKET`.",
       defaults.socket,
     ),
-    log_level: oneOf(['debug', 'info', 'warn', 'error'], 'How much the agent logs.', defaults.logLevel),
+    log_level: oneOf(['debug', 'info', 'warn', 'error'], 'Log level of the agent.', defaults.logLevel),
   })
   .optional()
-  .describe("muster's own keys.")
+  .describe('muster settings.')

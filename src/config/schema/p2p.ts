@@ -28,15 +28,15 @@ export const p2pSchema: z.ZodType<P2pBlock | undefined> = z
   .strictObject({
     network_token: text('The network token, as in `muster.token`.'),
     network_id: text('Name of one of several clusters that share a token.'),
-    role: oneOf(['master', 'control-plane', 'worker'], 'The one role that this machine may have.'),
-    dns: flag('A DNS server for names of the overlay.'),
-    loglevel: oneOf(['debug', 'info', 'warn', 'warning', 'error', 'fatal', 'panic'], 'How much is logged.'),
-    minimum_nodes: whole(1, 4_096, 'Machines that must be there before roles are given.'),
-    disable_dht: flag('Find machines only on the local network.'),
-    dynamic_roles: flag('Give the roles of machines that are gone to others.'),
+    role: oneOf(['master', 'control-plane', 'worker'], 'The only role that this node may have.'),
+    dns: flag('Run a DNS server for overlay names.'),
+    loglevel: oneOf(['debug', 'info', 'warn', 'warning', 'error', 'fatal', 'panic'], 'Log level.'),
+    minimum_nodes: whole(1, 4_096, 'Number of nodes to wait for before assigning roles.'),
+    disable_dht: flag('Discover nodes only on the local network.'),
+    dynamic_roles: flag('Reassign the roles of lost nodes.'),
     vpn: z
       .strictObject({
-        create: flag('Whether the overlay network is created.'),
+        create: flag('Whether to create the overlay network.'),
         use: flag('Whether Kubernetes runs over the overlay.'),
         env: variables("Environment of edgevpn, Kairos' overlay."),
       })
@@ -44,18 +44,18 @@ export const p2pSchema: z.ZodType<P2pBlock | undefined> = z
       .describe('The overlay network.'),
     auto: z
       .strictObject({
-        enable: flag('Whether roles are given by the machines themselves.'),
+        enable: flag('Whether roles are assigned automatically.'),
         ha: z
           .strictObject({
-            enable: flag('More than one server.'),
-            master_nodes: whole(0, 6, 'Servers beside the first one.'),
-            external_db: z.string().optional().describe('A database instead of etcd.'),
+            enable: flag('Run more than one server.'),
+            master_nodes: whole(0, 6, 'Number of servers in addition to the first.'),
+            external_db: z.string().optional().describe('An external database instead of etcd.'),
           })
           .optional()
           .describe('High availability.'),
       })
       .optional()
-      .describe('Automatic roles.'),
+      .describe('Automatic role assignment.'),
   })
   .optional()
   .describe("Kairos' keys for peer-to-peer clusters.")
@@ -71,18 +71,18 @@ export interface KairosK3sBlock {
 }
 
 /** Schema of Kairos' `k3s:` (servers) and `k3s-agent:` (workers). */
-export function kairosK3sSchema(whose: string): z.ZodType<KairosK3sBlock | undefined> {
+export function kairosK3sSchema(role: string): z.ZodType<KairosK3sBlock | undefined> {
   return z
     .strictObject({
-      enabled: flag(`Whether k3s runs on ${whose}.`),
-      args: texts(`Flags for ${whose}.`),
-      env: variables(`Environment of k3s on ${whose}.`),
-      replace_args: flag('Use `args` alone, without the computed flags.'),
-      replace_env: flag('Use `env` alone, without the computed variables.'),
-      embedded_registry: flag('The registry that is built into k3s.'),
+      enabled: flag(`Whether k3s runs on ${role}.`),
+      args: texts(`k3s flags for ${role}.`),
+      env: variables(`Environment of k3s on ${role}.`),
+      replace_args: flag('Use only `args`, without the computed flags.'),
+      replace_env: flag('Use only `env`, without the computed variables.'),
+      embedded_registry: flag('Enable the embedded registry mirror of k3s.'),
     })
     .optional()
-    .describe(`Kairos' keys for k3s on ${whose}.`)
+    .describe(`Kairos' keys for k3s on ${role}.`)
 }
 
 /** Kairos' block `kubevip:`. */
@@ -100,17 +100,17 @@ export interface KubeVipBlock {
 /** Schema of Kairos' `kubevip:`. */
 export const kubeVipSchema: z.ZodType<KubeVipBlock | undefined> = z
   .strictObject({
-    enable: flag('Whether kube-vip runs; default: where `eip` is set.'),
-    eip: text('The virtual address of the API.'),
-    interface: text('Device that carries the virtual address.'),
+    enable: flag('Whether kube-vip runs. Default: true if `eip` is set.'),
+    eip: text('Virtual IP of the API.'),
+    interface: text('Network interface for the virtual IP.'),
     version: text('Version of kube-vip.'),
     image: text('Image of kube-vip.'),
-    manifest_url: text('Where the manifest comes from.'),
-    static_pod: flag('Run as a static pod instead of a daemon set.'),
-    args: texts('More flags for kube-vip.'),
+    manifest_url: text('URL of the manifest.'),
+    static_pod: flag('Run as a static pod instead of a DaemonSet.'),
+    args: texts('Additional flags for kube-vip.'),
   })
   .optional()
-  .describe("Kairos' keys for a virtual address of the API.")
+  .describe("Kairos' keys for a virtual IP of the API.")
 
 /** A block for k0s. It is read only to report that k0s is not supported. */
 export const k0sSchema: z.ZodType<{ enabled?: boolean | undefined; [key: string]: unknown } | undefined> = z

@@ -81,41 +81,41 @@ export interface StageStep {
 }
 
 const required = (description: string): z.ZodString => z.string().min(1).describe(description)
-const textOrNumber = z.union([z.string(), z.number()], { error: 'expected text or a number' }).optional()
+const textOrNumber = z.union([z.string(), z.number()], { error: 'expected a string or a number' }).optional()
 const place = {
   path: required('Path.'),
-  permissions: textOrNumber.describe('Mode, `0644`.'),
-  owner: textOrNumber.describe('User by number.'),
-  group: textOrNumber.describe('Group by number.'),
-  owner_string: text('User and group by name.'),
-  ownerstring: text('The same, as Kairos reads it.'),
+  permissions: textOrNumber.describe('File mode, such as `0644`.'),
+  owner: textOrNumber.describe("Owner's user id."),
+  group: textOrNumber.describe('Group id.'),
+  owner_string: text('Owner and group, by name.'),
+  ownerstring: text('Alias of `owner_string`, as Kairos spells it.'),
 }
 const entities = z
   .array(
     z.strictObject({
-      path: text('The file; default: the one for this kind of entity.'),
-      entity: required('YAML of one line.'),
+      path: text('File to change. Default: the standard file for this kind of entity.'),
+      entity: required('One entry, as YAML.'),
     }),
   )
   .optional()
-  .describe('Lines of passwd, group and shadow.')
+  .describe('Entries of passwd, group and shadow.')
 
 const step: z.ZodType<StageStep> = z.strictObject({
   name: text('Name of the step.'),
-  if: text('Shell condition.'),
+  if: text('Shell condition that must succeed for the step to run.'),
   only_os: text('Pattern for the operating system.'),
-  only_os_version: text('Pattern for its version.'),
+  only_os_version: text('Pattern for the operating system version.'),
   only_arch: text('Pattern for the architecture.'),
   only_service_manager: text('systemd or openrc.'),
   if_files: z
     .strictObject({
-      any: texts('One of them exists.'),
-      all: texts('All exist.'),
-      none: texts('None exists.'),
+      any: texts('At least one of these files exists.'),
+      all: texts('All of these files exist.'),
+      none: texts('None of these files exists.'),
     })
     .optional()
     .describe('Conditions on files.'),
-  node: text('Pattern for the host name, or the machine id, of the machines that run the step.'),
+  node: text('Run the step only on machines whose host name or machine id matches this pattern.'),
   after: z
     .array(z.union([z.string(), z.strictObject({ name: text('Name.') })]))
     .optional()
@@ -136,56 +136,56 @@ const step: z.ZodType<StageStep> = z.strictObject({
       z.strictObject({
         ...place,
         url: required('URL.'),
-        timeout: z.number().min(0).optional().describe('Longest wait, in seconds.'),
+        timeout: z.number().min(0).optional().describe('Timeout in seconds.'),
       }),
     )
     .optional()
-    .describe('Files to fetch.'),
+    .describe('Files to download.'),
   directories: z.array(z.strictObject(place)).optional().describe('Directories to create.'),
   users: z.record(z.string(), userWithoutName().optional()).optional().describe('Users by name.'),
   authorized_keys: z.record(z.string(), z.array(z.string())).optional().describe('Public keys by user.'),
   ensure_entities: entities,
   delete_entities: entities,
-  hostname: text('Host name, may be a template.'),
+  hostname: text('Host name; may be a template.'),
   dns: z
     .strictObject({
-      path: text('File; default /etc/resolv.conf.'),
-      nameservers: texts('Addresses.'),
-      search: texts('Domains.'),
-      options: texts('Options.'),
+      path: text('File to write. Default: /etc/resolv.conf.'),
+      nameservers: texts('Name server addresses.'),
+      search: texts('Search domains.'),
+      options: texts('Resolver options.'),
     })
     .optional()
-    .describe('Name servers.'),
+    .describe('DNS settings.'),
   sysctl: variables('Kernel parameters.'),
-  modules: texts('Kernel modules.'),
+  modules: texts('Kernel modules to load.'),
   systemctl: z
     .strictObject({
-      enable: texts('Units.'),
-      disable: texts('Units.'),
-      start: texts('Units.'),
-      mask: texts('Units.'),
+      enable: texts('Units to enable.'),
+      disable: texts('Units to disable.'),
+      start: texts('Units to start.'),
+      mask: texts('Units to mask.'),
       overrides: z
         .array(
           z.strictObject({
             service: required('Unit.'),
-            content: required('Text of the drop-in.'),
+            content: required('Content of the drop-in.'),
             name: text('Name of the drop-in.'),
           }),
         )
         .optional()
-        .describe('Drop-in files of units.'),
+        .describe('Drop-in files for units.'),
     })
     .optional()
-    .describe('Units.'),
-  environment: variables('Variables.'),
-  environment_file: text('Where the variables go.'),
-  timesyncd: variables('Settings of the clock.'),
-  systemd_firstboot: variables('Settings of the first boot.'),
+    .describe('systemd units.'),
+  environment: variables('Environment variables.'),
+  environment_file: text('File that the variables are written to.'),
+  timesyncd: variables('Settings for systemd-timesyncd.'),
+  systemd_firstboot: variables('Settings for systemd-firstboot.'),
   layout: anything('Partitions.'),
-  git: anything('A repository to fetch.'),
+  git: anything('A git repository to clone.'),
   unpack_images: anything('Container images to unpack.'),
   packages: anything('Packages.'),
-  package_pins: anything('Versions of packages.'),
+  package_pins: anything('Package versions.'),
   datasource: anything('Where user-data comes from.'),
 })
 
@@ -198,17 +198,17 @@ function userWithoutName(): z.ZodType<Omit<User, 'name'>> {
 export const stagesSchema: z.ZodType<Record<string, StageStep[] | undefined> | undefined> = z
   .record(z.string(), z.array(step).optional())
   .optional()
-  .describe('What runs in which stage of the boot.')
+  .describe('Steps to run in each boot stage.')
 
 /** Keys of a step that a machine with muster's image ignores, and why. */
 export const unsupportedStepKeys: Readonly<Record<string, string>> = {
-  layout: 'the disk is partitioned once, at the installation',
-  git: 'the image has no git; put the files into the configuration or into the image',
-  unpack_images: 'images for k3s are in the image or below /var/lib/rancher/k3s/agent/images',
-  packages: 'the image is immutable: packages are added when it is built',
-  package_pins: 'the image is immutable: packages are chosen when it is built',
-  datasource: 'the sources of the configuration are fixed (docs/image.md)',
-  systemd_firstboot: 'a machine with an image has no first boot: /etc is new at each boot',
+  layout: 'the disk is only partitioned at install time',
+  git: 'the image does not include git; put the files in the configuration or in the image',
+  unpack_images: 'put container images in the OS image or in /var/lib/rancher/k3s/agent/images',
+  packages: 'the image is immutable; add packages when you build it',
+  package_pins: 'the image is immutable; choose package versions when you build it',
+  datasource: 'the configuration sources are fixed (see docs/image.md)',
+  systemd_firstboot: 'there is no first boot, because /etc is recreated at every boot',
 }
 
 /** Names of stages; each also with `.before` and `.after`. */
@@ -235,7 +235,7 @@ export const stageNames: readonly string[] = [
   ]),
 ]
 
-/** Stages that run by themselves: those of a boot, in their order, and those of an installation. */
+/** Stages that run automatically: those of a boot, in order, and those of an install. */
 export const runStages: readonly string[] = [
   'initramfs',
   'fs',

@@ -50,31 +50,33 @@ export interface WriteFile {
   defer?: boolean | undefined
 }
 
-const textOrTexts = z.union([z.string(), z.array(z.string())], { error: 'expected text, or a list of texts' })
-const textOrNumber = z.union([z.string(), z.number()], { error: 'expected text or a number' })
+const textOrTexts = z.union([z.string(), z.array(z.string())], {
+  error: 'expected a string or a list of strings',
+})
+const textOrNumber = z.union([z.string(), z.number()], { error: 'expected a string or a number' })
 const required = (description: string): z.ZodString => z.string().min(1).describe(description)
 
 /** Fields of a user besides the name. */
 export const userFields = {
   gecos: text('Full name.'),
   homedir: text('Home directory.'),
-  groups: textOrTexts.optional().describe('Groups, as a list or with commas.'),
+  groups: textOrTexts.optional().describe('Groups, as a list or comma-separated.'),
   primary_group: text('Primary group.'),
-  lock_passwd: flag('Forbid login by password.'),
-  no_create_home: flag('Create no home directory.'),
-  no_log_init: flag('Keep no entry in the logs of logins; there is none for a new user.'),
-  no_user_group: flag('Create no group of the same name: `users` is the primary group.'),
-  passwd: text('Password, best as a hash.'),
+  lock_passwd: flag('Disable password login.'),
+  no_create_home: flag('Do not create a home directory.'),
+  no_log_init: flag('Do not add the user to the login logs. New users never have an entry there.'),
+  no_user_group: flag("Do not create a group with the user's name; `users` becomes the primary group."),
+  passwd: text('Password, preferably hashed.'),
   shell: text('Login shell.'),
-  ssh_authorized_keys: texts('Public keys; `github:NAME` and `gitlab:NAME` too.'),
+  ssh_authorized_keys: texts('SSH public keys, or `github:NAME` or `gitlab:NAME`.'),
   sudo: z
     .union([z.string(), z.array(z.string()), z.literal(false)], {
-      error: 'expected text, a list of texts, or false',
+      error: 'expected a string, a list of strings, or false',
     })
     .optional()
-    .describe('Rules for sudo; `false`: none.'),
-  system: flag('A system user.'),
-  uid: textOrNumber.optional().describe('Number of the user.'),
+    .describe('sudo rules, or `false` for none.'),
+  system: flag('Create a system user.'),
+  uid: textOrNumber.optional().describe('User id.'),
 }
 
 const user: z.ZodType<User> = z.strictObject({ name: required('Login name.'), ...userFields })
@@ -83,7 +85,7 @@ const user: z.ZodType<User> = z.strictObject({ name: required('Login name.'), ..
 export const usersSchema: z.ZodType<User[] | undefined> = z
   .array(user)
   .optional()
-  .describe('Users of the machine.')
+  .describe('User accounts to create.')
 
 /** `write_files:`. */
 export const writeFilesSchema: z.ZodType<WriteFile[] | undefined> = z
@@ -92,31 +94,31 @@ export const writeFilesSchema: z.ZodType<WriteFile[] | undefined> = z
       path: required('Path.'),
       content: z.string().optional().describe('Content.'),
       encoding: oneOf(fileEncodings, 'Encoding of `content`.'),
-      owner: textOrNumber.optional().describe('User and group, `root:root`, or the number of the user.'),
-      group: textOrNumber.optional().describe('Group by name or number.'),
-      owner_string: text('The same as `owner`.'),
-      ownerstring: text('The same as `owner`.'),
-      permissions: textOrNumber.optional().describe('Mode, `"0644"`.'),
-      append: flag('Append instead of replace.'),
+      owner: textOrNumber.optional().describe('Owner as `user:group`, such as `root:root`, or a user id.'),
+      group: textOrNumber.optional().describe('Group name or id.'),
+      owner_string: text('Alias of `owner`.'),
+      ownerstring: text('Alias of `owner`.'),
+      permissions: textOrNumber.optional().describe('File mode, such as `"0644"`.'),
+      append: flag('Append to the file instead of replacing it.'),
       defer: flag('Write the file after the users are created.'),
     }),
   )
   .optional()
-  .describe('Files that are written at boot.')
+  .describe('Files to write at boot.')
 
 /** `runcmd:`: shell lines, or argument lists. */
 export const runCommandsSchema: z.ZodType<(string | string[])[] | undefined> = z
   .array(textOrTexts)
   .optional()
-  .describe('Commands that run at boot.')
+  .describe('Commands to run at boot.')
 
 /** Growing the root file system, as cloud-init spells it. */
 export const growPartSchema: z.ZodType = z
   .strictObject({
-    mode: oneOf(['auto', 'growpart', 'off'], 'How to grow them.'),
+    mode: oneOf(['auto', 'growpart', 'off'], 'How to grow the partitions.'),
     devices: texts('Partitions to grow.'),
-    ignore_growroot_disabled: flag('Grow them even if that is switched off.'),
+    ignore_growroot_disabled: flag('Grow them even if growroot is disabled.'),
     size: whole(0, 2 ** 40, 'New size.'),
   })
   .optional()
-  .describe('Growing of partitions.')
+  .describe('Partition resizing.')
