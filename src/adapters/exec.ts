@@ -17,13 +17,13 @@ const drainMs = 1_000
  * the program is killed with everything that it started. An exit code other than 0 is a result, not an exception.
  */
 export const runProgram: RunProgram = async (argv, options = {}) => {
-  const [program, ...rest] = argv
-  if (program === undefined) throw new TypeError('an argument list begins with a program')
+  const [program, ...args] = argv
+  if (program === undefined) throw new TypeError('the argument list is empty')
   options.signal?.throwIfAborted()
   const timeoutMs = options.timeoutMs ?? timeoutMsDefault
-  const child = spawn(program, rest, {
+  const child = spawn(program, args, {
     stdio: ['pipe', 'pipe', 'pipe'],
-    // Its own process group, so that a time-out also ends the programs that a shell waits for.
+    // Its own process group, so that a timeout also ends the programs that a shell waits for.
     detached: true,
     ...(options.environment === undefined ? {} : { env: { ...process.env, ...options.environment } }),
   })
@@ -53,7 +53,7 @@ export const runProgram: RunProgram = async (argv, options = {}) => {
       child.on('error', (cause) => {
         reject(new MusterError('ERR_PROGRAM', { program, detail: cause.message }, { cause }))
       })
-      // `close` comes only when nobody holds the pipes any more, and a background process may hold them for long.
+      // `close` fires only once all pipes are closed, and a background process may hold them for a long time.
       child.on('exit', () => {
         clearTimeout(timer)
         drainTimer = setTimeout(() => {

@@ -7,12 +7,12 @@ const bytesMax = 1_024 * 1_024 * 1_024
 export async function fetchBytes(url: string, timeoutMs: number): Promise<Uint8Array> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs) })
-    if (!response.ok) throw new Error(`the server answers ${response.status} ${response.statusText}`)
+    if (!response.ok) throw new Error(`the server responded with ${response.status} ${response.statusText}`)
     const parts: Uint8Array[] = []
     let length = 0
     for await (const part of response.body ?? []) {
       length += part.length
-      if (length > bytesMax) throw new Error(`it is larger than ${bytesMax} bytes`)
+      if (length > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`)
       parts.push(part)
     }
     return Buffer.concat(parts)

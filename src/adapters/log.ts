@@ -23,7 +23,7 @@ export function createLogger(level: LoggerLevel, format: LogFormat): Logger {
   return pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime, messageKey: 'message' }, out)
 }
 
-/** Whether somebody reads stderr: a terminal or the journal. Else it is a file, whose disk may be full. */
+/** Whether stderr is a terminal or the journal. Otherwise it is a file, whose disk may be full. */
 let hasReader: boolean | undefined
 
 function writeRedacted(line: string): void {

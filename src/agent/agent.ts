@@ -15,7 +15,7 @@ import type { Logger } from '../components/index.ts'
 import { LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
 
-/** A clock that differs by less was not set, but runs a little faster or slower. */
+/** A smaller difference is clock drift, not a step. */
 const clockStepSeconds = 10
 
 /** What happens to the identity when a quarantine ends. */
@@ -40,8 +40,8 @@ export interface AgentComponents {
 }
 
 /**
- * The agent's loop: takes queued inputs, hands them to the core, and carries out the effects in order. Event handlers
- * only queue inputs. Nothing is sent before the state that it depends on is on disk.
+ * The agent's loop: takes queued inputs, hands them to the core, and applies the effects in order. Event handlers only
+ * queue inputs. Nothing is sent before the state that it depends on is on disk.
  *
  * ```
  *   network, overlay, k3s, API, time ─▶ queue ─▶ node.handle ─▶ drain ─▶ persist ─▶ send ─▶ apply ─┐
@@ -51,7 +51,7 @@ export interface AgentComponents {
  */
 export class Agent {
   readonly #components: AgentComponents
-  readonly #turns: EventLoop
+  readonly #eventLoop: EventLoop
   readonly #k3s: LocalK3s
   /** Requests that wait for the next turn. */
   readonly #requests: {
@@ -72,21 +72,26 @@ export class Agent {
   #overlayTimer: NodeJS.Timeout | undefined
   #storeFailure: string | undefined
   /** Whether the last optional write found the disk full. */
-  #isFull = false
+  #isDiskFull = false
   #failedWrites = 0
-  /** Seconds since 1970 at instant 0, as the machine's clock has it. */
-  #clockFrom: number | undefined
+  /** Unix time in seconds at monotonic instant 0, by the machine's wall clock. */
+  #clockOrigin: number | undefined
 
   constructor(components: AgentComponents) {
     this.#components = components
-    this.#turns = new EventLoop(components.node)
+    this.#eventLoop = new EventLoop(components.node)
     const { distribution, logger } = components
-    this.#k3s = new LocalK3s({ distribution, logger, turns: this.#turns, onNews: () => this.#wake?.() })
+    this.#k3s = new LocalK3s({
+      distribution,
+      logger,
+      eventLoop: this.#eventLoop,
+      onInput: () => this.#wake?.(),
+    })
   }
 
   /** Starts the loop and everything that feeds it. */
   async start(): Promise<void> {
-    // The first turn may already ask for something.
+    // Subscribe first: the first turn may already request something.
     this.#components.system.watch((report) => this.#push({ kind: 'system-reported', report }))
     // After an error, only the state on disk can be trusted: the loop stays off until the agent is started again.
     this.#loop = this.#run().catch((error: unknown) => {
@@ -94,7 +99,7 @@ export class Agent {
       this.#fail(error)
     })
     await this.#components.network.start((event) => {
-      // Nothing is taken from the queue before the disk can be written. Peers repeat their messages.
+      // The queue is not drained while the disk is unwritable, so drop messages. Peers resend them.
       if (event.kind === 'message' && this.#storeFailure !== undefined) return
       if (event.kind === 'machine-changed') this.#components.overlay.linksChanged()
       this.#push(event)
@@ -103,7 +108,7 @@ export class Agent {
     void this.#k3s.watch()
   }
 
-  /** Tells the other nodes that the agent stops, and empties the queue. The overlay device and k3s keep running. */
+  /** Notifies the other nodes that the agent is stopping, and drains the queue. The overlay and k3s keep running. */
   async stop(): Promise<void> {
     this.#push({ kind: 'stopping' })
     this.#stopping = true
@@ -116,12 +121,12 @@ export class Agent {
     await this.#components.overlay.stop()
   }
 
-  /** This version of muster will not be replaced by the one before. */
+  /** Call this once the running image has passed its trial and can no longer be rolled back. */
   proven(): void {
     this.#push({ kind: 'proven' })
   }
 
-  /** The present state of the node. Its time advances even while the core waits because the disk cannot be written. */
+  /** The current state of the node. Its time advances even while the core is blocked on an unwritable disk. */
   view(): NodeView {
     return { ...this.#components.node.view(), now: Math.round(this.#components.clock.now()) }
   }
@@ -138,7 +143,7 @@ export class Agent {
 
   /** Grows with each turn of the loop and each failed write, which shows a watchdog that the loop is alive. */
   get turns(): number {
-    return this.#turns.count + this.#failedWrites
+    return this.#eventLoop.count + this.#failedWrites
   }
 
   /**
@@ -147,7 +152,7 @@ export class Agent {
    */
   request(request: LocalRequest, isWanted: () => boolean = () => true): Promise<LocalAnswer> {
     if (this.#storeFailure !== undefined) {
-      const message = `this machine cannot write, and decides nothing before it can: ${this.#storeFailure}`
+      const message = `this node cannot write its state and accepts no requests until it can: ${this.#storeFailure}`
       return Promise.resolve({ accepted: false, reason: 'CannotWrite', message })
     }
     return new Promise((resolve) => {
@@ -156,20 +161,22 @@ export class Agent {
     })
   }
 
-  /** Calls `onTurn` after each turn of the loop, and when writing begins to fail. The returned function ends that. */
+  /**
+   * Calls `onTurn` after each turn of the loop, and when writes start to fail. Returns a function that unsubscribes.
+   */
   watch(onTurn: () => void): () => void {
     this.#watchers.add(onTurn)
     return () => this.#watchers.delete(onTurn)
   }
 
   async #run(): Promise<void> {
-    await this.#carryOutAll(this.#turns.begin())
+    await this.#applyEffects(this.#eventLoop.begin())
     for (;;) {
-      await this.#untilSomethingToDo()
+      await this.#waitForWork()
       this.#takeRequests()
-      await this.#carryOutAll(this.#turns.take(this.#components.clock.now()))
-      this.#tellWatchers()
-      if (this.#stopping && this.#turns.idle) return
+      await this.#applyEffects(this.#eventLoop.take(this.#components.clock.now()))
+      this.#notifyWatchers()
+      if (this.#stopping && this.#eventLoop.idle) return
     }
   }
 
@@ -178,17 +185,17 @@ export class Agent {
       if (!isWanted()) continue
       const requestId = this.#nextRequestId++
       this.#answers.set(requestId, resolve)
-      this.#turns.push({ kind: 'request', requestId, request })
+      this.#eventLoop.push({ kind: 'request', requestId, request })
     }
   }
 
-  #tellWatchers(): void {
+  #notifyWatchers(): void {
     for (const watcher of this.#watchers) watcher()
   }
 
-  async #untilSomethingToDo(): Promise<void> {
-    if (!this.#turns.idle || this.#requests.length > 0 || this.#stopping) return
-    const waitMs = Math.max(0, this.#turns.nextDeadline() - this.#components.clock.now())
+  async #waitForWork(): Promise<void> {
+    if (!this.#eventLoop.idle || this.#requests.length > 0 || this.#stopping) return
+    const waitMs = Math.max(0, this.#eventLoop.nextDeadline() - this.#components.clock.now())
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, Math.min(waitMs, 1_000))
       this.#wake = () => {
@@ -200,15 +207,15 @@ export class Agent {
   }
 
   #push(input: Input | NetworkEvent): void {
-    this.#turns.push(input)
+    this.#eventLoop.push(input)
     this.#wake?.()
   }
 
-  async #carryOutAll(effects: readonly Effect[]): Promise<void> {
-    for (const effect of effects) await this.#carryOut(effect)
+  async #applyEffects(effects: readonly Effect[]): Promise<void> {
+    for (const effect of effects) await this.#applyEffect(effect)
   }
 
-  async #carryOut(effect: Effect): Promise<void> {
+  async #applyEffect(effect: Effect): Promise<void> {
     const { network, logger } = this.#components
     switch (effect.kind) {
       case 'persist':
@@ -227,12 +234,12 @@ export class Agent {
       case 'pace':
         return network.setPace(effect.pace)
       case 'overlay':
-        return this.#inBackground(async () => {
+        return this.#runInBackground(async () => {
           await this.#components.overlay.apply(effect.intent)
           this.#observeOverlay()
         })
       case 'k3s':
-        return void this.#k3s.carryOut(effect.step)
+        return void this.#k3s.runStep(effect.step)
       case 'system':
         return this.#components.system.want(effect.intent)
       case 'identity':
@@ -248,43 +255,43 @@ export class Agent {
 
   #persist({ writes, optional }: Extract<Effect, { kind: 'persist' }>): Promise<void> {
     const write = (): Promise<void> => this.#components.store.persist(writes)
-    return optional === true ? this.#ifRoom(write) : this.#durably(write)
+    return optional === true ? this.#writeUnlessFull(write) : this.#writeWithRetry(write)
   }
 
   /**
-   * Writes what nobody waits for, unless the disk is full: that must not silence a healthy node. With a disk that fails,
-   * it is better silent, so that another machine takes its place.
+   * Performs an optional write, skipping it if the disk is full: that must not take a healthy node offline. Any other
+   * failure blocks like a required write, so that a node with a failing disk goes silent and is replaced.
    */
-  async #ifRoom(write: () => Promise<void>): Promise<void> {
+  async #writeUnlessFull(write: () => Promise<void>): Promise<void> {
     try {
       await write()
-      this.#isFull = false
+      this.#isDiskFull = false
     } catch (error) {
-      if (!isCoded(error, 'ERR_STATE_FULL')) return this.#durably(write)
-      if (!this.#isFull) this.#components.logger.error({ reason: 'StateNotWritable' }, errorText(error))
-      this.#isFull = true
+      if (!isCoded(error, 'ERR_STATE_FULL')) return this.#writeWithRetry(write)
+      if (!this.#isDiskFull) this.#components.logger.error({ reason: 'StateNotWritable' }, errorText(error))
+      this.#isDiskFull = true
     }
   }
 
   async #endQuarantine({ verdict, reason }: Extract<Effect, { kind: 'identity' }>): Promise<void> {
     const { distribution, identity, logger } = this.#components
     if (verdict === 'keep') {
-      await this.#durably(() => identity.keep())
+      await this.#writeWithRetry(() => identity.keep())
       logger.info({ reason: 'IdentityKept' }, reason)
       return this.#push({ kind: 'identity-kept' })
     }
     // k3s has a copy of another machine's etcd data: it must not run, whatever its identity.
     const stopped = await distribution.run({ kind: 'stop' })
     if (stopped.kind === 'failed') logger.error({ reason: 'K3sStepFailed' }, stopped.detail)
-    await this.#durably(() => identity.abandon())
+    await this.#writeWithRetry(() => identity.abandon())
     throw new MusterError('ERR_IDENTITY_CLONED', { detail: reason })
   }
 
   /**
-   * Tries to write until it succeeds or the agent stops: a voter that cannot write must not send anything. Throws
-   * ERR_STATE_UNSURE if nobody knows what the disk now contains: any assumption could make this node forget a vote.
+   * Retries a write until it succeeds or the agent stops: a voter that cannot write must not send anything. Throws
+   * ERR_STATE_UNSURE if the disk's contents are unknown, because any guess could make this node forget a vote.
    */
-  async #durably(write: () => Promise<void>): Promise<void> {
+  async #writeWithRetry(write: () => Promise<void>): Promise<void> {
     const { logger } = this.#components
     for (;;) {
       try {
@@ -297,7 +304,7 @@ export class Agent {
         this.#storeFailure = errorText(error)
         if (isNew) {
           logger.error({ reason: 'StateNotWritable' }, this.#storeFailure)
-          this.#tellWatchers()
+          this.#notifyWatchers()
         }
         this.#failedWrites += 1
         if (this.#stopping) throw error
@@ -306,18 +313,18 @@ export class Agent {
     }
   }
 
-  #inBackground(work: () => Promise<void>): void {
+  #runInBackground(work: () => Promise<void>): void {
     const { logger } = this.#components
     work().catch((error: unknown) => logger.error({ reason: 'EffectFailed' }, errorText(error)))
   }
 
-  /** Tells the core when the machine's clock was set: dates that people write depend on it. */
+  /** Notifies the core when the wall clock is stepped, because expiry dates and schedules depend on it. */
   #observeClock(): void {
     const seconds = Date.now() / 1_000
     const startedAt = seconds - this.#components.clock.now() / 1_000
-    if (this.#clockFrom !== undefined && Math.abs(startedAt - this.#clockFrom) < clockStepSeconds) return
-    if (this.#clockFrom !== undefined) this.#push({ kind: 'clock', seconds })
-    this.#clockFrom = startedAt
+    if (this.#clockOrigin !== undefined && Math.abs(startedAt - this.#clockOrigin) < clockStepSeconds) return
+    if (this.#clockOrigin !== undefined) this.#push({ kind: 'clock', seconds })
+    this.#clockOrigin = startedAt
   }
 
   #observeOverlay(): void {

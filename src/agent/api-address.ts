@@ -9,17 +9,17 @@ import { draft } from '../core/status/condition-log.ts'
 import { errorText } from '../errors/index.ts'
 import type { StatusResource } from '../api/resources.ts'
 
-const lookIntervalMs = 1_000
+const reconcileIntervalMs = 1_000
 
-/** How often a machine that does not hold the address asks whether it answers. There may be many machines. */
-const findIntervalMs = { answered: 15_000, silent: 3_000 }
+/** How often a node that does not hold the address probes it. Kept long because there may be many nodes. */
+const locateIntervalMs = { answered: 15_000, silent: 3_000 }
 
-/** Obstacles that are reported also by the server that holds the address. */
+/** Blockers that are reported even by the server that holds the address. */
 const conflicts: readonly string[] = ['AddressInUse', 'VrrpIdInUse']
 
 /**
- * Has this machine take part in holding the address of the API, from when the cluster is active, and only while the
- * newest plan makes it a server.
+ * Runs this node's part in holding the API's virtual IP: only once the cluster is active, and only while the newest
+ * plan makes this node a server.
  */
 export class ApiAddressController {
   readonly #port: ApiAddress
@@ -27,10 +27,10 @@ export class ApiAddressController {
   readonly #logger: Logger
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
-  #obstacle: ApiAddressBlocker | undefined
+  #blocker: ApiAddressBlocker | undefined
   #place: ApiAddressPlace | undefined
-  #findAtMs = 0
-  #trouble = ''
+  #locateAtMs = 0
+  #lastError = ''
 
   constructor({ port, view, logger }: { port: ApiAddress; view: () => NodeView; logger: Logger }) {
     this.#port = port
@@ -38,47 +38,47 @@ export class ApiAddressController {
     this.#logger = logger
   }
 
-  /** Looks every second from now on. */
+  /** Reconciles once a second from now on. */
   async start(): Promise<void> {
     const startedAtMs = performance.now()
     try {
-      await this.#look()
-      this.#trouble = ''
+      await this.#reconcile()
+      this.#lastError = ''
     } catch (error) {
-      const trouble = errorText(error)
-      if (trouble !== this.#trouble) this.#logger.warn({ reason: 'ApiAddress' }, trouble)
-      this.#trouble = trouble
+      const message = errorText(error)
+      if (message !== this.#lastError) this.#logger.warn({ reason: 'ApiAddress' }, message)
+      this.#lastError = message
     }
-    const restMs = Math.max(lookIntervalMs / 4, startedAtMs + lookIntervalMs - performance.now())
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.start(), restMs)
+    const delayMs = Math.max(reconcileIntervalMs / 4, startedAtMs + reconcileIntervalMs - performance.now())
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.start(), delayMs)
   }
 
-  /** The address stays for the few seconds that a restart of the agent takes. */
+  /** The address survives the few seconds that an agent restart takes. */
   stop(): void {
     this.#isStopped = true
     clearTimeout(this.#timer)
   }
 
-  async #look(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const view = this.#view()
     const { isActive, isServer } = roleIn(view)
-    if (isActive && isServer) this.#obstacle = await this.#port.takePart(otherServers(view))
+    if (isActive && isServer) this.#blocker = await this.#port.takePart(otherServers(view))
     else {
-      this.#obstacle = undefined
+      this.#blocker = undefined
       await this.#port.giveAway()
     }
     if (!isActive) this.#place = undefined
-    else if (this.#place?.kind === 'here' || performance.now() >= this.#findAtMs) await this.#find()
+    else if (this.#place?.kind === 'here' || performance.now() >= this.#locateAtMs) await this.#locate()
   }
 
-  async #find(): Promise<void> {
+  async #locate(): Promise<void> {
     const before = this.#place?.kind
     this.#place = await this.#port.find()
     const isSilent = this.#place.kind === 'nowhere'
-    this.#findAtMs = performance.now() + findIntervalMs[isSilent ? 'silent' : 'answered']
+    this.#locateAtMs = performance.now() + locateIntervalMs[isSilent ? 'silent' : 'answered']
     if ((this.#place.kind === 'here') === (before === 'here')) return
     const verb = before === 'here' ? 'no longer holds' : 'holds'
-    this.#logger.info({ reason: 'ApiAddress' }, `this server ${verb} ${this.#port.address}`)
+    this.#logger.info({ reason: 'ApiAddress' }, `this server ${verb} the API address ${this.#port.address}`)
   }
 
   get address(): string {
@@ -93,7 +93,7 @@ export class ApiAddressController {
     return {
       address: this.#port.address,
       held: kind !== 'nowhere',
-      holder: kind === 'here' ? nameOf(view, view.self) : this.#holder(view),
+      holder: kind === 'here' ? nameOf(view, view.self) : this.#holderName(view),
     }
   }
 
@@ -103,13 +103,13 @@ export class ApiAddressController {
     const view = this.#view()
     const type = 'ApiAddress'
     if (this.#place === undefined) {
-      const message = `A server holds ${address}, the address of the API, from when the cluster is active.`
+      const message = `A server will hold the API address ${address} once the cluster is active.`
       return draft(type, 'unknown', 'Waiting', message)
     }
     const { tlsSan } = view.spec.k3s
     if (!tlsSan.some((name) => name === address)) {
       const names = [...tlsSan, address].join(',')
-      const message = `The certificate of the API does not contain ${address}: clients refuse the server there.`
+      const message = `The API certificate does not include ${address}, so clients reject connections to that address.`
       return draft(
         type,
         'false',
@@ -118,24 +118,25 @@ export class ApiAddressController {
         `Run \`muster spec set 'k3s.tlsSan=[${names}]' --key FILE\`.`,
       )
     }
-    if (this.#obstacle !== undefined && conflicts.includes(this.#obstacle.reason))
-      return { type, status: 'false', ...this.#obstacle }
+    if (this.#blocker !== undefined && conflicts.includes(this.#blocker.reason))
+      return { type, status: 'false', ...this.#blocker }
     if (this.#place.kind === 'here') return draft(type, 'true', 'Here', `This server holds ${address}.`)
     const isAnswered = this.#place.kind === 'elsewhere'
-    // A server at another place than the address is no fault, as long as others hold it.
-    if (this.#obstacle !== undefined && !(isAnswered && this.#obstacle.reason === 'NoInterface'))
-      return { type, status: 'false', ...this.#obstacle }
+    // A server outside the address's subnet is fine as long as another server holds the address.
+    if (this.#blocker !== undefined && !(isAnswered && this.#blocker.reason === 'NoInterface'))
+      return { type, status: 'false', ...this.#blocker }
     if (!isAnswered) {
-      const message = `No server holds ${address}, or this machine cannot reach it.`
-      const hint = 'A server holds it only while its API answers: see `muster get conditions` on the servers.'
+      const message = `No server holds ${address}, or this node cannot reach it.`
+      const hint =
+        'A server only holds the address while its API is healthy. Run `muster get conditions` on the servers.'
       return draft(type, 'false', 'Nowhere', message, hint)
     }
-    const holder = this.#holder(view)
+    const holder = this.#holderName(view)
     return draft(type, 'true', 'Elsewhere', `${holder === '' ? 'Another server' : holder} holds ${address}.`)
   }
 
-  /** The member that one of the holder's other addresses belongs to. */
-  #holder(view: NodeView): string {
+  /** Name of the node that holds the address, identified by its other addresses; empty if unknown. */
+  #holderName(view: NodeView): string {
     const neighbours = this.#place?.kind === 'elsewhere' ? this.#place.neighbours : []
     const found = view.membership.members.filter(({ record }) =>
       record.endpoints.some((endpoint) => {
@@ -143,7 +144,7 @@ export class ApiAddressController {
         return host !== undefined && neighbours.some((address) => sameIp(address, host))
       }),
     )
-    // Behind a router, all have the router's link-layer address.
+    // Behind a router, all nodes share the router's MAC address.
     return found.length === 1 ? nameOf(view, found[0]!.record.nodeId) : ''
   }
 }

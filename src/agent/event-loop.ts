@@ -5,21 +5,21 @@ import { inputQueueMax } from '../core/model/limits.ts'
 import type { ClusterNode } from '../core/node.ts'
 import type { K3sObservation, K3sUnseen } from '../core/k3s/types.ts'
 
-/** Pause between two looks at k3s: while it is not ready, and when it is. */
+/** Interval between polls of k3s, before and after it is ready. */
 const observeIntervalMs = { moving: 1_000, ready: 5_000 }
 
-/** The pause after a look at k3s is at least this many times as long as the look took. */
+/** The delay after a poll of k3s is at least this many times the poll's duration. */
 export const pollBackoffFactor = 4
-/** Limit of that pause: a look can also seem long because the process was suspended. */
+/** Cap on that delay: a poll can also appear slow because the process was suspended. */
 export const pollBackoffMsMax = 60_000
 
-/** After this many failed looks in a row the core is told. One alone may have met a file that was being written. */
-const failedLooksMax = 3
+/** Consecutive failed polls before the core is notified. A single one may have read a half-written file. */
+const failedPollsMax = 3
 
 /** How often the overlay's state is read. */
 export const overlayIntervalMs = 2_000
 
-/** Pause before a failed write is tried again. Until it succeeds, the node sends nothing and does nothing. */
+/** Delay before a failed write is retried. Until it succeeds, the node sends nothing and does nothing. */
 export const persistRetryMs = 2_000
 
 /** The part of the node that the loop uses. */
@@ -27,14 +27,14 @@ export type LoopNode = Pick<ClusterNode, 'handle' | 'drain' | 'nextDeadline' | '
 
 /**
  * The agent's loop without the waiting: inputs are queued, and a turn hands all of them to the core. The agent uses it
- * with real time and real adapters, the simulator with virtual ones. Both carry out all effects of a turn, in order,
- * before the next turn.
+ * with real time and real adapters, the simulator with virtual ones. The caller must apply all effects of a turn, in
+ * order, before the next turn.
  */
 export class EventLoop {
   readonly #node: LoopNode
   #queue: Input[] = []
   #stepsDone = 0
-  #failedLooks = 0
+  #failedPolls = 0
   #count = 0
 
   constructor(node: LoopNode) {
@@ -67,7 +67,9 @@ export class EventLoop {
     return this.#node.drain()
   }
 
-  /** Hands all queued inputs to the core, and the deadline if it has passed. Carry out the effects in order. */
+  /**
+   * Hands all queued inputs to the core, and the deadline if it has passed. The caller applies the effects in order.
+   */
   take(now: Instant): readonly Effect[] {
     const inputs = this.#queue
     this.#queue = []
@@ -88,18 +90,18 @@ export class EventLoop {
   }
 
   /**
-   * Call this when a look at k3s begins, and the returned function with what was seen, or why nothing was: it returns
-   * the milliseconds until the next look. If a step of k3s has ended since the look began, the observation is outdated
-   * and is dropped.
+   * Call this when a poll of k3s starts. Call the returned function with the observation, or the reason why there is
+   * none; it returns the milliseconds until the next poll. An observation is dropped as stale if a k3s step finished
+   * during the poll.
    */
   look(): (observation: K3sObservation | K3sUnseen) => number {
     const stepsDone = this.#stepsDone
     const { generation } = this.#node
     return (observation) => {
       const isUnseen = 'unseen' in observation
-      this.#failedLooks = isUnseen ? this.#failedLooks + 1 : 0
-      const isNews = isUnseen ? this.#failedLooks >= failedLooksMax : stepsDone === this.#stepsDone
-      if (isNews) this.push({ kind: 'k3s-observed', observation, generation })
+      this.#failedPolls = isUnseen ? this.#failedPolls + 1 : 0
+      const shouldReport = isUnseen ? this.#failedPolls >= failedPollsMax : stepsDone === this.#stepsDone
+      if (shouldReport) this.push({ kind: 'k3s-observed', observation, generation })
       return !isUnseen && observation.ready ? observeIntervalMs.ready : observeIntervalMs.moving
     }
   }

@@ -1,26 +1,26 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Pause after the second start in a row that failed. It doubles with each further one, up to the limit. */
+/** Delay after the second consecutive failed start. It doubles with each further one, up to the limit. */
 const pauseMs = 4_000
 const pauseMsMax = 300_000
 
 /**
- * Slows an agent down that cannot start. systemd starts it again at once, for ever. After a crash that is
- * right, since the overlay stands still without the agent, but what a person must mend would fill the journal and keep
- * a processor busy. systemd's own `RestartSteps` does not help: version 252 does not know it, and later ones count all
- * restarts since the boot, so that a crash months later would cost minutes. So the process of a failed start ends later
- * each time. The first one ends at once: it may have been a person who started it.
+ * Backs off an agent that cannot start. systemd restarts it immediately, forever. That is right after a crash, since
+ * the overlay stops without the agent, but an error that needs an operator would flood the journal and keep a CPU busy.
+ * systemd's `RestartSteps` does not help: version 252 lacks it, and later versions count all restarts since boot, so a
+ * crash months later would cost minutes. Instead, each failed start delays its own exit a little longer. The first
+ * exits immediately, in case it was started by hand.
  */
 export class FailedStarts {
   readonly #path: string | undefined
 
-  /** @param directory where to count, empty after a boot; undefined: nobody starts the agent again */
+  /** @param directory holds the count and is empty after a boot; undefined: the agent is not restarted automatically */
   constructor(directory: string | undefined) {
     this.#path = directory === undefined ? undefined : join(directory, 'failed-starts')
   }
 
-  /** The agent runs, or a person has stepped in. */
+  /** Resets the count, because the agent is running or an operator has intervened. */
   forget(): void {
     if (this.#path !== undefined) rmSync(this.#path, { force: true })
   }
@@ -32,7 +32,7 @@ export class FailedStarts {
     try {
       writeFileSync(this.#path, `${before + 1}\n`)
     } catch {
-      // A disk that is full or read-only may be why the start failed: its error must come through, and at once.
+      // A full or read-only disk may be why the start failed. That error must be reported, and without delay.
       return
     }
     if (before === 0) return

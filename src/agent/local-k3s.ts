@@ -5,34 +5,34 @@ import { errorText } from '../errors/index.ts'
 import type { EventLoop } from './event-loop.ts'
 import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
 
-/** Longest time for a look at k3s, also on a slow machine. A disk that dropped out may never answer. */
-const lookMsMax = 60_000
+/** Timeout for polling k3s, generous enough for a slow machine. A disk that dropped out may never respond. */
+const pollTimeoutMs = 60_000
 
-const late: K3sUnseen = {
-  unseen: `k3s could not be looked at within ${lookMsMax / 1_000} s: a disk may hang`,
+const timedOut: K3sUnseen = {
+  unseen: `checking k3s timed out after ${pollTimeoutMs / 1_000} s; a disk may be hung`,
 }
 
 /** What `LocalK3s` needs. */
 export interface LocalK3sInit {
   readonly distribution: Pick<Distribution, 'run' | 'observe'>
   readonly logger: Logger
-  readonly turns: EventLoop
-  /** Called when the queue of `turns` has something new. */
-  readonly onNews: () => void
+  readonly eventLoop: EventLoop
+  /** Called after an input is queued on the event loop. */
+  readonly onInput: () => void
 }
 
 /**
- * Connects the agent's loop with the k3s of this machine: carries out its steps, and looks at it at intervals. A trouble
- * may last for months, so it is logged only when it begins or changes, and when it is over.
+ * Connects the agent's loop to the local k3s: runs its steps and polls its state. A problem may last for months, so it
+ * is logged only when it starts, changes or ends.
  */
 export class LocalK3s {
   readonly #init: LocalK3sInit
   #timer: NodeJS.Timeout | undefined
   #isStopped = false
-  /** A look goes on after its time. It may hold a thread of this process for ever, so no other begins beside it. */
+  /** A poll has outlived its timeout. It may block a thread forever, so no other poll starts until it returns. */
   #isHanging = false
-  /** Why the last look failed. */
-  #unseen: string | undefined
+  /** Why the last poll failed. */
+  #pollError: string | undefined
   /** The last step and why it failed. */
   #failed: { readonly what: string; readonly detail: string } | undefined
 
@@ -40,10 +40,10 @@ export class LocalK3s {
     this.#init = init
   }
 
-  /** Looks at k3s from now on, also after a look that failed: without observations, the core would never act again. */
+  /** Polls k3s from now on, even after failures: without observations, the core would never act again. */
   async watch(): Promise<void> {
-    const againMs = await this.#look()
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.watch(), againMs)
+    const nextPollMs = await this.#poll()
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.watch(), nextPollMs)
   }
 
   stop(): void {
@@ -51,9 +51,9 @@ export class LocalK3s {
     clearTimeout(this.#timer)
   }
 
-  /** Carries out one step, reports its result to the core, and looks at what it has changed. Never throws. */
-  async carryOut(step: K3sStep): Promise<void> {
-    const { distribution, logger, turns, onNews } = this.#init
+  /** Runs one step, reports its result to the core, and polls k3s for the outcome. Never throws. */
+  async runStep(step: K3sStep): Promise<void> {
+    const { distribution, logger, eventLoop, onInput } = this.#init
     const what = describeStep(step)
     const before = this.#failed?.what === what ? this.#failed.detail : undefined
     if (before === undefined) logger.info({ reason: 'K3sStep' }, what)
@@ -65,49 +65,49 @@ export class LocalK3s {
       if (detail !== before) logger.warn({ reason: 'K3sStepFailed' }, `${step.kind}: ${detail}`)
       this.#failed = { what, detail }
     } else {
-      if (before !== undefined) logger.info({ reason: 'K3sStep' }, `${what}: it has worked now`)
+      if (before !== undefined) logger.info({ reason: 'K3sStep' }, `${what}: succeeded on retry`)
       this.#failed = undefined
     }
-    turns.stepDone()
-    turns.push({ kind: 'k3s-result', result })
-    onNews()
-    await this.#look()
+    eventLoop.stepDone()
+    eventLoop.push({ kind: 'k3s-result', result })
+    onInput()
+    await this.#poll()
   }
 
   /**
-   * Looks at k3s and returns the milliseconds until the next look. The longer a look takes, the longer is the pause, so
-   * that a slow machine is not always busy with it.
+   * Polls k3s and returns the milliseconds until the next poll. The delay grows with the poll's duration, so that a
+   * slow machine is not kept busy by it.
    */
-  async #look(): Promise<number> {
-    const { distribution, turns, onNews } = this.#init
-    const seen = turns.look()
+  async #poll(): Promise<number> {
+    const { distribution, eventLoop, onInput } = this.#init
+    const finishPoll = eventLoop.look()
     const startedAt = performance.now()
-    const take = (observation: K3sObservation | K3sUnseen): number => {
-      const againMs = seen(observation)
-      onNews()
-      this.#log('unseen' in observation ? observation.unseen : undefined)
-      return againMs
+    const report = (observation: K3sObservation | K3sUnseen): number => {
+      const nextPollMs = finishPoll(observation)
+      onInput()
+      this.#logPollResult('unseen' in observation ? observation.unseen : undefined)
+      return nextPollMs
     }
-    if (this.#isHanging) return take(late)
-    // Also what comes late is taken: a machine may be that slow.
-    const look = distribution
+    if (this.#isHanging) return report(timedOut)
+    // A result that arrives after the timeout still counts: the machine may just be that slow.
+    const poll = distribution
       .observe()
-      .catch((error: unknown) => ({ unseen: `k3s cannot be looked at: ${errorText(error)}` }))
-      .then(take)
-    const againMs = await within(lookMsMax, look)
-    if (againMs === undefined) {
+      .catch((error: unknown) => ({ unseen: `cannot check k3s: ${errorText(error)}` }))
+      .then(report)
+    const nextPollMs = await within(pollTimeoutMs, poll)
+    if (nextPollMs === undefined) {
       this.#isHanging = true
-      void look.finally(() => (this.#isHanging = false))
+      void poll.finally(() => (this.#isHanging = false))
     }
-    const restMs = Math.min(pollBackoffFactor * (performance.now() - startedAt), pollBackoffMsMax)
-    return Math.max(againMs ?? take(late), restMs)
+    const backoffMs = Math.min(pollBackoffFactor * (performance.now() - startedAt), pollBackoffMsMax)
+    return Math.max(nextPollMs ?? report(timedOut), backoffMs)
   }
 
-  #log(unseen: string | undefined): void {
+  #logPollResult(unseen: string | undefined): void {
     const { logger } = this.#init
-    if (unseen === this.#unseen) return
-    this.#unseen = unseen
-    if (unseen === undefined) logger.info({ reason: 'K3sSeen' }, 'k3s can be looked at again')
+    if (unseen === this.#pollError) return
+    this.#pollError = unseen
+    if (unseen === undefined) logger.info({ reason: 'K3sSeen' }, 'k3s can be checked again')
     else logger.error({ reason: 'K3sUnseen' }, unseen)
   }
 }
@@ -115,19 +115,19 @@ export class LocalK3s {
 function describeStep(step: K3sStep): string {
   switch (step.kind) {
     case 'make-authority':
-      return `making the certificate authority of grant ${step.grant}`
+      return `creating the cluster's certificate authority (attempt ${step.grant})`
     case 'start':
       return `starting k3s as ${step.role}`
     case 'stop':
       return 'stopping k3s'
     case 'clear':
-      return `putting the k3s data aside: ${step.reason}`
+      return `moving the k3s data aside: ${step.reason}`
     case 'remove-member':
       return `removing etcd member ${step.memberId}`
     case 'confirm-removal':
-      return `asking whether etcd still has member ${step.memberId}`
+      return `checking whether etcd still has member ${step.memberId}`
     case 'configure':
-      return `rewriting the configuration of k3s as ${step.role}`
+      return `rewriting the k3s ${step.role} configuration`
   }
 }
 

@@ -5,29 +5,28 @@ import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '
 import { passOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
-import { machineMarks } from '../system/machine-marks.ts'
-import { watchTrial } from './trial.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
-import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { ClusterNode } from '../core/node.ts'
+import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { errorText, MusterError } from '../errors/index.ts'
+import { machineMarks } from '../system/machine-marks.ts'
 import { Agent } from './agent.ts'
 import { ApiAddressController } from './api-address.ts'
-import { FailedStarts } from './failed-starts.ts'
-import { Demotions } from './nodes/demotion.ts'
-import { NodeController } from './nodes/controller.ts'
-import type { OwnConfig } from './own-config.ts'
-import { isMachine, openOwnConfig } from './own-config.ts'
-import { imageKeysOf, shownSystemOf } from './own-image.ts'
-import type { ConfigHealth } from './releases/config-alone.ts'
-import { configAlone, judgeConfig } from './releases/config-alone.ts'
-import { ReleaseController } from './releases/release-controller.ts'
-import { realTime } from './releases/time.ts'
-import { WaitLog } from './wait-log.ts'
-import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
 import { Intake } from './api/intake.ts'
 import { ApiServer } from './api/server.ts'
+import { FailedStarts } from './failed-starts.ts'
+import { NodeController } from './nodes/controller.ts'
+import { Demotions } from './nodes/demotion.ts'
+import type { OwnConfig } from './own-config.ts'
+import { isMachine, openOwnConfig } from './own-config.ts'
+import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
+import type { ConfigHealth } from './releases/config-only.ts'
+import { configOnlyInstallations, judgeConfig } from './releases/config-only.ts'
+import { ReleaseController } from './releases/release-controller.ts'
+import { realTime } from './releases/time.ts'
+import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
+import { WaitLog } from './wait-log.ts'
 
 /** Options of `muster agent`. */
 export interface AgentOptions {
@@ -53,7 +52,7 @@ export async function runAgent(options: AgentOptions, signal: AbortSignal): Prom
   }
 }
 
-/** Runs the agent until the signal aborts, or until another configuration counts. */
+/** Runs the agent until the signal aborts, or until it must restart with a different configuration. */
 async function runOnce(
   options: AgentOptions,
   signal: AbortSignal,
@@ -77,7 +76,7 @@ async function run(
   const config = configOf(own, options)
   const logger = createLogger(config.logLevel, options.logFormat)
   if (own.note !== '') logger.info({ reason: 'SiteConfig' }, own.note)
-  const again = new AbortController()
+  const restart = new AbortController()
   const token = loadToken(config, options.root)
   for (const { path, message } of contradictions(config, token))
     logger.warn({ reason: 'TokenContradicted' }, `${String(path)} ${message}`)
@@ -131,21 +130,25 @@ async function run(
     const demotions = new Demotions({ distribution, nodes: kubeNodes, view: () => node.glance(), now })
     const installations =
       components.installations ??
-      configAlone({ site: own.site, look: () => look(), startAgain: () => again.abort() })
+      configOnlyInstallations({
+        site: own.site,
+        checkHealth: () => checkHealth(),
+        restartAgent: () => restart.abort(),
+      })
     const system = new ReleaseController({
       installations,
       distribution,
-      pieces: components.pieces,
+      chunks: components.pieces,
       run: components.run,
       node: {
-        restart: (limitMs) => keeper.own.restart(limitMs),
-        stay: (purpose) => keeper.own.stay(purpose),
+        restart: (limitMs) => nodeController.own.restart(limitMs),
+        stay: (purpose) => nodeController.own.stay(purpose),
       },
       logger,
       time: realTime,
     })
     const agent = new Agent({ ...components, system, distribution: demotions.distribution(), node, logger })
-    const keeper = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
+    const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
@@ -154,7 +157,7 @@ async function run(
         agent,
         network,
         distribution,
-        keeper,
+        keeper: nodeController,
         apiAddress,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }),
@@ -165,19 +168,29 @@ async function run(
         imageKeys: await imageKeysOf(options.root),
       },
     )
-    const look = (): ConfigHealth => ({
+    const checkHealth = (): ConfigHealth => ({
       peers: network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
       k3sReady: api.status().conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true'),
     })
-    const judged = async (until: AbortSignal): Promise<void> => {
+    const evaluateTrial = async (until: AbortSignal): Promise<void> => {
       const trial = own.isTrial
-        ? await judgeConfig({ site: own.site, look, time: realTime }, until)
+        ? await judgeConfig({ site: own.site, checkHealth, time: realTime }, until)
         : undefined
-      if (trial?.end === 'bad') again.abort()
+      if (trial?.end === 'bad') restart.abort()
     }
     await serve(
-      { agent, api, keeper, apiAddress, components, logger, failedStarts, judged, root: options.root },
-      { end: signal, again: again.signal },
+      {
+        agent,
+        api,
+        nodeController,
+        apiAddress,
+        components,
+        logger,
+        failedStarts,
+        evaluateTrial,
+        root: options.root,
+      },
+      { end: signal, restart: restart.signal },
     )
   } finally {
     // Also after a failed start: an open timer or socket would keep the process alive, and nothing would restart it.
@@ -188,23 +201,23 @@ async function run(
 interface Running {
   readonly agent: Agent
   readonly api: ApiServer
-  readonly keeper: NodeController
+  readonly nodeController: NodeController
   readonly apiAddress: ApiAddressController | undefined
   readonly components: Components
   readonly logger: Logger
   readonly failedStarts: FailedStarts
   readonly root: string
-  /** Judges the configuration, if it is on trial. */
-  readonly judged: (until: AbortSignal) => Promise<void>
+  /** Evaluates the configuration if it is on trial. */
+  readonly evaluateTrial: (until: AbortSignal) => Promise<void>
 }
 
-/** Runs until the process is to end, or to start again with another configuration. */
+/** Runs until the process must exit, or restart with a different configuration. */
 async function serve(
   running: Running,
-  { end, again }: { readonly end: AbortSignal; readonly again: AbortSignal },
+  { end, restart }: { readonly end: AbortSignal; readonly restart: AbortSignal },
 ): Promise<void> {
-  const { agent, api, keeper, apiAddress, components, logger, failedStarts, root } = running
-  const ending = AbortSignal.any([end, again])
+  const { agent, api, nodeController, apiAddress, components, logger, failedStarts, root } = running
+  const ending = AbortSignal.any([end, restart])
   let endTrial = (): void => undefined
   let endWaitLog = (): void => undefined
   const { notifier } = components
@@ -219,37 +232,42 @@ async function serve(
   try {
     await api.start()
     await agent.start()
-    keeper.start()
+    nodeController.start()
     void apiAddress?.start()
     endTrial = watchTrial(join(root, machineMarks.unjudged), () => agent.proven())
-    logger.info({ reason: 'Started' }, 'the agent is up')
+    logger.info({ reason: 'Started' }, 'agent started')
     failedStarts.forget()
-    notifier.notify({ ready: true, status: 'looking for other machines' })
+    notifier.notify({ ready: true, status: 'discovering other nodes' })
     endWaitLog = new WaitLog(logger).watch(() => api.status())
-    const beat = keepWatchdog(agent, api, components)
-    const judging = running.judged(ending)
-    const failure = await Promise.race([aborted(ending), agent.failure, judging.then(() => aborted(ending))])
-    clearInterval(beat)
+    const watchdog = startWatchdog(agent, api, components)
+    const evaluation = running.evaluateTrial(ending)
+    const failure = await Promise.race([
+      aborted(ending),
+      agent.failure,
+      evaluation.then(() => aborted(ending)),
+    ])
+    clearInterval(watchdog)
     if (failure !== undefined) {
       logger.error({ reason: 'Failed' }, errorText(failure))
       notifier.notify({ stopping: true })
       throw failure
     }
-    if (!end.aborted) return logger.info({ reason: 'StartingAgain' }, 'another configuration counts')
-    logger.info({ reason: 'Stopping' }, 'the agent is going down; k3s and the overlay device stay')
+    if (!end.aborted)
+      return logger.info({ reason: 'StartingAgain' }, 'restarting the agent with a different configuration')
+    logger.info({ reason: 'Stopping' }, 'agent stopping; k3s keeps running and the overlay interface is kept')
     notifier.notify({ stopping: true })
   } finally {
     endTrial()
     endWaitLog()
-    keeper.stop()
+    nodeController.stop()
     apiAddress?.stop()
     await agent.stop()
     await api.stop()
   }
 }
 
-/** Tells the supervisor what the node waits for, and that the loop is alive: an agent that hangs is restarted. */
-function keepWatchdog(agent: Agent, api: ApiServer, { notifier }: Components): NodeJS.Timeout | undefined {
+/** Reports the node's status to the supervisor and feeds its watchdog, so that a hung agent is restarted. */
+function startWatchdog(agent: Agent, api: ApiServer, { notifier }: Components): NodeJS.Timeout | undefined {
   if (!notifier.isActive) return undefined
   let lastTurn = -1
   return setInterval(() => {

@@ -25,14 +25,14 @@ export interface OwnConfig {
   readonly note: string
 }
 
-/** Whether an image of muster runs. Then each boot gathers the configuration, and tries what an order brings. */
+/** Whether the muster image is running. If so, the boot collects the configuration and starts its trial. */
 export function isMachine(root: string): boolean {
   return existsSync(join(root, machineMarks.boot))
 }
 
 /**
- * Reads the files of the agent. If an order has brought another configuration for the site, this start tries it, once: the
- * next one goes back, unless it has proved itself. Throws ERR_CONFIG_UNREADABLE.
+ * Reads the agent's configuration files. If a rollout has staged a new site configuration, this start tries it once;
+ * the next start rolls it back unless the trial succeeded. Throws ERR_CONFIG_UNREADABLE.
  */
 export async function openOwnConfig({ configFiles, root }: ConfigPlaces): Promise<OwnConfig> {
   const read = (): ConfigSource[] => readConfigFiles(configFiles, root)
@@ -50,6 +50,6 @@ export async function openOwnConfig({ configFiles, root }: ConfigPlaces): Promis
       ? { ...own, site, note }
       : { site, sources: withSiteFile(own.sources, tried), isTrial: true, note }
   } catch (error) {
-    return { ...own, site, note: `the configuration that was ordered is not tried: ${errorText(error)}` }
+    return { ...own, site, note: `cannot try the rolled-out configuration: ${errorText(error)}` }
   }
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from '../components/index.ts'
@@ -7,9 +8,9 @@ import { errorText } from '../errors/index.ts'
 import { namesIn } from '../system/files.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 
-// What a machine tells others of the image that runs on it. On other systems there is none.
+// What the agent reports about the image that it runs on. On other systems there is none.
 
-/** What its record shows of image and configuration. A disk that fails hinders no start. */
+/** The image and configuration for this node's record. A failing disk does not prevent the start. */
 export async function shownSystemOf(
   installations: Installations | undefined,
   logger: Logger,
@@ -23,9 +24,27 @@ export async function shownSystemOf(
   }
 }
 
-/** Public keys of whoever may sign images for this machine, in PEM. */
+/** Public keys that may sign images for this machine, in PEM. */
 export async function imageKeysOf(root: string): Promise<readonly string[]> {
   const directory = join(root, machineMarks.imageKeys)
   const names = (await namesIn(directory)).filter((name) => name.endsWith('.pem'))
   return Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')))
+}
+
+/** How often to check whether the trial is over. */
+const trialPollMs = 10_000
+
+/**
+ * An image on trial may be rolled back to one that cannot read what a higher protocol level writes. So the node
+ * announces its highest level only once the trial has succeeded, which removes the mark at `path`. Returns a function
+ * that stops watching.
+ */
+export function watchTrial(path: string, onProven: () => void): () => void {
+  if (!existsSync(path)) return () => undefined
+  const timer = setInterval(() => {
+    if (existsSync(path)) return
+    clearInterval(timer)
+    onProven()
+  }, trialPollMs)
+  return () => clearInterval(timer)
 }

@@ -7,28 +7,28 @@ import type { NodeView } from '../core/node.ts'
 
 /** What the agent knows and its core does not. */
 export interface StatusSurroundings {
-  /** Whether the token says how the cluster is founded. */
+  /** Whether the token contains the bootstrap setting. */
   readonly bootstrapInToken: boolean
   /** Why the state directory cannot be written; undefined if it can. */
   readonly storeFailure: string | undefined
-  /** Milliseconds until the next search for unknown machines; undefined: no means of discovery is in use. */
+  /** Milliseconds until the next discovery round; undefined if discovery is disabled. */
   readonly nextCallInMs: number | undefined
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
 }
 
-/** What to do if this machine does not vote for a charter, by the reason for that. */
+/** Hints for a node that refuses to vote for an initial plan, by reason. */
 const refusalHints: Readonly<Record<string, string>> = {
-  NotInstalled: 'Install this machine first: a live system does not found a cluster.',
+  NotInstalled: 'Install this machine first: a live system cannot bootstrap a cluster.',
   NotAVoter:
-    'No action is needed: it joins when the machines under `bootstrap.voters` have founded the cluster.',
-  TooManyForAuto: 'Set `expect` to the number of machines, on all of them.',
+    'No action needed: this node joins once the nodes in `bootstrap.voters` have bootstrapped the cluster.',
+  TooManyForAuto: 'Set `muster.bootstrap.expect` to the number of nodes, on every node.',
 }
 
 /** Builds the status of a node from the view of its core and its surroundings. */
-export function nodeStatus(view: NodeView, around: StatusSurroundings, log: ConditionLog): NodeStatus {
-  const { storeFailure, apiAddress } = around
-  const status = buildStatus(statusInput(view, around), log)
+export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log: ConditionLog): NodeStatus {
+  const { storeFailure, apiAddress } = surroundings
+  const status = buildStatus(statusInput(view, surroundings), log)
   const [stateWritable, ...others] = log.stamp(
     [
       {
@@ -39,7 +39,7 @@ export function nodeStatus(view: NodeView, around: StatusSurroundings, log: Cond
         hint:
           storeFailure === undefined
             ? ''
-            : 'Free some space or repair the disk: this node sends nothing until it can write.',
+            : 'Free up disk space or repair the disk. This node stays offline until it can write.',
       },
       ...(apiAddress === undefined ? [] : [apiAddress]),
     ],
@@ -51,8 +51,8 @@ export function nodeStatus(view: NodeView, around: StatusSurroundings, log: Cond
     ...others,
   ]
   if (storeFailure === undefined) return { ...status, conditions }
-  // Until the disk can be written, the core stands still and its view is old: this wait comes first.
-  const message = `Waiting until the state directory is writable: ${storeFailure}`
+  // While the disk is unwritable, the core is blocked and its view is stale, so this wait comes first.
+  const message = `Waiting for the state directory to become writable: ${storeFailure}`
   const disk = { ...waitFor('disk', message), since: stateWritable?.since ?? view.now }
   return { ...status, ready: false, waiting: [disk, ...status.waiting], conditions }
 }
@@ -61,19 +61,19 @@ export function nodeStatus(view: NodeView, around: StatusSurroundings, log: Cond
 function identityDoubt({ quarantine, consensus }: NodeView): StatusInput['quarantine'] {
   if (quarantine !== undefined) {
     const hint =
-      'The voters clear it if the original machine stays silent. If you know that it is off for good, run `muster identity keep`.'
+      'The voters lift the quarantine if the original machine stays offline. If you know that it is permanently gone, run `muster identity keep`.'
     return { reason: 'HardwareDiffers', message: quarantine, hint }
   }
   if (!consensus.rolledBack) return undefined
   return {
     reason: 'RolledBackDisk',
     message:
-      'This disk was restored to an older state: other voters remember votes that it lacks, so this node no longer votes.',
-    hint: 'Run `muster reset --level factory`: it leaves the cluster and joins it as a new machine.',
+      "This node's disk was restored to an older state and is missing votes that other voters have seen, so it no longer votes.",
+    hint: 'Run `muster reset --level factory` to leave the cluster and rejoin as a new node.',
   }
 }
 
-/** A second cluster of this network, as long as a machine follows it, or a second plan of our own. */
+/** A second cluster with the same token that still has live nodes, or a conflicting plan of our own cluster. */
 function forkOf({ forks, membership, chain }: NodeView): StatusInput['fork'] {
   const ours = chain.newest?.plan.header.clusterId
   const found = forks.map(({ clusterId, from }) => {
@@ -109,7 +109,7 @@ function statusInput(view: NodeView, { bootstrapInToken, nextCallInMs }: StatusS
     planning: view.planning,
     clusterObstacle:
       view.clusterObstacle ??
-      // Who is not let in waits for that: the status says so once.
+      // A pending node already reports that it is waiting for admission.
       (founding?.kind === 'refused' && founding.reason !== 'NotLetIn'
         ? {
             reason: founding.reason,

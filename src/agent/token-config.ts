@@ -23,12 +23,12 @@ export function loadToken(config: AgentConfig, root: string): NetworkToken {
   return parsed.token
 }
 
-/** How the cluster is founded. The token takes precedence, since it is the same on all machines. */
+/** How the cluster is bootstrapped. The token takes precedence, since it is the same on all nodes. */
 export function bootstrapOf(config: AgentConfig, token: NetworkToken): BootstrapSetting {
   return token.bootstrap ?? config.bootstrap ?? { mode: 'auto' }
 }
 
-/** The spec to found the cluster with. The token only sets what the configuration leaves out. */
+/** The spec to bootstrap the cluster with. The token only fills in what the configuration omits. */
 export function specOf({ spec, saidBy }: AgentConfig, token: NetworkToken): ClusterSpec {
   return {
     ...spec,
@@ -41,18 +41,18 @@ export function specOf({ spec, saidBy }: AgentConfig, token: NetworkToken): Clus
 export const tokenRule: Rule = (config) => {
   const { token, tokenFile, spec, saidBy } = config
   if (token === undefined) {
-    const message = 'no token: a machine with this file alone joins no network'
+    const message = 'no token is set: with only this file, a node cannot join a cluster'
     return tokenFile === undefined ? [{ path: '', message, severity: 'warning' }] : []
   }
   const parsed = parseToken(token, tokenPrimitives)
   const path = saidBy.token ?? 'muster.token'
-  if (!parsed.ok) return [{ path, message: `cannot be read: ${parsed.detail}` }]
+  if (!parsed.ok) return [{ path, message: `is not a valid token: ${parsed.detail}` }]
   const ipv4 = chosenAddresses(parsed.token)
   const network = ipv4 === undefined || saidBy.ipv4 !== undefined ? [] : overlayFaults(ipv4, path, spec.k3s)
   return [
     ...contradictions(config, parsed.token),
     ...admissionFaults(config, parsed.token),
-    ...network.map((fault) => ({ ...fault, message: `its addresses, ${ipv4}: ${fault.message}` })),
+    ...network.map((fault) => ({ ...fault, message: `its overlay network ${ipv4}: ${fault.message}` })),
   ]
 }
 
@@ -66,7 +66,7 @@ export function tokenFileRule(root: string): Rule {
   }
 }
 
-/** A voucher that cannot be read, or a door that nobody could open. */
+/** Reports an invalid voucher, or an admission mode under which no node could ever be admitted. */
 function admissionFaults(
   { admission, voucher }: AgentConfig,
   { operatorKey }: NetworkToken,
@@ -76,15 +76,15 @@ function admissionFaults(
     return [
       {
         path,
-        message: 'needs an operator, and the token has no operator key: nobody could let machines in',
+        message: 'requires an operator key, but the token has none, so no node could be admitted',
         suggestion: 'Create a token with `muster token new`.',
       },
     ]
   const parsed = voucher === undefined ? undefined : parseVoucher(voucher, tokenPrimitives)
-  return typeof parsed === 'string' ? [{ path, message: `cannot be read: ${parsed}` }] : []
+  return typeof parsed === 'string' ? [{ path, message: `is not a valid voucher: ${parsed}` }] : []
 }
 
-/** Keys of the configuration that say something else than the token. */
+/** Keys of the configuration that conflict with the token. */
 export function contradictions(
   { spec, bootstrap, saidBy }: AgentConfig,
   token: NetworkToken,
@@ -108,9 +108,9 @@ function chosenAddresses({ addresses4 }: NetworkToken): string | undefined {
 /** Reports a key that differs from the token. `path` is that key; undefined if the configuration does not set it. */
 function differs<T>(path: string | undefined, here: T, inToken: T | undefined): RuleViolation | undefined {
   if (path === undefined || inToken === undefined || here === inToken) return undefined
-  const verb = path.startsWith('p2p.') ? 'means' : 'says'
+  const verb = path.startsWith('p2p.') ? 'means' : 'is'
   return {
     path,
-    message: `${verb} ${here}, and the token says ${inToken}: leave it out here, or make another token`,
+    message: `${verb} ${here}, but the token has ${inToken}: remove this key, or create a new token`,
   }
 }

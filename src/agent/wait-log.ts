@@ -1,35 +1,34 @@
 import type { Logger } from '../components/index.ts'
 import type { NodeStatus } from '../core/status/types.ts'
 
-/** How often the waits are looked at. Shorter ones are no news. */
-const lookIntervalMs = 5_000
+/** How often the status is polled. Shorter waits are not worth logging. */
+const pollIntervalMs = 5_000
 
-/** Logs what the node waits for, each time that this changes: a silent log would look like a node that hangs. */
+/** Logs what the node is waiting for whenever that changes: a silent log would look like a hung node. */
 export class WaitLog {
   readonly #logger: Pick<Logger, 'info'>
-  #said = ''
+  #lastKey = ''
 
   constructor(logger: Pick<Logger, 'info'>) {
     this.#logger = logger
   }
 
-  /** Looks again and again. The returned function ends that. */
+  /** Polls the status until the returned function is called. */
   watch(status: () => NodeStatus): () => void {
-    const looking = setInterval(() => this.look(status()), lookIntervalMs)
-    return () => clearInterval(looking)
+    const timer = setInterval(() => this.observe(status()), pollIntervalMs)
+    return () => clearInterval(timer)
   }
 
-  look({ waiting, ready }: Pick<NodeStatus, 'waiting' | 'ready'>): void {
+  observe({ waiting, ready }: Pick<NodeStatus, 'waiting' | 'ready'>): void {
     const [first] = waiting
     // The rest of the message may change all the time.
-    const news =
+    const key =
       first === undefined
         ? ready && 'ready'
         : `${first.for} ${first.have}/${first.need} ${first.missing.join(' ')}`
-    if (news === false || news === this.#said) return
-    this.#said = news
-    if (first === undefined)
-      this.#logger.info({ reason: 'Ready' }, 'this node is ready, and waits for nothing')
+    if (key === false || key === this.#lastKey) return
+    this.#lastKey = key
+    if (first === undefined) this.#logger.info({ reason: 'Ready' }, 'this node is ready')
     else this.#logger.info({ reason: 'Waiting' }, first.message)
   }
 }

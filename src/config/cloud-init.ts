@@ -90,7 +90,7 @@ export function quoted(arg: string): string {
   return `'${arg.replaceAll("'", String.raw`'\''`)}'`
 }
 
-/** The user of `user:` and `password:`, which is the form of Proxmox. An image has no default user: root takes its place. */
+/** The user of `user:` and `password:`, as Proxmox writes them. The image has no default user, so root is used. */
 function defaultUser(
   user: LocatedEntry | undefined,
   password: LocatedEntry | undefined,

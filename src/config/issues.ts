@@ -31,8 +31,8 @@ export function reportIssues(
         if (glued.length > 0) report.hide(glued.join(':'))
         if (soundsSecret(name)) report.hide(String(valueAt(plain, [...issue.path, key])))
       }
-      const present = Object.keys(valueAt(plain, issue.path) ?? {})
-      reportUnknownKeys({ keys: issue.keys, parent: issue.path, present }, root, report, schema)
+      const existing = Object.keys(valueAt(plain, issue.path) ?? {})
+      reportUnknownKeys({ keys: issue.keys, parent: issue.path, existing }, root, report, schema)
       continue
     }
     const value = valueAt(plain, issue.path)
@@ -81,7 +81,7 @@ function messageOf(issue: Issue, value: unknown): string {
         ? `must be at most ${issue.maximum}, found ${value}`
         : `must have at most ${issue.maximum} item(s)`
     case 'invalid_value':
-      return `expected ${listOf(issue.values.map(String).filter((word) => word !== ''))}${foundOther(value)}`
+      return `expected ${listOf(issue.values.map(String).filter((value) => value !== ''))}${foundOther(value)}`
     case 'invalid_format':
     case 'invalid_union':
       return `${issue.message}${foundOther(value)}`
@@ -179,8 +179,8 @@ function describe(value: unknown): string {
   return Array.isArray(value) ? 'a list' : 'a map'
 }
 
-function listOf(words: readonly string[]): string {
-  return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`
+function listOf(values: readonly string[]): string {
+  return values.length < 2 ? values.join('') : `${values.slice(0, -1).join(', ')} or ${values.at(-1)}`
 }
 
 function valueAt(plain: unknown, path: readonly PropertyKey[]): unknown {

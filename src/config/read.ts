@@ -10,7 +10,7 @@ import { writtenFlags } from './k3s-args.ts'
 import type { WrittenFlag } from './k3s-args.ts'
 import type { Reader } from './machine.ts'
 import { mergeLocated, originsOf, withoutEmptyTexts } from './merge.ts'
-import { warnOfOddQuotes } from './odd-quotes.ts'
+import { warnOfTypographicQuotes } from './typographic-quotes.ts'
 import { locate, locatedAt, toPlain } from './positions.ts'
 import type { ConfigSource, Located, LocatedMap } from './positions.ts'
 import { rootSchema } from './schema/root.ts'
@@ -76,7 +76,7 @@ export function readConfig(
     .filter((root) => root !== undefined)
     .map((root) => withoutEmptyTexts(root))
   for (const file of files) hideSecrets(file, report)
-  for (const file of files) warnOfOddQuotes(file, report)
+  for (const file of files) warnOfTypographicQuotes(file, report)
   refuseTwoTokens(files, report)
   warnOfExposure(sources, files, report)
 

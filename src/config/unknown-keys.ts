@@ -15,7 +15,7 @@ export interface UnknownKeys {
   /** Path of the map. */
   readonly parent: readonly PropertyKey[]
   /** All keys that the map has. */
-  readonly present: readonly string[]
+  readonly existing: readonly string[]
 }
 
 /** Keys that were removed, and why. */
@@ -31,14 +31,14 @@ const remedies: Readonly<Record<string, string>> = {
 
 /** Reports the unknown keys of a map. */
 export function reportUnknownKeys(
-  { keys, parent, present }: UnknownKeys,
+  { keys, parent, existing }: UnknownKeys,
   root: LocatedMap,
   report: Report,
   schema: JsonSchema,
 ): void {
   const here = schemaAt(parent, schema)
   const siblings = Object.keys(here?.properties ?? {})
-  const free = siblings.filter((each) => !present.includes(each))
+  const free = siblings.filter((each) => !existing.includes(each))
   const reportKey = (key: string, message: string, suggestion?: string): void =>
     report.error(
       positionOf(root, [...parent, key], 'key'),

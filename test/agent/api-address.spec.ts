@@ -44,7 +44,7 @@ beforeAll(() => {
 
 let calls: string[] = []
 let place: ApiAddressPlace = { kind: 'nowhere' }
-let obstacle: ApiAddressBlocker | undefined
+let blocker: ApiAddressBlocker | undefined
 let view: NodeView
 const keepers: ApiAddressController[] = []
 
@@ -56,7 +56,7 @@ async function keeperOf(seen: NodeView): Promise<ApiAddressController> {
     address,
     takePart: async () => {
       calls.push('take part')
-      return obstacle
+      return blocker
     },
     giveAway: async () => void calls.push('give away'),
     find: async () => place,
@@ -71,7 +71,7 @@ async function keeperOf(seen: NodeView): Promise<ApiAddressController> {
 afterEach(() => {
   for (const keeper of keepers.splice(0)) keeper.stop()
   place = { kind: 'nowhere' }
-  obstacle = undefined
+  blocker = undefined
 })
 
 it('nobody takes part before the cluster is active, then only servers', async () => {
@@ -112,7 +112,7 @@ describe('people are told', () => {
     ['that no interface fits', { kind: 'nowhere' }, nowhere, { status: 'false', ...nowhere }],
   ])('%s', async (_, where, why, expected) => {
     place = where
-    obstacle = why
+    blocker = why
     expect((await keeperOf(server)).condition).toMatchObject({ type: 'ApiAddress', ...expected })
   })
 

@@ -24,14 +24,14 @@ function watched(observe: () => Promise<K3sObservation>, run?: () => Promise<K3s
     drain: () => [],
     nextDeadline: () => Number.POSITIVE_INFINITY,
   } as unknown as LoopNode
-  const turns = new EventLoop(node)
+  const eventLoop = new EventLoop(node)
   const note = (_: object, text: string): void => void log.push(text)
   const logger = { debug: note, info: note, warn: note, error: note }
   const distribution = {
     observe: vi.fn(observe),
     run: run ?? (async () => ({ kind: 'done' as const, step: step.kind })),
   }
-  const k3s = new LocalK3s({ distribution, logger, turns, onNews: () => void turns.take(0) })
+  const k3s = new LocalK3s({ distribution, logger, eventLoop, onInput: () => void eventLoop.take(0) })
   /** Whether the core was told last that k3s is ready; undefined: that nobody can see it. */
   const ready = (): boolean | undefined => {
     const last = heard.findLast((input) => input.kind === 'k3s-observed')?.observation
@@ -93,9 +93,9 @@ it('a step that fails again and again is logged when it begins, when its error c
     detail,
   }))
   const { k3s, log } = watched(seen, async () => results.shift() ?? { kind: 'done', step: step.kind })
-  for (let times = 0; times < 5; times++) await k3s.carryOut(step)
+  for (let times = 0; times < 5; times++) await k3s.runStep(step)
   const what = 'removing etcd member a1'
   expect(log).toEqual([what, 'remove-member: busy', 'remove-member: full', `${what}: it has worked now`])
-  await k3s.carryOut(step)
+  await k3s.runStep(step)
   expect(log.slice(4)).toEqual([what])
 })

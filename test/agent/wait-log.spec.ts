@@ -9,13 +9,13 @@ it('logs each wait once, and that nothing is awaited any more', () => {
     info: (fields, message) => void lines.push(`${JSON.stringify(fields)} ${message}`),
   })
   const wait = (what: string, message: string, missing: readonly string[] = []): void =>
-    log.look({ waiting: [{ ...waitFor(what, message, { missing }), since: 0 }], ready: false })
+    log.observe({ waiting: [{ ...waitFor(what, message, { missing }), since: 0 }], ready: false })
   wait('machines', 'Two of three machines are here.', ['h3'])
   wait('machines', 'Two of three machines are here, next try in 3 s.', ['h3'])
   wait('k3s', 'Waiting for k3s.')
-  log.look({ waiting: [], ready: false })
-  log.look({ waiting: [], ready: true })
-  log.look({ waiting: [], ready: true })
+  log.observe({ waiting: [], ready: false })
+  log.observe({ waiting: [], ready: true })
+  log.observe({ waiting: [], ready: true })
   expect(lines).toEqual([
     '{"reason":"Waiting"} Two of three machines are here.',
     '{"reason":"Waiting"} Waiting for k3s.',

@@ -5,7 +5,7 @@ import type { RunProgram } from '../../core/ports.ts'
 import { deviceFor, placeOf } from './device.ts'
 import { readNeighbours } from './neighbours.ts'
 
-/** Pauses between the looks for an answer. The kernel sends three requests, one second apart. */
+/** Delays between checks for a reply. The kernel sends three requests, one second apart. */
 const pausesMs: readonly number[] = [100, 1_100, 1_100]
 /** Most addresses of other servers that are resolved to recognise one of them. */
 const serversMax = 16

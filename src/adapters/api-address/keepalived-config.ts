@@ -1,7 +1,7 @@
 import { parseAddress, widthOf } from '../../core/addresses/ip.ts'
 
 /** What the configuration of keepalived is made from. */
-export interface KeepalivedWishes {
+export interface KeepalivedSettings {
   readonly address: string
   /** Length of the address's prefix; undefined: the address alone, without a network. */
   readonly bits: number | undefined
@@ -14,13 +14,13 @@ export interface KeepalivedWishes {
 }
 
 /**
- * keepalived's configuration, the same on every server. It finds the others by multicast: whoever can take over the
- * address is on the same link, and nobody has to know their addresses. A server that comes back leaves the address where
- * it is (`nopreempt`). It is not asked for `enable_script_security`: where it mistrusts the owner of the shell, it would
- * leave out the check, and hold the address without it.
+ * keepalived's configuration, the same on every server. Peers are found by multicast, since any server that can take
+ * over the address is on the same link. A returning server leaves the address where it is (`nopreempt`).
+ * `enable_script_security` is not set: if keepalived distrusted the shell's owner, it would skip the check and hold the
+ * address anyway.
  */
-export function keepalivedConfig(wishes: KeepalivedWishes): string {
-  const { address, bits, device, check } = wishes
+export function keepalivedConfig(settings: KeepalivedSettings): string {
+  const { address, bits, device, check } = settings
   return `# Written by muster.
 global_defs {
   vrrp_version 3
@@ -37,11 +37,11 @@ vrrp_instance api {
   state BACKUP
   nopreempt
   interface ${device}
-  virtual_router_id ${vrrpIdOf(wishes)}
+  virtual_router_id ${vrrpIdOf(settings)}
   priority 100
   advert_int 1
   virtual_ipaddress {
-    ${cidrOf({ address, bits })} dev ${device}${isSourceOtherwise(address, bits) ? ' preferred_lft 0' : ''}
+    ${cidrOf({ address, bits })} dev ${device}${mayBecomeSource(address, bits) ? ' preferred_lft 0' : ''}
   }
   track_script {
     api
@@ -51,12 +51,12 @@ vrrp_instance api {
 }
 
 /** The address with the prefix length that it gets on the network interface. */
-export function cidrOf({ address, bits }: Pick<KeepalivedWishes, 'address' | 'bits'>): string {
+export function cidrOf({ address, bits }: Pick<KeepalivedSettings, 'address' | 'bits'>): string {
   return `${address}/${bits ?? widthOf(parseAddress(address)?.family ?? 4)}`
 }
 
-/** An IPv6 address with a network may become the source of new connections, which end when it moves. */
-function isSourceOtherwise(address: string, bits: number | undefined): boolean {
+/** An IPv6 address with a prefix may be picked as the source of new connections, which break when it moves. */
+function mayBecomeSource(address: string, bits: number | undefined): boolean {
   return address.includes(':') && bits !== undefined && bits < 128
 }
 
@@ -64,6 +64,6 @@ function isSourceOtherwise(address: string, bits: number | undefined): boolean {
  * The number of the group that shares the address, from 1 to 255. The default differs for 255 addresses in a row, so that
  * clusters on one link rarely have the same.
  */
-export function vrrpIdOf({ address, vrrpId }: Pick<KeepalivedWishes, 'address' | 'vrrpId'>): number {
+export function vrrpIdOf({ address, vrrpId }: Pick<KeepalivedSettings, 'address' | 'vrrpId'>): number {
   return vrrpId ?? Number((parseAddress(address)?.value ?? 0n) % 255n) + 1
 }

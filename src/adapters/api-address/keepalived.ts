@@ -49,7 +49,7 @@ const failureSecondsMax = 3
 /** Pause after keepalived could not be started. */
 const retryMs = 10_000
 
-/** How often a service that runs is started again, in case that somebody has stopped it. */
+/** How often a running service is started again, in case it was stopped by hand. */
 const restartMs = 30_000
 
 /** Pause between two duplicate address detections, by the result of the last one. */
@@ -68,9 +68,9 @@ export function createApiAddress(components: ApiAddressComponents, init: ApiAddr
 class Keepalived implements ApiAddress {
   readonly #components: ApiAddressComponents
   readonly #init: ApiAddressInit
-  /** The configuration that keepalived was started with. `away`: it is stopped. Undefined: nobody knows yet. */
+  /** The configuration that keepalived was started with. `away`: it is stopped. Undefined: not known yet. */
   #started: { readonly text: string; readonly device: string; readonly atMs: number } | 'away' | undefined
-  #failure: { readonly obstacle: ApiAddressBlocker; readonly untilMs: number } | undefined
+  #failure: { readonly blocker: ApiAddressBlocker; readonly untilMs: number } | undefined
   /** Uptime of the machine at the last good answer of the API. */
   #readyAt = Number.NEGATIVE_INFINITY
   /** The last duplicate address detection. `againAtMs` is infinite while the next one runs. */
@@ -90,8 +90,8 @@ class Keepalived implements ApiAddress {
   }
 
   async takePart(servers: readonly string[] = []): Promise<ApiAddressBlocker | undefined> {
-    const obstacle = await this.#run()
-    if (obstacle !== undefined) return obstacle
+    const blocker = await this.#run()
+    if (blocker !== undefined) return blocker
     const conflict = await this.#conflict(servers)
     if (conflict !== undefined) {
       await this.#allowUntil(0)
@@ -151,13 +151,12 @@ class Keepalived implements ApiAddress {
 
   /** Starts keepalived if it does not run with the right configuration. */
   async #run(): Promise<ApiAddressBlocker | undefined> {
-    if (this.#failure !== undefined && performance.now() < this.#failure.untilMs)
-      return this.#failure.obstacle
+    if (this.#failure !== undefined && performance.now() < this.#failure.untilMs) return this.#failure.blocker
     const links = networkInterfaces()
     const device = this.#init.device ?? deviceFor(this.address, links)
     const running = typeof this.#started === 'object' ? this.#started : undefined
     if (device === undefined || links[device] === undefined) {
-      // The link of a running keepalived may be down for a moment. It notices that by itself.
+      // The link of a running keepalived may be down briefly. keepalived handles that itself.
       if (running !== undefined) return undefined
       return placeOf(this.address, links) === undefined
         ? noInterface(this.address, this.#init.device)
@@ -167,14 +166,14 @@ class Keepalived implements ApiAddress {
     if (running?.text === text && performance.now() < running.atMs + restartMs) return undefined
     this.#failure = undefined
     try {
-      const obstacle = await this.#start(text, device)
-      if (obstacle === undefined) this.#started = { text, device, atMs: performance.now() }
-      return obstacle
+      const blocker = await this.#start(text, device)
+      if (blocker === undefined) this.#started = { text, device, atMs: performance.now() }
+      return blocker
     } catch (error) {
-      const message = `keepalived cannot be started on this server: ${errorText(error)}`
-      const obstacle = { reason: 'KeepalivedFailed', message, hint: `See \`journalctl -u ${unit}\`.` }
-      this.#failure = { obstacle, untilMs: performance.now() + retryMs }
-      return obstacle
+      const message = `keepalived failed to start on this server: ${errorText(error)}`
+      const blocker = { reason: 'KeepalivedFailed', message, hint: `See \`journalctl -u ${unit}\`.` }
+      this.#failure = { blocker, untilMs: performance.now() + retryMs }
+      return blocker
     }
   }
 
@@ -206,7 +205,7 @@ class Keepalived implements ApiAddress {
         `--use-file=${this.#path('keepalived.conf')}`,
         `--pid=${this.#path('keepalived.pid')}`,
         `--vrrp_pid=${this.#path('vrrp.pid')}`,
-        // Not used, but a service starts anew only if its command differs.
+        // Unused by keepalived, but a service is only restarted if its command changes.
         `--config-id=${createHash('sha256').update(text).digest('hex').slice(0, 16)}`,
       ],
       environment: {},
@@ -232,7 +231,7 @@ function checkScript(limit: string): string {
   return `read -r up _ </proc/uptime && read -r limit <'${limit}' && [ "\${up%%.*}" -lt "$limit" ]\n`
 }
 
-/** Whether this is root only within a user namespace: keepalived then takes each check for passed. */
+/** Whether this is root only in a user namespace, where keepalived treats every check as passed. */
 async function isOrdinaryUser(): Promise<boolean> {
   return (await readFile('/proc/self/setgroups', 'utf8').catch(() => '')).trim() === 'deny'
 }

@@ -11,7 +11,7 @@ import { seedBytes } from './identity.ts'
 // scrypt makes the key and the nonce of AES-256-GCM from passphrase and salt. No salt is used twice, so that no nonce is.
 // What stands before the encrypted seed is authenticated with it.
 
-/** With this, the text of a key with a passphrase begins. */
+/** Prefix of a passphrase-protected key. */
 export const lockedPrefix = 'muster-operator-locked1-'
 
 /** Cost of scrypt: N = 2 ** `logN`. */
@@ -56,12 +56,12 @@ export async function lockedText(
 /** Reads the text of a key with a passphrase. Throws ERR_OPERATOR_KEY, which never contains the text. */
 export function parseLockedKey(line: string): LockedKey {
   const bytes = decodeBase(base32, line.slice(lockedPrefix.length))
-  if (bytes?.length !== textBytes) throw refused('it is cut, or has characters too many')
+  if (bytes?.length !== textBytes) throw refused('it is truncated or has extra characters')
   const sealed = bytes.subarray(0, -checkBytes)
   if (!checkOf(sealed).equals(bytes.subarray(-checkBytes))) throw refused('its checksum does not match')
   const [logN = 0, r = 0, p = 0] = sealed
   const isCostly = logN < 1 || logN > 30 || 128 * r * (2 ** logN + p) > memoryBytesMax || r * p === 0
-  if (isCostly) throw refused('its passphrase was made for a newer version of muster')
+  if (isCostly) throw refused('its encryption settings require a newer version of muster')
   const head = sealed.subarray(0, headBytes)
   return {
     publicKeyRaw: head.subarray(costBytes + saltBytes),

@@ -14,9 +14,9 @@ import { lockedPrefix, lockedText, parseLockedKey } from './locked-key.ts'
 const prefix = 'muster-operator1-'
 const checkBytes = 5
 
-/** The operator's key pair. The private half is never stored on a node. */
+/** The operator's key pair. The private key is never stored on a node. */
 export interface OperatorKey {
-  /** Raw Ed25519 public key in hex, as the token and the charter hold it. */
+  /** Raw Ed25519 public key in hex, as in the token and the initial plan. */
   readonly publicKey: string
   /** One line, `muster-operator1-…`: the seed and a checksum. */
   readonly privateKeyText: string
@@ -45,18 +45,18 @@ export function parseOperatorKey(text: string): OperatorKey & { readonly seed: U
   const line = pastedOwnWord(text) ?? ''
   if (!line.startsWith(prefix)) {
     const kind = kindOf(line)
-    throw refused(kind === undefined ? `it does not begin with \`${prefix}\`` : `it is ${kind}`)
+    throw refused(kind === undefined ? `it does not start with \`${prefix}\`` : `it is ${kind}`)
   }
-  const stranger = strangerIn(line, prefix)
-  if (stranger !== undefined) throw refused(stranger)
+  const invalidCharacter = strangerIn(line, prefix)
+  if (invalidCharacter !== undefined) throw refused(invalidCharacter)
   const bytes = decodeBase(base32, line.slice(prefix.length))
-  if (bytes?.length !== seedBytes + checkBytes) throw refused('it is cut, or has characters too many')
+  if (bytes?.length !== seedBytes + checkBytes) throw refused('it is truncated or has extra characters')
   const seed = bytes.subarray(0, seedBytes)
   if (!checkOf(seed).equals(bytes.subarray(seedBytes))) throw refused('its checksum does not match')
   return { ...operatorKeyFromSeed(seed), seed }
 }
 
-/** Signs an operator's order; `signer` is the public key in hex, as `SignedStatement` wants it. */
+/** Signs an operator's request. `signer` is the public key in hex, as `SignedStatement` expects. */
 export function signRequest(
   privateKeyText: string,
   value: object,
@@ -78,13 +78,13 @@ export async function writeOperatorKey(path: string, key: OperatorKey, passphras
     await file.writeFile(`${text}\n`)
     await file.sync()
   } catch (error) {
-    throw refused(`${path} cannot be written (${reasonOf(error)})`, error)
+    throw refused(`cannot write ${path} (${reasonOf(error)})`, error)
   }
 }
 
 /**
  * Replaces the passphrase of a key's file; undefined: it has none afterwards. Until the new text is on the disk, the file
- * has the former one. Throws ERR_OPERATOR_KEY.
+ * has the previous one. Throws ERR_OPERATOR_KEY.
  */
 export async function changePassphrase(
   path: string,
@@ -93,10 +93,10 @@ export async function changePassphrase(
 ): Promise<void> {
   const text = await textOf(key, passphrase)
   try {
-    // A link goes on leading to the key.
+    // Resolve symlinks, so that a link keeps pointing to the key.
     await writeDurably(await realpath(path), `${text}\n`, 0o600)
   } catch (error) {
-    throw refused(`${path} cannot be written (${reasonOf(error)})`, error)
+    throw refused(`cannot write ${path} (${reasonOf(error)})`, error)
   }
 }
 
@@ -106,7 +106,7 @@ export async function readOperatorKey(path: string): Promise<StoredKey> {
   try {
     bytes = await readFile(path)
   } catch (error) {
-    throw refused(`${path} cannot be read (${reasonOf(error)})`, error)
+    throw refused(`cannot read ${path} (${reasonOf(error)})`, error)
   }
   const { text, remark } = savedText(bytes)
   if (remark?.severity === 'error') throw refused(`${path}: ${remark.message}`)
@@ -121,7 +121,7 @@ export async function readOperatorKey(path: string): Promise<StoredKey> {
     isLocked: true,
     open: async (passphrase) => {
       const seed = await locked.unlock(await passphrase())
-      if (seed === undefined) throw new MusterError('ERR_PASSPHRASE', { path, detail: 'it is another one' })
+      if (seed === undefined) throw new MusterError('ERR_PASSPHRASE', { path, detail: 'it is incorrect' })
       return operatorKeyFromSeed(seed)
     },
   }

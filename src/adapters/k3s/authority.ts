@@ -28,7 +28,8 @@ export async function makeAuthority(layout: K3sLayout, grant: number, now: Date)
   const found = await readAuthority(layout)
   if (found?.grant === grant) return secretsOf(found)
   if (found !== undefined || (await exists(layout.tls)) || (await exists(layout.etcd))) {
-    const detail = 'another grant, or somebody else, left its certificate authority there'
+    const detail =
+      'it already contains a certificate authority from an earlier bootstrap attempt or another k3s installation'
     throw new MusterError('ERR_K3S_DATA', { path: layout.server, detail })
   }
   const { staging } = layout
@@ -103,7 +104,10 @@ async function readAuthority(layout: K3sLayout): Promise<StoredAuthority | undef
   if (content === undefined) return undefined
   const value: unknown = JSON.parse(content)
   if (isStored(value)) return value
-  throw new MusterError('ERR_K3S_DATA', { path: layout.authority, detail: 'not an authority of muster' })
+  throw new MusterError('ERR_K3S_DATA', {
+    path: layout.authority,
+    detail: 'it is not a CA file written by muster',
+  })
 }
 
 function isStored(value: unknown): value is StoredAuthority {

@@ -3,22 +3,22 @@ import { basename, dirname, join } from 'node:path'
 import { exists, namesIn, syncPath } from '../../system/files.ts'
 import { database, isSecret } from './authority.ts'
 
-/** Removals that follow one another within this time are one trouble: what began it may go on. */
-const troubleMs = 7 * 86_400_000
+/** Backups made within this time of each other belong to one incident. */
+const incidentMs = 7 * 86_400_000
 
-/** Of so many troubles the first backup stays: only that one may have data that no cluster has any more. */
-const troublesKept = 2
+/** The first backup of this many incidents is kept: only that one may hold data that no cluster has any more. */
+const incidentsKept = 2
 
 /**
  * Renames the `server` data of k3s to a dated backup beside it, without the keys and passwords of the cluster, and deletes
  * backups that are not needed any more: a site whose servers are often replaced would fill its disks.
- * @param isCopied the cluster has all that is in the database: only manifests stay
+ * @param isCopied the cluster has everything in the database, so only the manifests are kept
  */
-export async function putAside(server: string, now: Date, isCopied: boolean): Promise<void> {
+export async function moveToBackup(server: string, now: Date, isCopied: boolean): Promise<void> {
   const stamp = now.toISOString().replaceAll(/[-:]|\.\d+/g, '')
   let made = stamp
-  for (let copy = 2; await exists(placeOf(server, made)); copy++) made = `${stamp}-${copy}`
-  const backup = placeOf(server, made)
+  for (let copy = 2; await exists(backupPath(server, made)); copy++) made = `${stamp}-${copy}`
+  const backup = backupPath(server, made)
   await rename(server, backup)
   await syncPath(dirname(server))
   await clean(backup)
@@ -30,12 +30,12 @@ export async function putAside(server: string, now: Date, isCopied: boolean): Pr
   const alike: string[] = []
   for (const name of others) if ((await hasDatabase(server, name)) === isData) alike.push(name)
   for (const stale of isData ? dispensable(alike, made) : alike)
-    await rm(placeOf(server, stale), { recursive: true })
+    await rm(backupPath(server, stale), { recursive: true })
 }
 
 /** Deletes keys and passwords from all backups, as an earlier muster or a crash left them. Returns true when it is done. */
 export async function cleanBackups(server: string): Promise<true> {
-  for (const name of await backupsOf(server)) await clean(placeOf(server, name))
+  for (const name of await backupsOf(server)) await clean(backupPath(server, name))
   return true
 }
 
@@ -45,15 +45,15 @@ async function clean(backup: string): Promise<void> {
   }
 }
 
-function placeOf(server: string, name: string): string {
+function backupPath(server: string, name: string): string {
   return `${server}.backup-${name}`
 }
 
 function hasDatabase(server: string, name: string): Promise<boolean> {
-  return exists(join(placeOf(server, name), database))
+  return exists(join(backupPath(server, name), database))
 }
 
-/** The backups that muster made, by what follows `server.backup-`. Another name belongs to somebody else. */
+/** The backups that muster made, by what follows `server.backup-`. Other names are not muster's. */
 async function backupsOf(server: string): Promise<readonly string[]> {
   const prefix = `${basename(server)}.backup-`
   return (await namesIn(dirname(server)))
@@ -63,9 +63,9 @@ async function backupsOf(server: string): Promise<readonly string[]> {
 }
 
 /**
- * Chooses the backups to delete, by their dates. Stays: the newest one, and the first of each of the last two troubles.
- * What a machine had before a trouble may be the only copy, for example of writes that a reset cluster has lost. All
- * later backups of that trouble hold what the machine got from the others meanwhile.
+ * Chooses the backups to delete, by date. Keeps the newest one, and the first of each of the last two incidents. What a
+ * node had before an incident may be the only copy, for example of writes that a cluster reset has lost. Later backups
+ * of that incident only hold what the node received from the others.
  * @param made the one just made: it is the newest, whatever the clock says
  */
 export function dispensable(names: readonly string[], made: string): readonly string[] {
@@ -75,9 +75,9 @@ export function dispensable(names: readonly string[], made: string): readonly st
   ]
   const firsts = inOrder.filter((name, index) => {
     const before = timeOf(inOrder[index - 1] ?? '')
-    return before === undefined || Math.abs((timeOf(name) ?? 0) - before) > troubleMs
+    return before === undefined || Math.abs((timeOf(name) ?? 0) - before) > incidentMs
   })
-  const kept = new Set([...firsts.slice(-troublesKept), made])
+  const kept = new Set([...firsts.slice(-incidentsKept), made])
   return inOrder.filter((name) => !kept.has(name))
 }
 

@@ -6,13 +6,13 @@ const dayMs = 24 * 3_600_000
 /** A restart is due from here on. When k3s starts, it renews what ends within 90 days (newer versions: 120). */
 const soonMs = 60 * dayMs
 /**
- * With less time left than this, a restart does not wait for its turn. In the four weeks before, this begins on a
- * different day for each certificate: if the machine whose turn it is has died, the others must not restart together.
+ * With less time left than this, a restart skips the rolling schedule. The cutoff is spread over the four weeks before,
+ * per certificate: if the node that is next has died, the others must not all restart together.
  */
 const lastMs = 7 * dayMs
 const spreadMs = 28 * dayMs
 /** How long a result is reused. */
-const lookEveryMs = 3_600_000
+const cacheMs = 3_600_000
 /** After a start, no restart is due for this long: k3s has renewed what it would, and must not be restarted forever. */
 const startLastsMs = dayMs
 /** If the wall clock was set by more than this since the start, it was wrong then: k3s may have renewed nothing. */
@@ -20,7 +20,7 @@ const clockSetMs = 3_600_000
 
 type CertificatesEnd = K3sObservation['certificatesEnd']
 
-/** Says when k3s has to be restarted to renew its certificates, which are valid for a year. */
+/** Decides when k3s must be restarted to renew its certificates, which are valid for a year. */
 export class CertificateWatch {
   #known: { readonly path: string; readonly end: CertificatesEnd; readonly untilMs: number } | undefined
   #startedAtMs = -startLastsMs
@@ -41,7 +41,7 @@ export class CertificateWatch {
     if (this.#known?.path === path && nowMs < this.#known.untilMs) return this.#known.end
     const text = await readIfThere(path)
     const end = text === undefined ? 'later' : endOf(text, wallClock)
-    this.#known = { path, end, untilMs: nowMs + lookEveryMs }
+    this.#known = { path, end, untilMs: nowMs + cacheMs }
     return end
   }
 }

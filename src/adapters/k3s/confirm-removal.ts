@@ -5,9 +5,9 @@ import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
 
 /**
- * Asks the k3s of other servers for etcd's members, as a server does that joins. The first answer counts, since k3s reads
- * the list from a majority. If it lacks this member, it is gone for good, and its tombstone is written. Resolves with what
- * prevented an answer, or undefined.
+ * Asks the k3s of other servers for the etcd member list, as a joining server does. The first answer counts, since k3s
+ * reads the list from a quorum. If this member is missing, it was removed permanently, and its tombstone is written.
+ * Resolves with the reason if no answer could be obtained, or undefined.
  */
 export async function confirmRemoval(
   layout: K3sLayout,
@@ -18,7 +18,7 @@ export async function confirmRemoval(
   const token = await readIfThere(join(layout.root === '' ? '/' : layout.root, tokenPath))
   const user = /::(server:.+)$/m.exec(token ?? '')?.[1]
   if (ca === undefined || user === undefined)
-    return 'this machine lacks the CA or the password of the servers'
+    return "this node does not have the cluster's CA certificate or server password"
   const authorization = `Basic ${Buffer.from(user).toString('base64')}`
   for (const server of servers) {
     const answer = await askLocal({ url: `${serverUrl(server)}/db/info`, ca, authorization })
@@ -27,7 +27,7 @@ export async function confirmRemoval(
     if (!ids.includes(memberId)) await writeDurably(layout.tombstone, 'written by muster\n', 0o600)
     return undefined
   }
-  return `no server says which members etcd has (${servers.join(', ')})`
+  return `no server returned the etcd member list (${servers.join(', ')})`
 }
 
 /** Ids are 64-bit numbers, which JSON.parse would round. */

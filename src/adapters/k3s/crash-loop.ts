@@ -7,8 +7,8 @@ const startsMax = 3
 const goodMs = 60_000
 
 /**
- * Detects that k3s ends again and again. Counts its starts since the last good run, whoever started it: the service
- * manager, muster, or a machine that restarted. So the number is kept in a file.
+ * Detects a k3s crash loop by counting starts since the last good run, whether by the service manager, by muster or
+ * after a reboot. The count is kept in a file.
  */
 export class CrashLoop {
   readonly #path: string
@@ -21,7 +21,7 @@ export class CrashLoop {
   }
 
   /** Notes the state of the unit. Returns the starts since the last good run. `nowMs` is the monotonic clock. */
-  async look({ pid, restarts }: ServiceState, ready: boolean, nowMs: number): Promise<number> {
+  async observe({ pid, restarts }: ServiceState, ready: boolean, nowMs: number): Promise<number> {
     const before = this.#starts ?? (Number(await readIfThere(this.#path)) || 0)
     const last = this.#last ?? { pid, restarts }
     const isNew = pid !== undefined && pid !== last.pid

@@ -1,8 +1,10 @@
 import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
+import { kubeletShutdown } from '../../core/k3s/shutdown.ts'
 import type { FileIntent, K3sFile } from '../../core/k3s/types.ts'
 import { namesIn, readIfThere, writeDurably } from '../../system/files.ts'
+import type { K3sLayout } from './layout.ts'
 
 /** Reads muster's own k3s files under a root, for `fingerprintOf`. */
 export async function readOwned(root: string): Promise<readonly FileIntent[]> {
@@ -42,4 +44,11 @@ export async function writeOwned(root: string, files: readonly FileIntent[]): Pr
     changed = true
   }
   return changed
+}
+
+/** Lets the kubelet delay a shutdown of its machine until its pods have ended. It reads this when k3s starts. */
+export async function writeKubeletShutdown({ agent }: K3sLayout): Promise<void> {
+  const path = join(agent, 'etc/kubelet.conf.d', kubeletShutdown.path)
+  if ((await readIfThere(path)) !== kubeletShutdown.text)
+    await writeDurably(path, kubeletShutdown.text, 0o600)
 }

@@ -66,7 +66,7 @@ export class EtcdGateway {
   async remove(memberId: string): Promise<string | undefined> {
     await this.#takeOverFrom(memberId).catch(() => undefined)
     const answer = await this.#post('/cluster/member/remove', { ID: BigInt(`0x${memberId}`).toString() })
-    if (answer === undefined) return 'etcd does not answer'
+    if (answer === undefined) return 'etcd is not responding'
     if (answer.status === 200 || answer.body.includes('member not found')) return undefined
     return answer.body.trim()
   }

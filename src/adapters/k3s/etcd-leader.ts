@@ -4,7 +4,7 @@ import { createConnection } from 'node:net'
 
 /** A change of etcd's leader. */
 export interface LeaderMove {
-  /** Client URL of the present leader: nobody else can hand over. */
+  /** Client URL of the current leader, the only member that can transfer leadership. */
   readonly leaderUrl: string
   readonly newLeader: bigint
   /** PEM: the CA to check the leader with, and a client's certificate. */

@@ -2,8 +2,8 @@
 const value = String.raw`("(?:[^"\\]|\\.)*"|\S+)`
 
 /**
- * Lines that say why k3s ended, the most telling first. What follows the first such line of a run is mostly its
- * consequence.
+ * Log lines that explain why k3s exited, the most specific first. Later lines of a run are mostly consequences of the
+ * first.
  */
 const causes: readonly RegExp[] = [
   new RegExp(`level=error msg=${value}`),
@@ -18,30 +18,30 @@ const causes: readonly RegExp[] = [
 /** Of errors, only this one ends k3s: a part of it failed, and the rest stops. */
 const shutdown = /^Shutdown request received: (.+)$/
 
-/** What k3s says again and again while it waits for a server. */
+/** What k3s logs repeatedly while it waits for a server. */
 const waits = new RegExp(`msg=${value}`)
 const waiting = /server is not ready: (.+)$/
 
 /** Longest text: it is shown in one line. */
 const lengthMax = 400
 
-/** Why a run of k3s ended, in its own words; empty if it did not say. */
+/** The log message that explains why a run of k3s exited; empty if there is none. */
 export function fatalLineIn(run: string): string {
   const lines = run.split('\n')
   for (const cause of causes) {
     for (const line of lines) {
-      const said = cause.exec(line)?.[1]
-      if (said === undefined) continue
-      const words = plain(said)
-      if (cause !== causes[0]) return shorten(words.replace(/^Error: /, ''))
-      const reason = shutdown.exec(words)?.[1]
+      const match = cause.exec(line)?.[1]
+      if (match === undefined) continue
+      const message = plain(match)
+      if (cause !== causes[0]) return shorten(message.replace(/^Error: /, ''))
+      const reason = shutdown.exec(message)?.[1]
       if (reason !== undefined) return shorten(plain(reason))
     }
   }
   return ''
 }
 
-/** What the present run of k3s last said that it waits for; empty: nothing. */
+/** What the current run of k3s last logged that it is waiting for; empty if nothing. */
 export function complaintIn(run: string): string {
   const line = run.split('\n').findLast((each) => each.includes('server is not ready: ')) ?? ''
   return shorten(waiting.exec(plain(waits.exec(line)?.[1] ?? ''))?.[1] ?? '')

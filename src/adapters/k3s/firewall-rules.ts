@@ -24,7 +24,7 @@ const flannelDevices = ['flannel.1', 'flannel-v6.1', 'flannel-wg', 'flannel-wg-v
 const clusterDevices = ['lo', overlayDeviceName, podBridgeName, ...flannelDevices]
 const fromCluster = `iifname { ${clusterDevices.map((name) => `"${name}"`).join(', ')} }`
 
-/** Networks that may reach the API and the kubelet of this machine, besides the cluster; undefined: everybody may. */
+/** Networks that may reach the API and the kubelet of this machine, besides the cluster; undefined: unrestricted. */
 export type ApiSources = readonly string[] | undefined
 
 /** Protects the ports of k3s on this machine. What these rules do not accept is to be dropped. */

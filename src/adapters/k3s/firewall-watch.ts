@@ -5,22 +5,22 @@ import { writeDurably } from '../../system/files.ts'
 
 const name = 'muster-firewall'
 
-/** How often it looks: so long the rules may be missing after somebody has reloaded the firewall. */
-const lookSeconds = 10
+/** Interval between checks, and so the longest time that the rules can be missing after a firewall reload. */
+const pollSeconds = 10
 
 /** `$0` is the file with the rules. Without the trap, its last `sleep` would outlive it. */
 const script = (chain: string): string =>
   [
     `trap 'kill $!; exit' TERM`,
-    `while sleep ${lookSeconds} & wait $!`,
+    `while sleep ${pollSeconds} & wait $!`,
     `do nft list chain ${chain} >/dev/null 2>&1 || nft -f "$0"`,
     'done',
   ].join('; ')
 
 /**
- * A small service that loads the firewall rules for k3s again when they are gone: a reload of nftables drops the rules of
- * everybody. It needs no agent. Like the unit of k3s it lasts until the role ends or the machine restarts: after that,
- * nothing of k3s runs before the agent has set the rules.
+ * A small service that restores the k3s firewall rules when they disappear, because reloading nftables flushes all
+ * rules. It works without the agent. Like the k3s unit, it runs until the role ends or the machine reboots; after that,
+ * k3s does not start before the agent has set the rules.
  */
 export class FirewallWatch {
   readonly #services: Pick<ServiceManager, 'start' | 'stop'>

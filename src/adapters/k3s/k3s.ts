@@ -14,28 +14,26 @@ import { MusterError } from '../../errors/index.ts'
 import { exists, readIfThere, writeDurably } from '../../system/files.ts'
 import { hashOfCa, makeAuthority } from './authority.ts'
 import { cleanBackups } from './backups.ts'
+import { CertificateWatch } from './certificate-watch.ts'
 import { confirmRemoval } from './confirm-removal.ts'
-import { readK3sFiles, readOwned, writeOwned } from './disk.ts'
+import { readK3sFiles, readOwned, writeKubeletShutdown, writeOwned } from './disk.ts'
 import { EtcdGateway } from './etcd-gateway.ts'
 import { readMemberId } from './etcd-log.ts'
+import { FirewallWatch } from './firewall-watch.ts'
+import { ApiFirewall } from './firewall.ts'
+import { KubeApi } from './kube-api.ts'
+import type { K3sLayout } from './layout.ts'
+import { layoutUnder, units } from './layout.ts'
+import { askLocal } from './local-https.ts'
 import type { NodeJudgement } from './node-judgement.ts'
 import { nodePasswordPath } from './node-password.ts'
 import { NodeWatch } from './node-watch.ts'
-import { CertificateWatch } from './certificate-watch.ts'
-import { FirewallWatch } from './firewall-watch.ts'
-import { ApiFirewall } from './guard.ts'
-import type { K3sLayout } from './layout.ts'
-import { layoutUnder } from './layout.ts'
-import { KubeApi } from './kube-api.ts'
-import { writeKubeletShutdown } from './kubelet-shutdown.ts'
-import { askLocal } from './local-https.ts'
 import { endPods, isAnythingLeft } from './pods.ts'
-import { dropAgentBalancer, putAway } from './put-away.ts'
+import { dropAgentBalancer, removeRoleData } from './role-data.ts'
 import { StorageWatch } from './storage-watch.ts'
-import type { Readiness } from './trouble.ts'
-import { TroubleWatch } from './trouble.ts'
+import type { Readiness } from './diagnosis.ts'
+import { Diagnosis } from './diagnosis.ts'
 import { UnpackedVersions } from './unpacked.ts'
-import { units } from './units.ts'
 import { BinaryVersion } from './version.ts'
 
 /** What the driver needs from outside. */
@@ -44,7 +42,7 @@ export interface K3sComponents {
   readonly exec: RunProgram
   /** Wall clock: the dates in certificates and in the names of backups. */
   readonly wallClock: () => Date
-  /** Judges the files in which k3s looks for flags. Left out: they are taken to be good. */
+  /** Checks the config files of k3s for conflicts. Omitted: they are assumed to be fine. */
   readonly judgeFiles?: (files: readonly K3sFile[], hasData: boolean) => K3sFilesJudgement
 }
 
@@ -58,7 +56,7 @@ export interface K3sInit {
   readonly nodePassword: string
   /** Addresses of this machine as others see them; empty or left out: its own. */
   readonly externalIp?: string
-  /** Networks that may reach the API and the kubelet, besides the cluster; undefined or left out: everybody may. */
+  /** Networks that may reach the API and the kubelet, besides the cluster; undefined or omitted: unrestricted. */
   readonly apiFrom?: readonly string[] | undefined
   /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */
   readonly routedFrom?: readonly string[] | undefined
@@ -101,10 +99,10 @@ class K3sDriver implements Distribution {
   readonly #etcd: EtcdGateway
   readonly #api: KubeApi
   readonly #node: NodeWatch
-  readonly #door: ApiFirewall
+  readonly #firewall: ApiFirewall
   readonly #certificates = new CertificateWatch()
   readonly #storage: StorageWatch
-  readonly #trouble: TroubleWatch
+  readonly #diagnosis: Diagnosis
   readonly #unpacked: UnpackedVersions
   readonly #version: BinaryVersion
   /** Whether the backups that were there at the start have no secrets. */
@@ -115,7 +113,7 @@ class K3sDriver implements Distribution {
     this.#init = init
     this.#layout = layoutUnder(init.root)
     this.#loopback = init.loopback ?? '127.0.0.1'
-    this.#door = new ApiFirewall({
+    this.#firewall = new ApiFirewall({
       exec: components.exec,
       watch: new FirewallWatch(components.services, init.root),
       from: init.apiFrom,
@@ -127,12 +125,12 @@ class K3sDriver implements Distribution {
     this.#node = new NodeWatch(this.#layout, this.#api)
     this.#unpacked = new UnpackedVersions(this.#layout.data, components.exec)
     this.#version = new BinaryVersion(init.binary, components.exec)
-    this.#trouble = new TroubleWatch(this.#layout, components.services)
+    this.#diagnosis = new Diagnosis(this.#layout, components.services)
   }
 
   async run(step: K3sStep): Promise<K3sStepResult> {
     try {
-      return await this.#carryOut(step)
+      return await this.#runStep(step)
     } catch (error) {
       const hint = error instanceof MusterError ? ` ${error.hint}` : ''
       const detail = `${error instanceof Error ? error.message : String(error)}${hint}`
@@ -140,7 +138,7 @@ class K3sDriver implements Distribution {
     }
   }
 
-  async #carryOut(step: K3sStep): Promise<K3sStepResult> {
+  async #runStep(step: K3sStep): Promise<K3sStepResult> {
     const { services } = this.#components
     const done: K3sStepResult = { kind: 'done', step: step.kind }
     switch (step.kind) {
@@ -149,12 +147,12 @@ class K3sDriver implements Distribution {
         return { kind: 'authority', grant: step.grant, secrets }
       }
       case 'configure':
-        await this.#door.set(step)
+        await this.#firewall.set(step)
         await writeOwned(this.#init.root, step.files)
         return done
       case 'start': {
-        // The firewall first: k3s binds its API to every address, and only the team may reach it (S14).
-        await this.#door.set(step)
+        // The firewall first: k3s binds its API to every address, and only the initial servers may reach it (S14).
+        await this.#firewall.set(step)
         await this.#writeNodePassword()
         const changed = await writeOwned(this.#init.root, step.files)
         const unit = this.#unit(step.role, step.direct)
@@ -176,15 +174,15 @@ class K3sDriver implements Distribution {
         return done
       case 'clear':
         await this.#stop()
-        await putAway(this.#layout, step.byPlan, this.#components.wallClock())
+        await removeRoleData(this.#layout, step.byPlan, this.#components.wallClock())
         return done
       case 'remove-member': {
         const refusal = await this.#etcd.remove(step.memberId)
         return refusal === undefined ? done : { kind: 'failed', step: step.kind, detail: refusal }
       }
       case 'confirm-removal': {
-        const trouble = await confirmRemoval(this.#layout, step.memberId, step.servers)
-        return trouble === undefined ? done : { kind: 'failed', step: step.kind, detail: trouble }
+        const failure = await confirmRemoval(this.#layout, step.memberId, step.servers)
+        return failure === undefined ? done : { kind: 'failed', step: step.kind, detail: failure }
       }
     }
   }
@@ -225,19 +223,19 @@ class K3sDriver implements Distribution {
     if ((await readIfThere(path)) !== nodePassword) await writeDurably(path, nodePassword, 0o600)
   }
 
-  /** Stops k3s for good, with all its pods. A mere restart is part of `start`. */
+  /** Stops k3s permanently, with all its pods. A plain restart is part of `start`. */
   async #stop(): Promise<void> {
     await this.#etcd.handOver()
     await this.#components.services.stop(units.server)
     await this.#components.services.stop(units.agent)
     await endPods(this.#init.root, Object.values(units))
-    // Last, since nothing of ours listens any more. These rules would silently block a k3s of somebody else.
-    await this.#door.set(undefined)
+    // Last, once nothing of ours is listening. Left in place, the rules would silently block another k3s.
+    await this.#firewall.set(undefined)
   }
 
   async observe(): Promise<K3sObservation> {
     const layout = this.#layout
-    // Tried again at the next look if a disk hangs: it keeps nobody from working.
+    // Retried at the next poll if a disk hangs; nothing depends on it.
     if (!this.#hasCleaned) this.#hasCleaned = await cleanBackups(layout.server).catch(() => false)
     const version = await this.version()
     const { state, agent } = await this.#unitState()
@@ -255,7 +253,7 @@ class K3sDriver implements Distribution {
           agent ? undefined : this.#etcd.members(),
           agent && this.#kubeletAnswers(state),
         ])
-      : [false, { ready: false, obstacle: '' }, undefined, false]
+      : [false, { ready: false, blocker: '' }, undefined, false]
     const { ready } = readiness
     if (ready || kubeletRuns) this.#unpacked.keep()
     // An unreadable part of the log is not an error: etcd may not need it.
@@ -265,7 +263,7 @@ class K3sDriver implements Distribution {
       version: version ?? '',
       unit: state.state,
       runsAgent: agent,
-      ...(await this.#trouble.look(state, readiness, performance.now())),
+      ...(await this.#diagnosis.observe(state, readiness, performance.now())),
       ...(Object.keys(conflicts).length === 0 ? {} : { conflicts }),
       apiAnswers,
       ready,
@@ -280,7 +278,7 @@ class K3sDriver implements Distribution {
       tombstone: await exists(layout.tombstone),
       caHash: ca === undefined ? '' : hashOfCa(ca),
       configured: fingerprintOf(await readOwned(this.#init.root)),
-      access: await this.#door.read(),
+      access: await this.#firewall.read(),
       members,
       ...(await this.#storage.observe(alive && !agent, performance.now())),
     }
@@ -312,18 +310,18 @@ class K3sDriver implements Distribution {
    */
   async #serverReady(state: ServiceState, runsKubelet: boolean): Promise<Readiness> {
     const answer = await this.#api.ask('server', { path: '/readyz' })
-    if (answer?.status !== 200 || !runsKubelet) return { ready: answer?.status === 200, obstacle: '' }
-    const { isHeard, obstacle } = await this.#judge('server', state)
-    return { ready: isHeard, obstacle: isHeard ? '' : obstacle }
+    if (answer?.status !== 200 || !runsKubelet) return { ready: answer?.status === 200, blocker: '' }
+    const { isReporting, blocker } = await this.#observeNode('server', state)
+    return { ready: isReporting, blocker: isReporting ? '' : blocker }
   }
 
   async #workerReady(state: ServiceState): Promise<Readiness> {
-    const { isReady, obstacle } = await this.#judge('agent', state)
-    return { ready: isReady, obstacle }
+    const { isReady, blocker } = await this.#observeNode('agent', state)
+    return { ready: isReady, blocker }
   }
 
-  #judge(as: 'server' | 'agent', { pid }: ServiceState): Promise<NodeJudgement> {
-    return this.#node.look(as, pid, this.#components.wallClock(), performance.now())
+  #observeNode(as: 'server' | 'agent', { pid }: ServiceState): Promise<NodeJudgement> {
+    return this.#node.observe(as, pid, this.#components.wallClock(), performance.now())
   }
 
   /** An agent's unit is `running` once its node is configured. From then on its kubelet answers. */

@@ -34,7 +34,7 @@ export class KubeApi {
     this.#loopback = loopback
   }
 
-  /** Where the API is for this role. A worker asks as its kubelet does: it may have no load balancer, or at another port. */
+  /** The API's URL for this role. A worker uses its kubelet's: its load balancer may be off, or on another port. */
   async addressFor(as: keyof typeof certificates): Promise<string> {
     if (as === 'server') return `https://${this.#loopback}:${apiPort}`
     const kubeconfig = await readIfThere(join(this.#layout.agent, 'kubelet.kubeconfig'))

@@ -5,7 +5,7 @@ import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
 import { layoutUnder } from './layout.ts'
 
-/** Annotation of a Node that muster cordoned, with the reason. One that a person cordoned has none. */
+/** Annotation of a Node that muster cordoned, with the reason. A Node cordoned by an operator has none. */
 const drainedKey = 'muster/drained'
 const reasons: readonly DrainReason[] = ['leaving', 'restart', 'demotion']
 
@@ -75,7 +75,7 @@ class KubeNodesOfK3s implements KubeNodes {
   async pods(node: string): Promise<readonly KubePod[] | undefined> {
     const selector = encodeURIComponent(`spec.nodeName=${node}`)
     const list = listOf(await this.#ask(`/api/v1/pods?fieldSelector=${selector}`))
-    return list?.items.filter(isMoved).map(({ metadata }) => ({
+    return list?.items.filter(isEvictable).map(({ metadata }) => ({
       namespace: metadata.namespace ?? '',
       name: metadata.name,
       isEnding: metadata.deletionTimestamp !== undefined,
@@ -144,7 +144,7 @@ class KubeNodesOfK3s implements KubeNodes {
     return this.#api.ask(as, { path, method, ...(body === undefined ? {} : { body }) })
   }
 
-  /** A worker has no certificate of an administrator: one of an earlier role was put away with the data. */
+  /** A worker has no admin certificate: any from an earlier role was removed with the data. */
   #isServer(): Promise<boolean> {
     return exists(this.#adminPath)
   }
@@ -193,8 +193,8 @@ function nodeOf({ metadata, spec, status }: KubeObject): KubeNode {
   }
 }
 
-/** Pods of a DaemonSet come back at once, static ones belong to the machine, and finished ones run no more. */
-function isMoved({ metadata, status }: KubeObject): boolean {
+/** Whether a drain evicts this pod. DaemonSet pods would be recreated, and static or finished ones need no eviction. */
+function isEvictable({ metadata, status }: KubeObject): boolean {
   const isOfDaemonSet = metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet') ?? false
   const isStatic = metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
   const hasFinished = status?.phase === 'Succeeded' || status?.phase === 'Failed'
@@ -207,6 +207,6 @@ function refusalOf({ status, body }: KubeAnswer): string {
     readonly message?: string
     readonly details?: { readonly causes?: readonly { readonly message?: string }[] }
   }
-  const words = details?.causes?.[0]?.message ?? message ?? `status ${status}`
-  return words.trim().replace(/\.$/, '')
+  const reason = details?.causes?.[0]?.message ?? message ?? `status ${status}`
+  return reason.trim().replace(/\.$/, '')
 }

@@ -37,3 +37,6 @@ export function layoutUnder(root: string): K3sLayout {
     kubeconfig: join(configuration, 'k3s.yaml'),
   }
 }
+
+/** Names of the two services of k3s. A machine runs one of them at most. */
+export const units = { server: 'k3s', agent: 'k3s-agent' } as const

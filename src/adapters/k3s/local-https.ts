@@ -25,7 +25,7 @@ export interface HttpsRequest {
   readonly authorization?: string
 }
 
-/** A ready k3s may need seconds to say so on a slow disk or a busy machine: it first reads from etcd's majority. */
+/** On a slow disk or a busy machine, a ready k3s may take seconds to respond: it first does a quorum read from etcd. */
 const answerTimeoutMs = 5_000
 
 const bytesMax = 16 * 1_024 * 1_024
@@ -35,26 +35,17 @@ const bytesMax = 16 * 1_024 * 1_024
  * starting k3s writes one after the other. Without `ca` the server's certificate is not checked. Use that only for
  * questions where a false answer does no harm.
  */
-export async function askLocal(question: HttpsRequest): Promise<HttpsResponse | undefined> {
+export async function askLocal(query: HttpsRequest): Promise<HttpsResponse | undefined> {
   try {
-    return await ask(question)
+    return await ask(query)
   } catch {
     return undefined
   }
 }
 
 /** @throws where the certificates cannot be used */
-function ask(question: HttpsRequest): Promise<HttpsResponse | undefined> {
-  const {
-    url,
-    method = 'GET',
-    body,
-    contentType = 'application/json',
-    cert,
-    key,
-    ca,
-    authorization,
-  } = question
+function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
+  const { url, method = 'GET', body, contentType = 'application/json', cert, key, ca, authorization } = query
   const options: RequestOptions = {
     method,
     agent: false,
@@ -63,7 +54,7 @@ function ask(question: HttpsRequest): Promise<HttpsResponse | undefined> {
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
     ...(ca === undefined ? {} : { ca }),
-    ...(question.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
+    ...(query.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
     headers: {
       // Without its length, the body of a DELETE would be taken for another request.
       ...(body === undefined

@@ -12,7 +12,7 @@ interface LeaseObject {
   readonly spec?: { readonly renewTime?: string }
 }
 
-/** What the Kubernetes API says of this machine. */
+/** What the Kubernetes API reports about this node. */
 export interface KubeNodeView {
   /** The Node object; undefined: there is none. */
   readonly node: unknown
@@ -20,41 +20,45 @@ export interface KubeNodeView {
   readonly lease: unknown
   /** The wall clock of this machine, which is also that of its kubelet. */
   readonly now: Date
-  /** k3s brings the network of the pods. Otherwise it is up to the user (`flannel_backend: none`). */
+  /** k3s provides the pod network. Otherwise the user does (`flannel_backend: none`). */
   readonly hasFlannel: boolean
 }
 
-/** Whether a machine has its place in the cluster. */
+/** Whether a node is working as part of the cluster. */
 export interface NodeJudgement {
   /** It is registered, and its kubelet reports to the API. */
-  readonly isHeard: boolean
+  readonly isReporting: boolean
   /** It can also run pods, as soon as they have a network. */
   readonly isReady: boolean
   /** There is no Node object. */
   readonly isAbsent?: true
-  /** What is missing, for people; empty: nothing. */
-  readonly obstacle: string
+  /** Why it is not ready, as a message; empty if it is. */
+  readonly blocker: string
 }
 
-/** Kubernetes itself gives up a kubelet after 50 s. On a busy machine a renewal may come late. */
+/** Kubernetes marks a kubelet as lost after 50 s. On a busy machine a renewal may be late. */
 const silentMsMax = 60_000
 
-/** What a kubelet says if nothing else is missing; several reasons stand in brackets. */
+/** What a kubelet reports if only the pod network is missing. Several reasons would be listed in brackets. */
 const withoutNetwork = /^container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady/
 
-/** Judges a machine by its Node object. */
+/** Determines a node's readiness from its Node object and lease. */
 export function judgeNode({ node, lease, now, hasFlannel }: KubeNodeView): NodeJudgement {
-  const lacks = (obstacle: string, isHeard = false): NodeJudgement => ({ isHeard, isReady: false, obstacle })
-  if (node === undefined) return { ...lacks('its Node is not registered'), isAbsent: true }
+  const notReady = (blocker: string, isReporting = false): NodeJudgement => ({
+    isReporting,
+    isReady: false,
+    blocker,
+  })
+  if (node === undefined) return { ...notReady('its Node is not registered'), isAbsent: true }
   const ready = (node as NodeObject).status?.conditions?.find(({ type }) => type === 'Ready')
-  // A kubelet that cannot run leaves the Node as the last one reported it, for as long as nobody notices.
+  // When a kubelet stops, its Node keeps the last reported status until a controller notices.
   const renewedAt = Date.parse((lease as LeaseObject | undefined)?.spec?.renewTime ?? '')
-  if (ready === undefined || Number.isNaN(renewedAt)) return lacks('its kubelet has not reported yet')
-  if (now.getTime() - renewedAt > silentMsMax) return lacks('its kubelet no longer reports')
+  if (ready === undefined || Number.isNaN(renewedAt)) return notReady('its kubelet has not reported yet')
+  if (now.getTime() - renewedAt > silentMsMax) return notReady('its kubelet has stopped reporting')
   const { status, reason = '', message = '' } = ready
-  // Kubernetes gave it up, but it is back: it says so within 10 s.
-  if (status === 'Unknown') return lacks(`nothing is known of its Node: ${message || reason}`, true)
-  const lacksOnlyNetwork = !hasFlannel && withoutNetwork.test(message)
-  if (status === 'True' || lacksOnlyNetwork) return { isHeard: true, isReady: true, obstacle: '' }
-  return lacks(`its Node is not ready: ${message || reason}`, true)
+  // Kubernetes marked it as lost, but it is back and will update its status within 10 s.
+  if (status === 'Unknown') return notReady(`its Node status is Unknown: ${message || reason}`, true)
+  const isOnlyNetworkMissing = !hasFlannel && withoutNetwork.test(message)
+  if (status === 'True' || isOnlyNetworkMissing) return { isReporting: true, isReady: true, blocker: '' }
+  return notReady(`its Node is not ready: ${message || reason}`, true)
 }

@@ -7,12 +7,12 @@ import type { NodeJudgement } from './node-judgement.ts'
 import { judgeNode } from './node-judgement.ts'
 
 /**
- * A machine that was ready stays so for this long while no API answers: a new leader of etcd, or the restart of the only
- * server, would otherwise change the state of every machine of the site, twice.
+ * A ready node stays ready for this long while the API is unreachable. Otherwise an etcd election, or a restart of the
+ * only server, would flip the state of every node twice.
  */
 const outageMsMax = 30_000
 
-/** Asks the Kubernetes API whether it knows this machine, and whether its kubelet reports. */
+/** Asks the Kubernetes API whether this node is registered and its kubelet is reporting. */
 export class NodeWatch {
   readonly #layout: K3sLayout
   readonly #api: Pick<KubeApi, 'ask'>
@@ -20,8 +20,8 @@ export class NodeWatch {
   #last:
     | { readonly judgement: NodeJudgement; readonly pid: number | undefined; readonly atMs: number }
     | undefined
-  /** The last process whose kubelet was heard: a kubelet registers its Node only once. */
-  #heard: number | undefined
+  /** The last process whose kubelet was seen reporting: a kubelet registers its Node only once. */
+  #reportingPid: number | undefined
 
   constructor(layout: K3sLayout, api: Pick<KubeApi, 'ask'>) {
     this.#layout = layout
@@ -32,30 +32,30 @@ export class NodeWatch {
    * @param pid the process of k3s: what was known of an earlier one no longer holds
    * @param nowMs the monotonic clock
    */
-  async look(
+  async observe(
     as: 'server' | 'agent',
     pid: number | undefined,
     wallClock: Date,
     nowMs: number,
   ): Promise<NodeJudgement> {
     const last = this.#last?.pid === pid ? this.#last : undefined
-    const judgement = await this.#ask(as, wallClock)
+    const judgement = await this.#query(as, wallClock)
     if (judgement === undefined) {
       if (last !== undefined && nowMs - last.atMs < outageMsMax) return last.judgement
-      return { isHeard: false, isReady: false, obstacle: 'no API server answers' }
+      return { isReporting: false, isReady: false, blocker: 'no API server is responding' }
     }
     this.#last = { judgement, pid, atMs: nowMs }
-    if (judgement.isHeard) this.#heard = pid
-    else if (judgement.isAbsent === true && pid !== undefined && this.#heard === pid)
-      return { ...judgement, obstacle: 'its Node was deleted, and a restart of k3s registers it again' }
+    if (judgement.isReporting) this.#reportingPid = pid
+    else if (judgement.isAbsent === true && pid !== undefined && this.#reportingPid === pid)
+      return { ...judgement, blocker: 'its Node was deleted; restart k3s to register it again' }
     return judgement
   }
 
   /** Undefined if no API answers. */
-  async #ask(as: 'server' | 'agent', now: Date): Promise<NodeJudgement | undefined> {
+  async #query(as: 'server' | 'agent', now: Date): Promise<NodeJudgement | undefined> {
     const name = await this.#nodeName()
     if (name === undefined)
-      return { isHeard: false, isReady: false, obstacle: 'no server has accepted this machine yet' }
+      return { isReporting: false, isReady: false, blocker: 'no server has accepted this node yet' }
     const leases = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases'
     const [node, lease] = await Promise.all(
       [`/api/v1/nodes/${name}`, `${leases}/${name}`].map((path) => this.#api.ask(as, { path })),
@@ -64,9 +64,9 @@ export class NodeWatch {
     const refusal = [node, lease].find(({ status }) => status === 401 || status === 403)
     if (refusal !== undefined)
       return {
-        isHeard: false,
+        isReporting: false,
         isReady: false,
-        obstacle: `the API refuses its certificate (${refusal.status})`,
+        blocker: `the API server rejects its certificate (${refusal.status})`,
       }
     // k3s writes this file as soon as its node is registered, unless the network of the pods is not its own.
     const hasFlannel = await exists(join(this.#layout.agent, 'etc/flannel/net-conf.json'))

@@ -17,8 +17,8 @@ const roundsMax = 10
 const roundMs = 50
 
 /**
- * Kills every container, and what stopped units left behind. systemd ends only k3s itself, so that pods survive a
- * restart of k3s. If no k3s comes back, nothing would look after them.
+ * Kills every container, and whatever stopped units left behind. systemd stops only k3s itself, so that pods survive a
+ * restart of k3s. If k3s is not coming back, nothing would manage them.
  */
 export async function endPods(root: string, units: readonly string[]): Promise<void> {
   for (const group of groupsOf(root, units)) await endGroup(group)

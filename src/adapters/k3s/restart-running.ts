@@ -1,5 +1,5 @@
 import type { ServiceManager } from '../../core/ports.ts'
-import { units } from './units.ts'
+import { units } from './layout.ts'
 
 /**
  * Ends a k3s that runs, but not its pods. Its supervisor starts it again some seconds later, with the same files.

@@ -8,7 +8,7 @@ const plentyBytes = 2 * 1_024 ** 3
 /** How long etcd's alarms are cached: each request costs a TLS handshake. */
 const alarmsLastMs = 10_000
 
-/** The part of `statfs` that says how full a file system is. */
+/** The part of `statfs` that shows how full a file system is. */
 export type DiskUsage = Readonly<Record<'bsize' | 'blocks' | 'bavail' | 'files' | 'ffree', number>>
 
 /** Undefined if there is room. File systems without a fixed number of inodes report 0 of 0. */

@@ -3,19 +3,19 @@ import { access } from 'node:fs/promises'
 import type { RunProgram } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
 
-/** How long the first questions wait for an answer: the record with which a node starts should name the version. */
-const patienceMs = 20_000
+/** How long the first callers wait for a result, so that a node's first record usually includes the version. */
+const firstWaitMs = 20_000
 
-/** Then it is asked again. At the first boot from a slow disk, what was read before makes the next answer faster. */
-const answerMsMax = 60_000
+/** Timeout of one attempt. On a first boot from a slow disk, the page cache makes the next attempt faster. */
+const queryTimeoutMs = 60_000
 
-/** The version of a k3s binary. It is asked in the background, and until it answers nobody waits for it twice. */
+/** The version of a k3s binary. It is queried in the background; after one slow wait, callers no longer block on it. */
 export class BinaryVersion {
   readonly #binary: string
   readonly #exec: RunProgram
-  #question: Promise<string | undefined> | undefined
+  #pending: Promise<string | undefined> | undefined
   #isSlow = false
-  #said = ''
+  #version = ''
 
   constructor(binary: string, exec: RunProgram) {
     this.#binary = binary
@@ -23,8 +23,8 @@ export class BinaryVersion {
   }
 
   /**
-   * Empty: it has not answered yet. Undefined: there is no binary of k3s; the next call looks again. Throws ERR_PROGRAM if
-   * it cannot be started.
+   * Empty: no result yet. Undefined: there is no k3s binary; the next call checks again. Throws ERR_PROGRAM if it
+   * cannot be started.
    */
   async read(): Promise<string | undefined> {
     try {
@@ -32,37 +32,37 @@ export class BinaryVersion {
     } catch {
       return undefined
     }
-    if (this.#question === undefined) {
-      this.#question = this.#ask()
-      // Perhaps nobody waits any more when it fails; the next call asks again.
-      this.#question.catch(() => undefined)
+    if (this.#pending === undefined) {
+      this.#pending = this.#query()
+      // It may fail after all callers have stopped waiting. The next call retries.
+      this.#pending.catch(() => undefined)
     }
-    return this.#isSlow ? this.#said : this.#wait(this.#question)
+    return this.#isSlow ? this.#version : this.#wait(this.#pending)
   }
 
-  async #wait(question: Promise<string | undefined>): Promise<string | undefined> {
+  async #wait(pending: Promise<string | undefined>): Promise<string | undefined> {
     let timer: NodeJS.Timeout | undefined
     const end = new Promise<string>((resolve) => {
       timer = setTimeout(() => {
         this.#isSlow = true
         resolve('')
-      }, patienceMs)
+      }, firstWaitMs)
     })
     try {
-      return await Promise.race([question, end])
+      return await Promise.race([pending, end])
     } finally {
       clearTimeout(timer)
     }
   }
 
-  async #ask(): Promise<string | undefined> {
+  async #query(): Promise<string | undefined> {
     try {
-      const { stdout } = await this.#exec([this.#binary, '--version'], { timeoutMs: answerMsMax })
+      const { stdout } = await this.#exec([this.#binary, '--version'], { timeoutMs: queryTimeoutMs })
       const version = /k3s version (\S+)/.exec(stdout)?.[1]
-      if (version !== undefined) return (this.#said = version)
+      if (version !== undefined) return (this.#version = version)
     } catch (error) {
       if (error instanceof MusterError && error.code === 'ERR_TIMEOUT') {
-        this.#question = undefined
+        this.#pending = undefined
         return ''
       }
       this.#forget()
@@ -73,7 +73,7 @@ export class BinaryVersion {
   }
 
   #forget(): void {
-    this.#question = undefined
+    this.#pending = undefined
     this.#isSlow = false
   }
 }

@@ -34,8 +34,8 @@ const refusalCodes: readonly RefusalCode[] = [
 ]
 
 /**
- * The details of a verdict `NotAdmitted` that the refused end acts on. Every release sends these very words, so they are
- * part of the protocol.
+ * The details of a `NotAdmitted` verdict that the refused peer acts on. They are part of the protocol: every release
+ * sends and compares exactly these strings.
  */
 export const lockoutDetails: Readonly<Record<'Banned' | 'TokenRotated', string>> = {
   Banned: 'this machine was banned by the operator',
@@ -104,7 +104,7 @@ export async function admit(stream: FrameStream, terms: AdmissionTerms): Promise
   if (!equal(theirProof, proof(terms, other, ownHello, theirHello))) {
     return await refuse(stream, {
       code: 'ForeignNetwork',
-      detail: 'it does not know the admission key of this network',
+      detail: 'it does not have the admission key for this network token',
     })
   }
 
@@ -118,8 +118,8 @@ function judgeHello(
   hello: Hello | undefined,
   terms: AdmissionTerms,
 ): { code: RefusalCode; detail: string } | undefined {
-  if (hello === undefined) return { code: 'Garbage', detail: 'its first frame is no hello' }
-  // The end with the newer version decides, since it may know the older one: a site is upgraded machine by machine.
+  if (hello === undefined) return { code: 'Garbage', detail: 'its first frame is not a hello' }
+  // The newer end decides, since it may support the older version: nodes are upgraded one at a time.
   if (hello.version < terms.version) {
     return {
       code: 'ProtocolVersion',
@@ -194,11 +194,11 @@ function encodeVerdict(refusal?: { readonly code: RefusalCode; readonly detail: 
 function decodeVerdict(
   frame: Uint8Array,
 ): 'welcome' | Extract<AdmissionResult, { kind: 'refused' }> | undefined {
-  const [head, code, ...rest] = Buffer.from(frame).toString().split(' ')
+  const [head, code, ...detailParts] = Buffer.from(frame).toString().split(' ')
   if (head !== 'VERDICT') return undefined
   if (code === 'welcome') return 'welcome'
   const known = refusalCodes.find((candidate) => candidate === code) ?? 'NotAdmitted'
-  const detail = rest.join(' ').slice(0, 256)
+  const detail = detailParts.join(' ').slice(0, 256)
   const lockout = (['Banned', 'TokenRotated'] as const).find((each) => lockoutDetails[each] === detail)
   return { kind: 'refused', by: 'them', code: lockout ?? known, detail }
 }

@@ -12,9 +12,9 @@ import { beaconPort } from './settings.ts'
 //
 //   packet = version (1) | nonce (12) | AES-256-GCM(session (8) | counter (6) | tcp port (2) | peer id) | tag (16)
 //
-// The key comes from the token, and the sender's address is sealed with it (as associated data). So strangers can
+// The key is derived from the token, and the sender's address is authenticated as associated data. So outsiders can
 // neither read nor forge a packet, nor replay one from their own address to be dialled instead. A replayed packet is
-// recognised by its counter. One from a former session causes a dial, but nothing more.
+// recognised by its counter. One from an earlier session causes a dial, but nothing more.
 
 /** Administratively scoped (RFC 2365); the last two octets are "MS". */
 const group4 = '239.255.77.83'
@@ -80,15 +80,15 @@ export interface BeaconInit {
   readonly self: NodeId
   readonly session: string
   readonly port: number
-  /** Of all secrets, the present one first. */
+  /** Of all secrets, the current one first. */
   readonly admissionKeys: readonly Uint8Array[]
-  /** `isFormer`: the peer called under a former secret. */
-  readonly onFound: (call: BeaconCall, endpoint: string, isFormer: boolean) => void
-  readonly onTrouble: (device: string, error: Error) => void
+  /** `isPrevious`: the peer announced itself under a previous secret. */
+  readonly onFound: (call: BeaconCall, endpoint: string, isPrevious: boolean) => void
+  readonly onError: (device: string, error: Error) => void
 }
 
 /** One joined link. */
-interface Station {
+interface JoinedLink {
   readonly socket: Socket
   readonly family: 4 | 6
   readonly address: string
@@ -100,8 +100,8 @@ export class Beacon {
   readonly #init: BeaconInit
   /** The first one seals, all open. */
   #keys: readonly Buffer[] = []
-  readonly #stations = new Map<string, Station>()
-  readonly #heard = new Map<NodeId, { readonly session: string; readonly counter: number }>()
+  readonly #links = new Map<string, JoinedLink>()
+  readonly #lastSeen = new Map<NodeId, { readonly session: string; readonly counter: number }>()
   #timer: NodeJS.Timeout | undefined
   #counter = 0
   #intervalMs = 1_000
@@ -112,12 +112,12 @@ export class Beacon {
   }
 
   start(): void {
-    this.#callAndWait()
+    this.#announceAndSchedule()
   }
 
   stop(): void {
     clearTimeout(this.#timer)
-    for (const key of [...this.#stations.keys()]) this.#leave(key)
+    for (const key of [...this.#links.keys()]) this.#leave(key)
   }
 
   setKeys(admissionKeys: readonly Uint8Array[]): void {
@@ -126,7 +126,7 @@ export class Beacon {
 
   setInterval(intervalMs: number): void {
     this.#intervalMs = intervalMs
-    this.#callAndWait()
+    this.#announceAndSchedule()
   }
 
   /** Joins new links and leaves lost ones. Retries failed ones: a tentative IPv6 address cannot be used at first. */
@@ -140,8 +140,8 @@ export class Beacon {
       if (family === 4 || linkLocal)
         wanted.set(`${family} ${device} ${index} ${address}`, { family, device, address })
     }
-    for (const key of [...this.#stations.keys()]) if (!wanted.has(key)) this.#leave(key)
-    for (const [key, link] of wanted) if (!this.#stations.has(key)) this.#join(key, link)
+    for (const key of [...this.#links.keys()]) if (!wanted.has(key)) this.#leave(key)
+    for (const [key, link] of wanted) if (!this.#links.has(key)) this.#join(key, link)
   }
 
   #join(
@@ -153,14 +153,14 @@ export class Beacon {
       reuseAddr: true,
       ipv6Only: link.family === 6,
     })
-    const station: Station = { socket, family: link.family, address: link.address, ready: false }
-    this.#stations.set(key, station)
-    // The next scan tries again.
+    const joined: JoinedLink = { socket, family: link.family, address: link.address, ready: false }
+    this.#links.set(key, joined)
+    // The next scan retries.
     socket.on('error', (error) => {
-      this.#init.onTrouble(link.device, error)
-      if (this.#stations.get(key) === station) this.#leave(key)
+      this.#init.onError(link.device, error)
+      if (this.#links.get(key) === joined) this.#leave(key)
     })
-    socket.on('message', (packet, from) => this.#hear(packet, from))
+    socket.on('message', (packet, from) => this.#onPacket(packet, from))
     socket.bind(beaconPort, () => {
       try {
         // IPv6 groups are joined by device, IPv4 groups by the address of one.
@@ -169,8 +169,8 @@ export class Beacon {
         socket.setMulticastInterface(via)
         socket.setMulticastTTL(1)
         socket.setMulticastLoopback(true)
-        station.ready = true
-        this.#call(station)
+        joined.ready = true
+        this.#announce(joined)
       } catch (error) {
         socket.emit('error', error)
       }
@@ -178,49 +178,52 @@ export class Beacon {
   }
 
   #leave(key: string): void {
-    const station = this.#stations.get(key)
-    this.#stations.delete(key)
+    const joined = this.#links.get(key)
+    this.#links.delete(key)
     try {
-      station?.socket.close()
+      joined?.socket.close()
     } catch {
       // It was never bound, or the kernel closed it with its device.
     }
   }
 
-  #callAndWait(): void {
+  #announceAndSchedule(): void {
     clearTimeout(this.#timer)
-    for (const station of this.#stations.values()) this.#call(station)
+    for (const joined of this.#links.values()) this.#announce(joined)
     // A little jitter, so that machines that were switched on together do not keep sending at the same moment.
-    this.#timer = setTimeout(() => this.#callAndWait(), this.#intervalMs * (0.85 + Math.random() * 0.3))
+    this.#timer = setTimeout(
+      () => this.#announceAndSchedule(),
+      this.#intervalMs * (0.85 + Math.random() * 0.3),
+    )
   }
 
-  #call(station: Station): void {
+  #announce(joined: JoinedLink): void {
     const [key] = this.#keys
-    if (!station.ready || key === undefined) return
+    if (!joined.ready || key === undefined) return
     const { self, port, session } = this.#init
     const call: BeaconCall = { peer: self, port, session, counter: ++this.#counter }
-    const packet = sealCall(key, call, station.address)
-    // Sending fails on a link without carrier. The next call tries again.
-    station.socket.send(packet, beaconPort, station.family === 4 ? group4 : group6, () => undefined)
+    const packet = sealCall(key, call, joined.address)
+    // Sending fails on a link without carrier. The next call retries.
+    joined.socket.send(packet, beaconPort, joined.family === 4 ? group4 : group6, () => undefined)
   }
 
-  #hear(packet: Uint8Array, from: RemoteInfo): void {
-    const { call, isFormer } = this.#open(packet, from.address.split('%')[0] ?? '')
+  #onPacket(packet: Uint8Array, from: RemoteInfo): void {
+    const { call, isPrevious } = this.#open(packet, from.address.split('%')[0] ?? '')
     if (call === undefined || call.peer === this.#init.self) return
-    const last = this.#heard.get(call.peer)
+    const last = this.#lastSeen.get(call.peer)
     // The same peer is heard on several links with different counters, so only a much older packet is a replay.
     if (last?.session === call.session && call.counter + 64 < last.counter) return
-    if (last === undefined && this.#heard.size >= membersMax) return
-    this.#heard.set(call.peer, call)
-    this.#init.onFound(call, dialAddress(from, call.port), isFormer)
+    if (last === undefined && this.#lastSeen.size >= membersMax) return
+    this.#lastSeen.set(call.peer, call)
+    this.#init.onFound(call, dialAddress(from, call.port), isPrevious)
   }
 
-  #open(packet: Uint8Array, from: string): { readonly call?: BeaconCall; readonly isFormer: boolean } {
+  #open(packet: Uint8Array, from: string): { readonly call?: BeaconCall; readonly isPrevious: boolean } {
     for (const [index, key] of this.#keys.entries()) {
       const call = openCall(key, packet, from)
-      if (call !== undefined) return { call, isFormer: index > 0 }
+      if (call !== undefined) return { call, isPrevious: index > 0 }
     }
-    return { isFormer: false }
+    return { isPrevious: false }
   }
 }
 

@@ -7,24 +7,24 @@ const peersPrefix = '/peers/'
 
 type Key = Parameters<MemoryDatastore['put']>[0]
 
-/** Names of one kind, the least recently used first. */
-interface Room {
+/** Entries of one kind, the least recently used first. */
+interface Partition {
   readonly names: Map<string, Key>
   /** Limit for a name and its value together. A member chooses both. */
   readonly entryBytesMax: number
 }
 
 /**
- * A limited memory for libp2p: whoever has the token can invent any number of peers and DHT records. Peers and other
- * entries have separate limits, so that neither displaces the other. If there are too many, the least recently used
- * entry is dropped. libp2p can cope with that, except for its entry about this machine, which always stays.
+ * A bounded in-memory store for libp2p: any holder of the token can invent unlimited peers and DHT records. Peers and
+ * other entries have separate limits, so that neither displaces the other. When a limit is reached, the least recently
+ * used entry is dropped. libp2p tolerates that, except for its entry about this node, which always stays.
  */
 export class BoundedDatastore extends MemoryDatastore {
   readonly #self: string
   /** An identify message has up to 8 KiB, and addresses of the last hour are added to it. */
-  readonly #peers: Room = { names: new Map(), entryBytesMax: 16_384 }
-  /** A record that says where a peer can be met takes 140 bytes. */
-  readonly #records: Room = { names: new Map(), entryBytesMax: 512 }
+  readonly #peers: Partition = { names: new Map(), entryBytesMax: 16_384 }
+  /** A DHT provider record takes 140 bytes. */
+  readonly #records: Partition = { names: new Map(), entryBytesMax: 512 }
 
   constructor(self: PeerId) {
     super()
@@ -34,7 +34,7 @@ export class BoundedDatastore extends MemoryDatastore {
   /** Silently ignores what is too large: an error would end what libp2p is doing for others. */
   override put(key: Key, value: Uint8Array): Key {
     const name = key.toString()
-    const { names, entryBytesMax } = this.#roomOf(name)
+    const { names, entryBytesMax } = this.#partitionOf(name)
     if (name.length + value.byteLength > entryBytesMax) return key
     void super.put(key, value)
     names.delete(name)
@@ -45,18 +45,18 @@ export class BoundedDatastore extends MemoryDatastore {
 
   override get(key: Key): Uint8Array | Promise<Uint8Array> {
     const name = key.toString()
-    const { names } = this.#roomOf(name)
+    const { names } = this.#partitionOf(name)
     if (names.delete(name)) names.set(name, key)
     return super.get(key)
   }
 
   override delete(key: Key): void {
     const name = key.toString()
-    this.#roomOf(name).names.delete(name)
+    this.#partitionOf(name).names.delete(name)
     void super.delete(key)
   }
 
-  #roomOf(name: string): Room {
+  #partitionOf(name: string): Partition {
     return name.startsWith(peersPrefix) ? this.#peers : this.#records
   }
 

@@ -1,45 +1,44 @@
 import { createHash } from 'node:crypto'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
-import type { ConnectionGater } from './connection-gater.ts'
 import type { Answer } from './chunk-frames.ts'
-import { chunksProtocol } from './chunk-frames.ts'
-import { ChunkStream } from './chunk-stream.ts'
+import { ChunkFrames, chunksProtocol } from './chunk-frames.ts'
 import { ChunkRateLimit } from './chunk-rate-limit.ts'
 import type { ReadChunk } from './chunk-server.ts'
 import { ChunkServer } from './chunk-server.ts'
+import type { ConnectionGater } from './connection-gater.ts'
 import type { ChunkLimits } from './settings.ts'
 
 /** What `Libp2pChunks` needs. */
 export interface ChunkExchangeInit {
   readonly limits: ChunkLimits
-  readonly door: Pick<ConnectionGater, 'isMember' | 'refusal'>
+  readonly gater: Pick<ConnectionGater, 'isMember' | 'refusal'>
 }
 
 /** Port `ChunkExchange` on the connections that the network keeps. */
 export class Libp2pChunks implements ChunkExchange {
   readonly #init: ChunkExchangeInit
-  readonly #pace: ChunkRateLimit
+  readonly #rateLimit: ChunkRateLimit
   readonly #server: ChunkServer
-  readonly #lines = new Map<NodeId, Promise<ChunkStream>>()
+  readonly #streams = new Map<NodeId, Promise<ChunkStream>>()
   #libp2p: Libp2p | undefined
 
   constructor(init: ChunkExchangeInit) {
     this.#init = init
-    this.#pace = new ChunkRateLimit(init.limits.bytesPerSecond)
-    this.#server = new ChunkServer(init.limits, this.#pace)
+    this.#rateLimit = new ChunkRateLimit(init.limits.bytesPerSecond)
+    this.#server = new ChunkServer(init.limits, this.#rateLimit)
   }
 
   async start(libp2p: Libp2p): Promise<void> {
     this.#libp2p = libp2p
-    const { door } = this.#init
+    const { gater } = this.#init
     await libp2p.handle(
       chunksProtocol,
       (stream, { remotePeer, encryption }) => {
         const peer = remotePeer.toString()
-        const mayAsk = (): boolean => door.isMember(peer) && door.refusal(peer, encryption) === undefined
-        return this.#server.answer(stream, peer, mayAsk)
+        const isAllowed = (): boolean => gater.isMember(peer) && gater.refusal(peer, encryption) === undefined
+        return this.#server.answer(stream, peer, isAllowed)
       },
       { maxInboundStreams: 2 },
     )
@@ -49,35 +48,35 @@ export class Libp2pChunks implements ChunkExchange {
     this.#server.serve(read)
   }
 
-  async fetch(from: NodeId, piece: Hash, signal: AbortSignal): Promise<Answer> {
+  async fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
     signal.throwIfAborted()
-    const answer = await unlessAborted(this.#ask(from, piece), signal)
+    const answer = await unlessAborted(this.#request(from, chunk), signal)
     if (typeof answer === 'string') return answer
-    // The next question waits for it.
-    await this.#pace.take(answer.byteLength)
-    if (createHash('sha256').update(answer).digest('hex') === piece) return answer
-    const fault = new Error(`${from} sent other bytes than those of the piece`)
-    void this.#lines.get(from)?.then((line) => line.end(fault))
+    // This delays the next request.
+    await this.#rateLimit.take(answer.byteLength)
+    if (createHash('sha256').update(answer).digest('hex') === chunk) return answer
+    const fault = new Error(`${from} sent a chunk that does not match its hash`)
+    void this.#streams.get(from)?.then((stream) => stream.end(fault))
     throw fault
   }
 
-  async #ask(from: NodeId, piece: Hash): Promise<Answer> {
-    const line = await this.#lineTo(from)
+  async #request(from: NodeId, chunk: Hash): Promise<Answer> {
+    const stream = await this.#streamTo(from)
     try {
-      return await line.ask(piece)
+      return await stream.request(chunk)
     } catch (error) {
-      // Of two connections, one is closed soon: the other one may still work.
+      // One of two duplicate connections is closed soon after it opens; the other may still work.
       if (this.#connectionTo(from) === undefined) throw error
-      return (await this.#lineTo(from)).ask(piece)
+      return (await this.#streamTo(from)).request(chunk)
     }
   }
 
-  #lineTo(peer: NodeId): Promise<ChunkStream> {
-    const known = this.#lines.get(peer)
+  #streamTo(peer: NodeId): Promise<ChunkStream> {
+    const known = this.#streams.get(peer)
     if (known !== undefined) return known
-    const onEnd = (): void => void this.#lines.delete(peer)
+    const onEnd = (): void => void this.#streams.delete(peer)
     const opening = this.#open(peer, onEnd)
-    this.#lines.set(peer, opening)
+    this.#streams.set(peer, opening)
     opening.catch(onEnd)
     return opening
   }
@@ -85,9 +84,11 @@ export class Libp2pChunks implements ChunkExchange {
   async #open(peer: NodeId, onEnd: () => void): Promise<ChunkStream> {
     const connection = this.#connectionTo(peer)
     if (connection === undefined) throw new Error(`${peer} is not connected`)
-    const { answerMs } = this.#init.limits
-    const stream = await connection.newStream(chunksProtocol, { signal: AbortSignal.timeout(answerMs) })
-    return new ChunkStream({ stream, answerMs, onEnd })
+    const { responseTimeoutMs } = this.#init.limits
+    const stream = await connection.newStream(chunksProtocol, {
+      signal: AbortSignal.timeout(responseTimeoutMs),
+    })
+    return new ChunkStream({ stream, responseTimeoutMs, onEnd })
   }
 
   #connectionTo(peer: NodeId): Connection | undefined {
@@ -106,5 +107,70 @@ async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
     return await Promise.race([work, promise])
   } finally {
     signal.removeEventListener('abort', abort)
+  }
+}
+
+/** What `ChunkStream` needs. */
+export interface ChunkStreamInit {
+  readonly stream: Stream
+  /** How long the peer may take for its next response. */
+  readonly responseTimeoutMs: number
+  readonly onEnd: () => void
+}
+
+/** A stream on which this node requests chunks from one peer, pipelined. */
+class ChunkStream {
+  readonly #init: ChunkStreamInit
+  readonly #frames: ChunkFrames
+  readonly #pending: PromiseWithResolvers<Answer>[] = []
+  #timeout: NodeJS.Timeout | undefined
+  #isOver = false
+
+  constructor(init: ChunkStreamInit) {
+    this.#init = init
+    this.#frames = new ChunkFrames(init.stream)
+    void this.#readAll()
+  }
+
+  /** Rejects if the stream ends before the response. */
+  request(chunk: Hash): Promise<Answer> {
+    const pending = Promise.withResolvers<Answer>()
+    this.#pending.push(pending)
+    if (this.#pending.length === 1) this.#resetTimeout()
+    this.#frames.request(chunk).catch((error: unknown) => this.end(error))
+    return pending.promise
+  }
+
+  end(reason: unknown): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    clearTimeout(this.#timeout)
+    this.#init.onEnd()
+    this.#init.stream.abort(reason instanceof Error ? reason : new Error(String(reason)))
+    for (const { reject } of this.#pending.splice(0)) reject(reason)
+  }
+
+  async #readAll(): Promise<void> {
+    try {
+      for (;;) {
+        const answer = await this.#frames.readAnswer()
+        const pending = this.#pending.shift()
+        if (pending === undefined) throw new Error('the peer sent an unrequested response')
+        this.#resetTimeout()
+        pending.resolve(answer)
+      }
+    } catch (error) {
+      this.end(error)
+    }
+  }
+
+  /** Restarts the timeout for the peer's next response. */
+  #resetTimeout(): void {
+    clearTimeout(this.#timeout)
+    if (this.#pending.length === 0) return
+    this.#timeout = setTimeout(
+      () => this.end(new Error('the peer is not responding')),
+      this.#init.responseTimeoutMs,
+    )
   }
 }

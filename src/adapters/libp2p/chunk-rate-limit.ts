@@ -1,15 +1,15 @@
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Share of its time in which this process may be busy, with whatever it does, before pieces only trickle. */
+/** Event loop utilisation, from any cause, at which chunk transfers slow to a trickle. */
 const busyShareMax = 0.4
 
-/** What is left of the rate then. */
+/** The fraction of the rate that remains then. */
 const trickleShare = 1 / 16
 
 /**
- * Bounds what pieces of releases take of this process, in both directions together. Packets of the overlay, which etcd uses,
- * take their turn in the same process. So the rate has a limit, and falls by itself where the process is busy.
+ * Rate-limits chunk transfers, both directions together. The same process forwards overlay packets, including etcd's,
+ * so the rate is capped and drops automatically when the process is busy.
  */
 export class ChunkRateLimit {
   readonly #bytesPerSecond: number
@@ -20,7 +20,7 @@ export class ChunkRateLimit {
     this.#bytesPerSecond = bytesPerSecond
   }
 
-  /** Resolves when a piece of this size may come or go. */
+  /** Resolves when a chunk of this size may be sent or received. */
   async take(bytes: number): Promise<void> {
     const { utilization } = performance.eventLoopUtilization(this.#before)
     this.#before = performance.eventLoopUtilization()

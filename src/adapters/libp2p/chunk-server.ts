@@ -5,70 +5,70 @@ import { ChunkFrames } from './chunk-frames.ts'
 import type { ChunkRateLimit } from './chunk-rate-limit.ts'
 import type { ChunkLimits } from './settings.ts'
 
-/** What a question costs at least, whatever the answer is: this machine has looked for the piece. */
-const questionBytes = 16 * 1_024
+/** Minimum cost of a request against the rate limit, since even a miss takes a lookup. */
+const requestBytes = 16 * 1_024
 
-/** Reads a piece of this machine. */
-export type ReadChunk = (piece: Hash) => Promise<Uint8Array | undefined>
+/** Reads a chunk of this machine. */
+export type ReadChunk = (chunk: Hash) => Promise<Uint8Array | undefined>
 
-/** Answers other machines that ask for pieces. */
+/** Serves chunks to peers. */
 export class ChunkServer {
   readonly #limits: ChunkLimits
   #read: ReadChunk = () => Promise.resolve(undefined)
-  /** Who is being served, and since when without a piece. */
-  readonly #askers = new Map<NodeId, number>()
-  readonly #pace: ChunkRateLimit
+  /** The peers being served, and when each last got a chunk. */
+  readonly #clients = new Map<NodeId, number>()
+  readonly #rateLimit: ChunkRateLimit
 
-  constructor(limits: ChunkLimits, pace: ChunkRateLimit) {
+  constructor(limits: ChunkLimits, rateLimit: ChunkRateLimit) {
     this.#limits = limits
-    this.#pace = pace
+    this.#rateLimit = rateLimit
   }
 
   serve(read: ReadChunk): void {
     this.#read = read
   }
 
-  /** Answers one question after the other until the stream ends. `mayAsk`: whether the peer is still a member. */
-  async answer(stream: Stream, peer: NodeId, mayAsk: () => boolean): Promise<void> {
+  /** Answers requests in order until the stream ends. `isAllowed`: whether the peer is still a member. */
+  async answer(stream: Stream, peer: NodeId, isAllowed: () => boolean): Promise<void> {
     const frames = new ChunkFrames(stream)
-    let { patienceMs } = this.#limits
+    let { waitMs } = this.#limits
     try {
       for (;;) {
-        const piece = await frames.readQuestion()
-        if (!mayAsk()) throw new Error('only members get pieces')
-        const answer = await this.#find(peer, piece, patienceMs)
-        // Who waited in vain has more such questions in the same row. A disk needs a moment, too.
-        patienceMs = this.#limits.patienceMs / (answer === 'absent' ? 10 : 1)
-        await this.#pace.take(Math.max(questionBytes, answer.length))
-        const watch = setTimeout(
-          () => stream.abort(new Error('it does not read the answer')),
-          this.#limits.answerMs,
+        const chunk = await frames.readRequest()
+        if (!isAllowed()) throw new Error('chunks are only served to cluster members')
+        const answer = await this.#find(peer, chunk, waitMs)
+        // After a miss, the pipelined requests behind it will probably miss too. Wait just long enough for the disk.
+        waitMs = this.#limits.waitMs / (answer === 'absent' ? 10 : 1)
+        await this.#rateLimit.take(Math.max(requestBytes, answer.length))
+        const timeout = setTimeout(
+          () => stream.abort(new Error('the peer is not reading the response')),
+          this.#limits.responseTimeoutMs,
         )
-        await frames.answer(answer).finally(() => clearTimeout(watch))
+        await frames.answer(answer).finally(() => clearTimeout(timeout))
       }
     } catch (error) {
       stream.abort(error instanceof Error ? error : new Error(String(error)))
     }
   }
 
-  async #find(peer: NodeId, piece: Hash, patienceMs: number): Promise<Answer> {
-    if (!this.#hasPlace(peer)) return 'busy'
+  async #find(peer: NodeId, chunk: Hash, waitMs: number): Promise<Answer> {
+    if (!this.#hasSlot(peer)) return 'busy'
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<undefined>((resolve) => {
-      timer = setTimeout(() => resolve(undefined), patienceMs)
+      timer = setTimeout(() => resolve(undefined), waitMs)
     })
-    const found = await Promise.race([this.#read(piece).catch(() => undefined), late])
+    const found = await Promise.race([this.#read(chunk).catch(() => undefined), late])
     clearTimeout(timer)
     if (found === undefined) return 'absent'
-    if (!this.#hasPlace(peer)) return 'busy'
-    this.#askers.set(peer, performance.now())
+    if (!this.#hasSlot(peer)) return 'busy'
+    this.#clients.set(peer, performance.now())
     return found
   }
 
-  #hasPlace(peer: NodeId): boolean {
+  #hasSlot(peer: NodeId): boolean {
     const now = performance.now()
-    for (const [asker, servedAt] of this.#askers)
-      if (now - servedAt > this.#limits.placeMs) this.#askers.delete(asker)
-    return this.#askers.has(peer) || this.#askers.size < this.#limits.askersMax
+    for (const [client, servedAt] of this.#clients)
+      if (now - servedAt > this.#limits.slotHoldMs) this.#clients.delete(client)
+    return this.#clients.has(peer) || this.#clients.size < this.#limits.clientsMax
   }
 }

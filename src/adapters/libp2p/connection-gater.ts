@@ -10,21 +10,23 @@ export interface GaterRefusal {
   readonly detail: string
 }
 
-/** Limit for ended secrets: each one costs a try for every beacon packet of another network. */
-const endedMax = 32
+/** Limit for retired secrets: each one costs a decryption attempt for every beacon packet of another network. */
+const retiredMax = 32
 
 const banned: GaterRefusal = { code: 'NotAdmitted', detail: lockoutDetails.Banned }
 const oldToken: GaterRefusal = { code: 'NotAdmitted', detail: lockoutDetails.TokenRotated }
 
 /**
- * Who may come in: everybody who proves the present secret, and members of the cluster also with a former one; but
- * nobody who is banned. Each secret has its own handshake protocol, so a connection says which secret it proves.
+ * Decides who may connect: any peer that proves the current secret, and cluster members with a previous one too, but
+ * never a banned peer. Each secret has its own handshake protocol, so a connection shows which secret it proves.
  */
 export class ConnectionGater {
   readonly #keysOf: NetworkInit['keysOf']
   #keys: HandshakeKeyring
-  /** Secrets that let nobody in any more, the newest first. Their handshakes stay, to tell a peer why it is refused. */
-  #ended: readonly HandshakeKeyring[number][] = []
+  /**
+   * Secrets that no longer admit any peer, newest first. Their handshakes are kept, to tell a peer why it is refused.
+   */
+  #retired: readonly HandshakeKeyring[number][] = []
   #banned: ReadonlySet<NodeId> = new Set()
   #members: ReadonlySet<NodeId> = new Set()
 
@@ -35,11 +37,11 @@ export class ConnectionGater {
 
   /** All secrets whose handshakes and beacons this host understands, the current one first. */
   get keys(): HandshakeKeyring {
-    return [...this.#keys, ...this.#ended]
+    return [...this.#keys, ...this.#retired]
   }
 
   /** Returns whether anything changed. */
-  setDoor({ banned, members }: AccessList): boolean {
+  setAccessList({ banned, members }: AccessList): boolean {
     if (isSame(this.#banned, banned) && isSame(this.#members, members)) return false
     this.#banned = new Set(banned)
     this.#members = new Set(members)
@@ -51,7 +53,9 @@ export class ConnectionGater {
     const before = protocolsOf(this.#keys)
     const known = this.keys
     this.#keys = keyring(secrets, this.#keysOf)
-    this.#ended = known.filter(({ noiseProtocol }) => !speaks(this.#keys, noiseProtocol)).slice(0, endedMax)
+    this.#retired = known
+      .filter(({ noiseProtocol }) => !hasProtocol(this.#keys, noiseProtocol))
+      .slice(0, retiredMax)
     return protocolsOf(this.#keys) !== before
   }
 
@@ -70,27 +74,27 @@ export class ConnectionGater {
     return (keys ?? this.#keys[0]).admissionKey
   }
 
-  /** Why a peer whose connection began with this protocol may not come in, or stay. */
+  /** Why a peer that connected with this protocol is refused or must be disconnected. */
   refusal(peer: NodeId, protocol: string | undefined): GaterRefusal | undefined {
     if (this.#banned.has(peer)) return banned
-    const isPresent = protocol === this.#keys[0].noiseProtocol
-    return isPresent || this.#members.has(peer) ? undefined : oldToken
+    const isCurrent = protocol === this.#keys[0].noiseProtocol
+    return isCurrent || this.#members.has(peer) ? undefined : oldToken
   }
 
-  /** Like `refusal`, but an ended secret opens no new link, not even for a member. */
+  /** Like `refusal`, but a retired secret opens no new link, not even for a member. */
   refusalOfNewLink(peer: NodeId, protocol: string | undefined): GaterRefusal | undefined {
-    return this.refusal(peer, protocol) ?? (speaks(this.#keys, protocol) ? undefined : oldToken)
+    return this.refusal(peer, protocol) ?? (hasProtocol(this.#keys, protocol) ? undefined : oldToken)
   }
 }
 
-function speaks(keys: HandshakeKeyring, protocol: string | undefined): boolean {
+function hasProtocol(keys: HandshakeKeyring, protocol: string | undefined): boolean {
   return keys.some(({ noiseProtocol }) => noiseProtocol === protocol)
 }
 
 function keyring(secrets: readonly Uint8Array[], keysOf: NetworkInit['keysOf']): HandshakeKeyring {
-  const [present, ...former] = secrets.map(keysOf)
-  invariant(present !== undefined, 'a network has a secret')
-  return [present, ...former]
+  const [current, ...previous] = secrets.map(keysOf)
+  invariant(current !== undefined, 'a network has a secret')
+  return [current, ...previous]
 }
 
 function protocolsOf(keys: HandshakeKeyring): string {

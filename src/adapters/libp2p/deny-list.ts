@@ -15,11 +15,11 @@ interface Bar {
   readonly lastsMs: number
 }
 
-/** Who is refused for a while, and which refusals were already reported. The caller passes the time. */
+/** Tracks temporarily denied peers, and which refusals were already reported. The caller passes the time. */
 export class DenyList {
   readonly #bars = new Map<NodeId, Bar>()
-  readonly #told = new Map<string, number>()
   readonly #failedAtMs = new Map<NodeId, number>()
+  readonly #reportedAt = new Map<string, number>()
   readonly #minMs: number
   readonly #maxMs: number
   readonly #reportMs: number
@@ -35,14 +35,14 @@ export class DenyList {
     const last = this.#bars.get(peer)
     const again = last !== undefined && nowMs < last.untilMs + 4 * last.lastsMs
     const lastsMs = again ? Math.min(this.#maxMs, last.lastsMs * 2) : this.#minMs
-    this.#forget(this.#bars)
+    this.#evictOldest(this.#bars)
     this.#bars.set(peer, { code, detail, untilMs: nowMs + lastsMs, lastsMs })
     return lastsMs
   }
 
   /** Records that a connection with this peer did not become a link. */
   noteFailure(peer: NodeId, nowMs: number): void {
-    this.#forget(this.#failedAtMs)
+    this.#evictOldest(this.#failedAtMs)
     this.#failedAtMs.set(peer, nowMs)
   }
 
@@ -59,20 +59,20 @@ export class DenyList {
   }
 
   /**
-   * True if this refusal should be reported. The same one is reported again only after a while, and that of a banned
-   * machine never: it may knock for years.
+   * Whether this refusal should be reported. A repeat is reported only after a while, and never for a banned node,
+   * which may keep dialling for years.
    */
-  worthTelling(who: string, code: RefusalCode | 'BannedPeer', nowMs: number): boolean {
+  shouldReport(who: string, code: RefusalCode | 'BannedPeer', nowMs: number): boolean {
     const key = `${code} ${who}`
-    const last = this.#told.get(key)
+    const last = this.#reportedAt.get(key)
     if (last !== undefined && (code === 'BannedPeer' || nowMs - last < this.#reportMs)) return false
-    this.#forget(this.#told)
-    this.#told.set(key, nowMs)
+    this.#evictOldest(this.#reportedAt)
+    this.#reportedAt.set(key, nowMs)
     return true
   }
 
-  /** Drops the oldest entry of a full map: strangers choose its keys. */
-  #forget(map: Map<string, unknown>): void {
+  /** Drops the oldest entry of a full map, since untrusted peers choose its keys. */
+  #evictOldest(map: Map<string, unknown>): void {
     const oldest = map.keys().next()
     if (map.size >= membersMax && oldest.done !== true) map.delete(oldest.value)
   }

@@ -12,16 +12,16 @@ import type { Rendezvous } from './rendezvous.ts'
 import type { HandshakeKeyring, NetworkInit, NetworkLogger } from './settings.ts'
 
 /** Intervals of all methods (DHT: the longest). All members answer an mDNS query, so more members make it rarer. */
-export function discoveryPace(
-  pace: 'forming' | 'settled',
+export function discoveryIntervals(
+  phase: 'forming' | 'settled',
   members: number,
 ): { readonly mdnsMs: number; readonly beaconMs: number; readonly dhtMs: number } {
-  return pace === 'forming'
+  return phase === 'forming'
     ? { mdnsMs: 1_500 + 100 * inSteps(members), beaconMs: 1_000, dhtMs: 60_000 }
     : { mdnsMs: 30_000 + 2_000 * inSteps(members), beaconMs: 20_000, dhtMs: 600_000 }
 }
 
-/** In steps, because a change of mDNS's interval opens its socket anew. */
+/** Rounds down in steps, because changing the mDNS interval reopens its socket. */
 function inSteps(members: number): number {
   return members - (members % 16)
 }
@@ -38,9 +38,9 @@ export interface DiscoveryInit {
 }
 
 /**
- * All methods of finding members, at a common pace. mDNS and DHT are loaded only if they are used. They call under the
- * present secret; the beacon also hears members that know only a former one, because they were off, and machines whose
- * token was rotated.
+ * All discovery methods, at a common rate. mDNS and the DHT are loaded only if they are used. All announce under the
+ * current secret. The beacon also receives from members that were offline and know only a previous secret, and from
+ * nodes whose token was rotated.
  */
 export class Discovery {
   readonly #init: DiscoveryInit
@@ -48,9 +48,9 @@ export class Discovery {
   #keys: HandshakeKeyring
   #mdns: Mdns | undefined
   #rendezvous: Rendezvous | undefined
-  #pace: 'forming' | 'settled' = 'forming'
-  /** When the present pace began. */
-  #pacedAt = performance.now()
+  #phase: 'forming' | 'settled' = 'forming'
+  /** When the current phase began. */
+  #phaseStartedAt = performance.now()
 
   constructor(init: DiscoveryInit) {
     this.#init = init
@@ -66,12 +66,12 @@ export class Discovery {
       session: init.session,
       port: init.port,
       admissionKeys: init.keys.map(({ admissionKey }) => admissionKey),
-      onFound: (call, endpoint, isFormer) => {
-        if (!isFormer || isMember(call.peer)) onFound(call.peer, [endpoint], 'beacon')
+      onFound: (call, endpoint, isPrevious) => {
+        if (!isPrevious || isMember(call.peer)) onFound(call.peer, [endpoint], 'beacon')
         else void notifier.notify(call, endpoint)
       },
-      onTrouble: (device, error) =>
-        logger.debug({ device, error: describe(error) }, 'the beacon cannot use this link yet'),
+      onError: (device, error) =>
+        logger.debug({ device, error: describe(error) }, 'the beacon cannot use this interface yet'),
     })
   }
 
@@ -97,47 +97,47 @@ export class Discovery {
     }
     this.#beacon?.update(scan)
     this.#beacon?.start()
-    this.#rendezvous?.setLongestWait(discoveryPace(this.#pace, 0).dhtMs)
+    this.#rendezvous?.setLongestWait(discoveryIntervals(this.#phase, 0).dhtMs)
     this.#rendezvous?.start()
-    await this.#mdns?.setInterval(discoveryPace(this.#pace, 0).mdnsMs)
+    await this.#mdns?.setInterval(discoveryIntervals(this.#phase, 0).mdnsMs)
   }
 
   /** Follows the machine's links: joins new ones and retries failed ones. `changed`: they differ from the last scan. */
   update(scan: LinkScan, changed: boolean, members: number): void {
     this.#beacon?.update(scan)
-    const { mdnsMs } = discoveryPace(this.#pace, members)
-    if (changed) this.#mdns?.restart().catch((error: unknown) => this.#trouble(error))
-    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#trouble(error))
+    const { mdnsMs } = discoveryIntervals(this.#phase, members)
+    if (changed) this.#mdns?.restart().catch((error: unknown) => this.#onMdnsError(error))
+    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#onMdnsError(error))
   }
 
-  /** Calls under the first secret, and listens for all. The DHT stays where it is until the next start. */
+  /** Announces under the first secret, and listens for all. The DHT keeps its key until the next start. */
   setKeys(keys: HandshakeKeyring): void {
     const isSameTag = keys[0].discoveryTag === this.#keys[0].discoveryTag
     this.#keys = keys
     this.#beacon?.setKeys(keys.map(({ admissionKey }) => admissionKey))
-    if (!isSameTag) this.#mdns?.restart().catch((error: unknown) => this.#trouble(error))
+    if (!isSameTag) this.#mdns?.restart().catch((error: unknown) => this.#onMdnsError(error))
   }
 
-  setPace(pace: 'forming' | 'settled', members: number): void {
-    if (pace === this.#pace) return
-    this.#pace = pace
-    this.#pacedAt = performance.now()
-    const { beaconMs, dhtMs, mdnsMs } = discoveryPace(pace, members)
+  setPhase(phase: 'forming' | 'settled', members: number): void {
+    if (phase === this.#phase) return
+    this.#phase = phase
+    this.#phaseStartedAt = performance.now()
+    const { beaconMs, dhtMs, mdnsMs } = discoveryIntervals(phase, members)
     this.#beacon?.setInterval(beaconMs)
     this.#rendezvous?.setLongestWait(dhtMs)
-    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#trouble(error))
+    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#onMdnsError(error))
   }
 
-  /** Milliseconds until unknown machines are called for again, without jitter; undefined if no method is in use. */
+  /** Milliseconds until the next discovery round, without jitter; undefined if no method is in use. */
   nextCallInMs(members: number): number | undefined {
-    const { beaconMs, dhtMs, mdnsMs } = discoveryPace(this.#pace, members)
+    const { beaconMs, dhtMs, mdnsMs } = discoveryIntervals(this.#phase, members)
     const intervals = [
       ...(this.#beacon === undefined ? [] : [beaconMs]),
       ...(this.#mdns === undefined ? [] : [mdnsMs]),
       ...(this.#rendezvous === undefined ? [] : [dhtMs]),
     ]
     if (intervals.length === 0) return undefined
-    const elapsedMs = performance.now() - this.#pacedAt
+    const elapsedMs = performance.now() - this.#phaseStartedAt
     return Math.min(...intervals.map((interval) => interval - (elapsedMs % interval)))
   }
 
@@ -147,7 +147,7 @@ export class Discovery {
     await this.#mdns?.stop()
   }
 
-  #trouble(error: unknown): void {
-    this.#init.logger.warn({ error: describe(error) }, 'mDNS cannot be used')
+  #onMdnsError(error: unknown): void {
+    this.#init.logger.warn({ error: describe(error) }, 'mDNS is unavailable')
   }
 }

@@ -1,11 +1,20 @@
-import type { NoiseComponents } from '@chainsafe/libp2p-noise'
-import type { ConnectionEncrypter } from '@libp2p/interface'
 import { randomBytes } from 'node:crypto'
+import type { NoiseComponents } from '@chainsafe/libp2p-noise'
+import { noise } from '@chainsafe/libp2p-noise'
+import type {
+  ConnectionEncrypter,
+  MessageStream,
+  SecureConnectionOptions,
+  SecuredConnection,
+} from '@libp2p/interface'
+import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isLinkLocal } from './interfaces.ts'
+import { noiseCrypto } from './noise-crypto.ts'
+import type { PeerBook } from './peer-book.ts'
+import { describe } from './peer-link.ts'
 import type { HandshakeKeyring } from './settings.ts'
-import { watchedNoise } from './watched-noise.ts'
-import type { HandshakeFailure } from './watched-noise.ts'
 
-/** What every libp2p host speaks, and what the secret that founded a network uses. */
+/** The standard Noise protocol id, which a network's original secret uses. */
 export const plainNoise = '/noise'
 
 type MakeEncrypter = (components: NoiseComponents) => ConnectionEncrypter
@@ -25,7 +34,7 @@ export class Handshakes {
 
   /** For the configuration of a new host. */
   initial(keys: HandshakeKeyring): MakeEncrypter[] {
-    return this.#for(keys).map((make) => (components) => {
+    return this.#encryptersFor(keys).map((make) => (components) => {
       this.#components = components
       return make(components)
     })
@@ -35,21 +44,109 @@ export class Handshakes {
   replace(keys: HandshakeKeyring): void {
     const components = this.#components
     if (components === undefined) return
-    const spoken = components.upgrader.getConnectionEncrypters()
-    spoken.clear()
-    for (const make of this.#for(keys)) {
+    const encrypters = components.upgrader.getConnectionEncrypters()
+    encrypters.clear()
+    for (const make of this.#encryptersFor(keys)) {
       const encrypter = make(components)
-      spoken.set(encrypter.protocol, encrypter)
+      encrypters.set(encrypter.protocol, encrypter)
     }
   }
 
-  #for(keys: HandshakeKeyring): readonly MakeEncrypter[] {
+  #encryptersFor(keys: HandshakeKeyring): readonly MakeEncrypter[] {
     const known = keys.map(({ noiseProtocol, noisePrologue }) =>
       watchedNoise(noiseProtocol, noisePrologue, this.#onFailure),
     )
     if (keys.some(({ noiseProtocol }) => noiseProtocol === plainNoise)) return known
-    // A machine with another token speaks only this. Its handshake fails, and both ends can say why; without a common
-    // protocol they would just hang up. Nobody else gets that far: this one is named last.
+    // A node with a different token may support only this protocol. Its handshake then fails and both ends can report
+    // why; without a common protocol they would just hang up. It is offered last, so no other peer gets that far.
     return [...known, watchedNoise(plainNoise, randomBytes(32), this.#onFailure)]
+  }
+}
+
+/** Called for a handshake that failed although the peer spoke Noise. With a prologue, this means a foreign token. */
+export type HandshakeFailure = (address: string, direction: 'inbound' | 'outbound', error: Error) => void
+
+/**
+ * Noise with the prologue of a secret, under a protocol id of its own. Reports failed handshakes, since libp2p itself
+ * only logs inbound ones.
+ */
+function watchedNoise(
+  protocol: string,
+  prologueBytes: Uint8Array,
+  onFailure: HandshakeFailure,
+): (components: NoiseComponents) => ConnectionEncrypter {
+  return (components) =>
+    new WatchedNoise(protocol, noise({ prologueBytes, crypto: noiseCrypto })(components), onFailure)
+}
+
+/** True if the handshake succeeded, but another peer than expected is at the address. */
+function isUnexpectedPeer(error: unknown): boolean {
+  return error instanceof Error && error.name === 'UnexpectedPeerError'
+}
+
+class WatchedNoise<Extension> implements ConnectionEncrypter<Extension> {
+  readonly [Symbol.toStringTag] = 'muster-noise'
+  readonly protocol: string
+  readonly #inner: ConnectionEncrypter<Extension>
+  readonly #onFailure: HandshakeFailure
+  constructor(protocol: string, inner: ConnectionEncrypter<Extension>, onFailure: HandshakeFailure) {
+    this.protocol = protocol
+    this.#inner = inner
+    this.#onFailure = onFailure
+  }
+
+  secureInbound<S extends MessageStream>(
+    connection: S,
+    options?: SecureConnectionOptions,
+  ): Promise<SecuredConnection<Extension>> {
+    return this.#watch('inbound', connection, options, this.#inner.secureInbound(connection, options))
+  }
+
+  secureOutbound<S extends MessageStream>(
+    connection: S,
+    options?: SecureConnectionOptions,
+  ): Promise<SecuredConnection<Extension>> {
+    return this.#watch('outbound', connection, options, this.#inner.secureOutbound(connection, options))
+  }
+
+  async #watch(
+    direction: 'inbound' | 'outbound',
+    connection: MessageStream,
+    options: SecureConnectionOptions | undefined,
+    handshake: Promise<SecuredConnection<Extension>>,
+  ): Promise<SecuredConnection<Extension>> {
+    try {
+      return await handshake
+    } catch (error) {
+      // Our own timeout or shutdown says nothing about the peer, and a reinstalled machine has our token.
+      const isConclusive = options?.signal?.aborted !== true && !isUnexpectedPeer(error)
+      if (isConclusive && error instanceof Error) {
+        const address = (connection as { readonly remoteAddr?: unknown }).remoteAddr
+        this.#onFailure(String(address ?? ''), direction, error)
+      }
+      throw error
+    }
+  }
+}
+
+/** A peer that hung up during the handshake but has a link after this delay is a member. */
+const foreignTokenDelayMs = 5_000
+
+/**
+ * Reports failed handshakes that indicate a different network token. A member that expected another peer at this
+ * address hangs up just like an outsider, and after this machine is reinstalled all members do.
+ */
+export function reportForeignTokens(
+  book: Pick<PeerBook, 'hasLinkWith'>,
+  report: (address: string, detail: string) => void,
+): HandshakeFailure {
+  return (address, direction, error) => {
+    const detail = `the ${direction} handshake failed: the peer has a different network token (${describe(error)})`
+    if (direction === 'outbound') return report(address, detail)
+    // Peers learn a link-local address from the beacon, which only those with the token can read.
+    if (isLinkLocal(multiaddrHost(address) ?? '')) return
+    setTimeout(() => {
+      if (!book.hasLinkWith(address)) report(address, detail)
+    }, foreignTokenDelayMs).unref()
   }
 }

@@ -1,3 +1,5 @@
+import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:net'
 import { identify } from '@libp2p/identify'
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
@@ -5,18 +7,16 @@ import { ping } from '@libp2p/ping'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { createServer } from 'node:net'
-import type { AddressInfo } from 'node:net'
 import { MusterError } from '../../errors/index.ts'
 import { BoundedDatastore } from './bounded-datastore.ts'
+import type { HandshakeFailure } from './handshakes.ts'
 import { Handshakes } from './handshakes.ts'
 import { hostKey } from './host-key.ts'
 import { linkLocalTcp } from './link-local-tcp.ts'
-import { libp2pLogger } from './settings.ts'
 import type { HandshakeKeyring, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
-import type { HandshakeFailure } from './watched-noise.ts'
+import { libp2pLogger } from './settings.ts'
 
-/** Links check for silence themselves, by asking for a sign of life. The layers below must not hang up before that. */
+/** Links detect dead peers with their own pings. The layers below must not time out first. */
 const inactivityMs = 3_600_000
 
 /** Callbacks of the running host. */
@@ -111,12 +111,12 @@ export async function startHost(
   return { libp2p, port, handshakes }
 }
 
-/** Whether the DHT is used. Without one known address it finds nobody, and it costs memory and traffic. */
+/** Whether the DHT is used. Without a known address it cannot find any peer, and it costs memory and traffic. */
 export function wantsDht(init: NetworkInit): boolean {
   return init.discovery.dht && (init.staticPeers.length > 0 || init.remembered.length > 0)
 }
 
-/** The network's own DHT. It keeps the place of the secret with which this agent started. */
+/** The network's private DHT. Its protocol id stays that of the secret with which this agent started. */
 async function dhtService(init: NetworkInit, [{ discoveryTag }]: HandshakeKeyring): Promise<object> {
   if (!wantsDht(init)) return {}
   const { kadDHT, passthroughMapper } = await import('@libp2p/kad-dht')
@@ -126,8 +126,8 @@ async function dhtService(init: NetworkInit, [{ discoveryTag }]: HandshakeKeyrin
       clientMode: false,
       // The default drops private addresses, which are the ones that matter here.
       peerInfoMapper: passthroughMapper,
-      // Members find each other only by provider records. The default would keep public keys that anybody sends.
-      validators: { pk: () => Promise.reject(new Error('this network keeps no values')) },
+      // Members find each other only by provider records. The default would store any public key that a peer sends.
+      validators: { pk: () => Promise.reject(new Error('this DHT does not store values')) },
       allowQueryWithZeroPeers: true,
       querySelfInterval: 600_000,
       reprovide: { interval: 3_600_000 },

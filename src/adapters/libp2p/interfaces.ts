@@ -1,8 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { BlockList, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { endpointsMax, localNetworksMax } from '../../core/model/limits.ts'
 import { isContainerLink } from '../../core/overlay/container-links.ts'
 import { sameIp } from '../../core/overlay/ip-bytes.ts'
+import type { NetworkEvent } from '../../core/ports.ts'
+import type { NetworkInit } from './settings.ts'
 
 /** One address of a device. */
 export interface InterfaceAddress {
@@ -27,8 +31,8 @@ export interface LinkScan {
 }
 
 /**
- * Reads the machine's links. `excludeDevices` names the overlay's own device. `shared` are addresses that move between
- * machines: nobody finds this one by them.
+ * Reads the machine's links. `excludeDevices` names the overlay's own device. `shared` are virtual IPs, which move
+ * between nodes and so cannot identify this one.
  */
 export function scanLinks(excludeDevices: readonly string[], shared: readonly string[] = []): LinkScan {
   const addresses: InterfaceAddress[] = []
@@ -56,7 +60,7 @@ export function scanLinks(excludeDevices: readonly string[], shared: readonly st
 }
 
 /** True if two scans are equal. */
-export function sameLinks(a: LinkScan, b: LinkScan): boolean {
+function sameLinks(a: LinkScan, b: LinkScan): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 
@@ -111,4 +115,64 @@ function byText(a: InterfaceAddress, b: InterfaceAddress): number {
   const left = `${a.device} ${a.family} ${a.cidr}`
   const right = `${b.device} ${b.family} ${b.cidr}`
   return left < right ? -1 : left > right ? 1 : 0
+}
+
+/** This machine's links as the last scan saw them, and which addresses are its own. */
+export class OwnLinks {
+  /** Where this agent listens; 0 before it does. */
+  port = 0
+  readonly #init: Pick<NetworkInit, 'excludeDevices' | 'sharedAddresses'>
+  #scan: LinkScan
+
+  constructor(init: Pick<NetworkInit, 'excludeDevices' | 'sharedAddresses'>) {
+    this.#init = init
+    this.#scan = this.#scanLinks()
+  }
+
+  get scan(): LinkScan {
+    return this.#scan
+  }
+
+  /** Scans again. Returns whether anything changed. */
+  rescan(): boolean {
+    const before = this.#scan
+    this.#scan = this.#scanLinks()
+    return !sameLinks(before, this.#scan)
+  }
+
+  /** The event that reports them to the core. */
+  event(): NetworkEvent {
+    return {
+      kind: 'machine-changed',
+      endpoints: ownEndpoints(this.#scan, this.port, endpointsMax),
+      localNetworks: localNetworks(this.#scan, localNetworksMax),
+      linkUp: this.#scan.linkUp,
+    }
+  }
+
+  isOwn(address: Multiaddr): boolean {
+    const ip = ipOf(address)
+    return this.#scan.addresses.some((own) => own.address === ip && !own.linkLocal)
+  }
+
+  /** Whether this agent itself listens there. */
+  isHere(address: Multiaddr): boolean {
+    const port = address.getComponents().find(({ name }) => name === 'tcp')?.value
+    const isLoopback = /^(127\.|::1$)/.test(ipOf(address) ?? '')
+    return port === String(this.port) && (isLoopback || this.isOwn(address))
+  }
+
+  /** Whether a peer may be there. Another machine can have an address of ours, for example that of a container bridge. */
+  isUsable(address: Multiaddr): boolean {
+    const ip = ipOf(address)
+    return ip === undefined || !(isExcluded(this.#scan, ip) || this.isHere(address))
+  }
+
+  #scanLinks(): LinkScan {
+    return scanLinks(this.#init.excludeDevices ?? [], this.#init.sharedAddresses)
+  }
+}
+
+function ipOf(address: Multiaddr): string | undefined {
+  return address.getComponents().find(({ name }) => name === 'ip4' || name === 'ip6')?.value
 }

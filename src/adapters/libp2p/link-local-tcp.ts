@@ -18,7 +18,7 @@ import type { NetworkLimits } from './settings.ts'
  * the zone of `/ip6zone/eth0/ip6/fe80::1` when it dials (the kernel then answers EINVAL), and refuses inbound sockets
  * whose remote address has one. Both are corrected here; `@libp2p/tcp` does the rest.
  *
- * An address where nobody answers is given up after `connectTimeoutMs`. This can be short, since the kernel answers
+ * A dial that gets no reply is abandoned after `connectTimeoutMs`. This can be short, since the remote kernel replies
  * however busy its machine is, while the handshake that follows may take long. A peer that connects and sends nothing
  * is dropped after `firstBytesTimeoutMs`.
  */
@@ -57,7 +57,7 @@ class LinkLocalTcp implements Transport {
       ...options,
       ...(host === undefined ? {} : { host }),
       signal: AbortSignal.any([options.signal, connecting.signal]),
-      upgrader: toldOfConnections(options.upgrader, () => clearTimeout(timer)),
+      upgrader: withConnectCallback(options.upgrader, () => clearTimeout(timer)),
     }
     try {
       return await this.#inner.dial(address, bounded)
@@ -86,7 +86,7 @@ class LinkLocalTcp implements Transport {
 }
 
 /** An upgrader that calls back when the transport hands it a connection. */
-function toldOfConnections(upgrader: Upgrader, connected: () => void): Upgrader {
+function withConnectCallback(upgrader: Upgrader, connected: () => void): Upgrader {
   const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, options) => {
     connected()
     return upgrader.upgradeOutbound(connection, options)

@@ -20,18 +20,18 @@ export interface LinkSetupInit {
   readonly key: (connection: Connection) => Uint8Array
   readonly version: number
   readonly limits: NetworkLimits
-  /** Why this peer may not come in, at this moment. */
+  /** Why this peer is currently refused, if it is. */
   readonly barred: (peer: NodeId, connection: Connection) => AdmissionTerms['barred']
   readonly queueOf: (peer: NodeId, opener: NodeId) => SendQueue
   readonly linkCount: () => number
   readonly refused: (peer: NodeId, address: string, code: RefusalCode, detail: string) => void
-  /** The connection broke before anybody was refused or admitted. */
+  /** The connection broke before the peer was refused or admitted. */
   readonly failed: (peer: NodeId, detail: string) => void
   readonly admitted: (link: PeerLink) => void
   readonly callbacks: LinkCallbacks
 }
 
-/** Turns connections into links. Whoever opened the connection opens the stream, and both ends prove membership. */
+/** Turns connections into links. The side that dialled opens the stream, and both ends prove membership. */
 export class LinkSetup {
   readonly #init: LinkSetupInit
   readonly #messages: TokenBuckets
@@ -71,7 +71,7 @@ export class LinkSetup {
   /** Closes an inbound connection if the peer does not open its stream in time: it would only take up a place. */
   expect(connection: Connection): void {
     const timer = setTimeout(
-      () => this.#failed(connection, new TimeoutError('it opened no stream')),
+      () => this.#failed(connection, new TimeoutError('the peer did not open a stream')),
       this.#init.limits.admissionTimeoutMs,
     )
     timer.unref()
@@ -101,7 +101,7 @@ export class LinkSetup {
       barred: this.#init.barred(peer, connection),
     })
     if (admission.kind === 'refused') {
-      const detail = admission.by === 'us' ? admission.detail : `it refused us: ${admission.detail}`
+      const detail = admission.by === 'us' ? admission.detail : `it refused this node: ${admission.detail}`
       this.#init.refused(peer, connection.remoteAddr.toString(), admission.code, detail)
       if (admission.by === 'us' && admission.code === 'NotAdmitted') await hungUp(connection, signal)
       await closeQuietly(connection)

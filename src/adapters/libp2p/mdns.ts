@@ -6,12 +6,12 @@ import { TokenBucket } from '../../core/model/token-bucket.ts'
 import { libp2pLogger } from './settings.ts'
 import type { NetworkLogger } from './settings.ts'
 
-/** Everybody on the link hears each answer, whoever asked, so more than a few per second are of no use. */
+/** Every host on the link receives each answer, so more than a few per second are of no use. */
 const answersPerSecond = 5
 const answersBurst = 10
 
 export interface MdnsInit {
-  /** A DNS label from the present secret. */
+  /** A DNS label from the current secret. */
   readonly tag: () => string
   /** Our addresses with `/p2p`. Called for each query. */
   readonly addresses: () => Multiaddr[]
@@ -20,7 +20,7 @@ export interface MdnsInit {
 }
 
 /**
- * Multicast DNS. It is created anew when the links, the interval or the tag change: `multicast-dns` joins each link only once,
+ * Multicast DNS. It is recreated when the links, the interval or the tag change: `multicast-dns` joins each link only once,
  * so it hears nothing on one that went away and came back, and its interval cannot be changed.
  */
 export class Mdns {
@@ -43,7 +43,7 @@ export class Mdns {
   }
 
   restart(): Promise<void> {
-    // A start that failed says nothing of the next one.
+    // A failed start does not prevent the next one.
     this.#change = this.#change.catch(() => undefined).then(() => this.#replace())
     return this.#change
   }
@@ -78,8 +78,8 @@ export class Mdns {
 type AddressManager = Parameters<ReturnType<typeof libp2pMdns>>[0]['addressManager']
 
 /**
- * The part of an address manager that mDNS uses. mDNS asks for our addresses at each query that it hears, and does not
- * answer if there are none. The limit keeps a stranger's small queries from making all machines of a link talk.
+ * The part of an address manager that mDNS uses. mDNS asks for our addresses on every query, and does not answer if
+ * there are none. The rate limit keeps an outsider's small queries from making every node on the link respond.
  */
 export function addressesOnly(addresses: () => Multiaddr[], clock: () => number): AddressManager {
   const answers = new TokenBucket(answersPerSecond, answersBurst, clock())

@@ -7,46 +7,46 @@ import type { Message } from '../../core/model/message.ts'
 import { encodeMessage } from '../../core/model/wire.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import type {
-  DiscoveredVia,
   AccessList,
+  ChunkExchange,
+  DiscoveredVia,
   Network,
   NetworkEvent,
   PeerAddress,
   PeerStatus,
-  ChunkExchange,
   RefusalCode,
 } from '../../core/ports.ts'
 import { drawSession, linkProtocol } from './admission.ts'
+import { Libp2pChunks } from './chunk-exchange.ts'
+import { ConnectionGater } from './connection-gater.ts'
+import { DenyList } from './deny-list.ts'
 import { dialPeer } from './dial-peer.ts'
 import { Discovery } from './discovery.ts'
-import { ConnectionGater } from './connection-gater.ts'
 import { EventQueue } from './event-queue.ts'
-import { reportForeignTokens } from './handshake-failures.ts'
-import { startHost } from './host.ts'
-import type { Host } from './host.ts'
+import { reportForeignTokens } from './handshakes.ts'
 import { hostKey } from './host-key.ts'
+import type { Host } from './host.ts'
+import { startHost } from './host.ts'
+import { OwnLinks } from './interfaces.ts'
 import { LinkSetup } from './link-setup.ts'
-import { OwnLinks } from './own-links.ts'
-import { activeLink, isStranger, PeerBook, peerStatus } from './peer-book.ts'
 import type { PeerRecord } from './peer-book.ts'
-import { closeQuietly, describe } from './peer-link.ts'
+import { activeLink, isUnverified, PeerBook, peerStatus } from './peer-book.ts'
 import type { LinkEnd, PeerLink } from './peer-link.ts'
-import { Libp2pChunks } from './chunk-exchange.ts'
-import { peerOf, placesOf, withoutPeer } from './places.ts'
+import { closeQuietly, describe } from './peer-link.ts'
+import { peerOf, resolveEndpoint, withoutPeer } from './endpoints.ts'
 import { backoffMs, Reconnector } from './reconnect.ts'
-import { DenyList } from './deny-list.ts'
 import { isUrgent } from './send-queue.ts'
-import { defaultLimits } from './settings.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
+import { defaultLimits } from './settings.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
 const swapGraceMs = 2_000
 
-/** A link that ends sooner counts as one that did not last. */
+/** A link that ends sooner counts as short-lived. */
 const steadyLinkMs = 10_000
 
-/** With this many links a node waits twice as long for the other side's dial. */
-const linksOfHaste = 8
+/** With this many links, a node waits twice as long for the other side to dial. */
+const linksPerDialDelay = 8
 
 /** Limit for the links of one pair. Only a peer that dials without need has more. */
 const linksPerPeerMax = 3
@@ -61,8 +61,8 @@ export async function createNetwork(
 }
 
 /**
- * The port: who is known (PeerBook), whom to dial (Reconnector), who may come in (Doorkeeper, LinkSetup, Refusals) and
- * the links themselves. libp2p carries bytes; every decision about peers is made here.
+ * The port: known peers (PeerBook), dialling (Reconnector), admission (ConnectionGater, LinkSetup, DenyList) and the
+ * links themselves. libp2p carries bytes; every decision about peers is made here.
  */
 class Libp2pNetwork implements Network {
   readonly self: NodeId
@@ -73,13 +73,13 @@ class Libp2pNetwork implements Network {
   readonly #session = drawSession()
   readonly #book = new PeerBook()
   readonly #events: EventQueue
-  readonly #door: ConnectionGater
-  readonly #refusals: DenyList
+  readonly #gater: ConnectionGater
+  readonly #denyList: DenyList
   readonly #reconnector: Reconnector
   readonly #setup: LinkSetup
   /** Static addresses that name no peer, with the peers found there by resolved address: one name may have several. */
   readonly #anonymous = new Map<string, Map<string, NodeId>>()
-  /** Remembered peers, and static ones whose address names them: they are tried for ever. */
+  /** Remembered peers, and static ones whose address includes a peer id. They are retried forever. */
   readonly #named: ReadonlySet<NodeId>
   readonly #own: OwnLinks
   /** Peers that the `Reconnector` is dialling. It has a backoff of its own. */
@@ -87,8 +87,8 @@ class Libp2pNetwork implements Network {
   #host: Host | undefined
   #discovery: Discovery | undefined
   /** Stored, because the core sets it only once, possibly before `#discovery` exists. */
-  #pace: 'forming' | 'settled' = 'forming'
-  #strangerDials = 0
+  #phase: 'forming' | 'settled' = 'forming'
+  #unverifiedDials = 0
   #scanTimer: NodeJS.Timeout | undefined
   #stopping = false
 
@@ -102,13 +102,13 @@ class Libp2pNetwork implements Network {
       ...init.staticPeers.flatMap((address) => peerOf(address) ?? []),
     ])
     this.#own = new OwnLinks(init)
-    this.#door = new ConnectionGater(init)
-    this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, door: this.#door })
+    this.#gater = new ConnectionGater(init)
+    this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
     this.#events = new EventQueue((error) =>
-      logger.warn({ error: describe(error) }, 'an event was not handled'),
+      logger.warn({ error: describe(error) }, 'an event handler failed'),
     )
     const { refusalMinMs, refusalMaxMs, refusalReportMs } = this.#limits
-    this.#refusals = new DenyList(refusalMinMs, refusalMaxMs, refusalReportMs)
+    this.#denyList = new DenyList(refusalMinMs, refusalMaxMs, refusalReportMs)
     this.#reconnector = new Reconnector({
       limits: this.#limits,
       attempt: (key) => this.#dial(key),
@@ -119,14 +119,14 @@ class Libp2pNetwork implements Network {
       session: this.#session,
       version: init.protocolVersion,
       limits: this.#limits,
-      key: ({ encryption }) => this.#door.admissionKey(encryption),
+      key: ({ encryption }) => this.#gater.admissionKey(encryption),
       barred: (peer, { encryption }) =>
-        this.#door.refusalOfNewLink(peer, encryption) ?? this.#refusals.barred(peer, performance.now()),
-      queueOf: (peer, opener) => this.#noted(peer, [], this.#unannounced(opener)).queue,
+        this.#gater.refusalOfNewLink(peer, encryption) ?? this.#denyList.barred(peer, performance.now()),
+      queueOf: (peer, opener) => this.#notePeer(peer, [], this.#implicitSource(opener)).queue,
       linkCount: () => this.#book.connectedCount,
       refused: (peer, address, code, detail) => this.#onRefused(peer, address, code, detail),
       failed: (peer, detail) => {
-        this.#refusals.noteFailure(peer, performance.now())
+        this.#denyList.noteFailure(peer, performance.now())
         const record = this.#book.get(peer)
         if (record !== undefined) record.lastError = detail
       },
@@ -142,7 +142,7 @@ class Libp2pNetwork implements Network {
   async start(onEvent: (event: NetworkEvent) => void): Promise<void> {
     const { libp2p, port, handshakes } = (this.#host = await startHost(
       this.#init,
-      this.#door.keys,
+      this.#gater.keys,
       this.#limits,
       {
         onHandshakeFailure: reportForeignTokens(this.#book, (address, detail) =>
@@ -151,13 +151,13 @@ class Libp2pNetwork implements Network {
         announced: (address) => this.#own.isOwn(address),
         usable: (address) => this.#own.isUsable(address),
         mayDial: (peer) =>
-          this.#dialling.has(peer) || !this.#refusals.failedRecently(peer, performance.now()),
+          this.#dialling.has(peer) || !this.#denyList.failedRecently(peer, performance.now()),
       },
       this.#logger,
     ))
     this.#own.port = port
     // They may have changed in the meantime.
-    handshakes.replace(this.#door.keys)
+    handshakes.replace(this.#gater.keys)
     this.#events.open(onEvent)
     await libp2p.handle(linkProtocol, (stream, connection) => this.#setup.answer(connection, stream), {
       maxInboundStreams: 2,
@@ -166,15 +166,15 @@ class Libp2pNetwork implements Network {
     libp2p.addEventListener('connection:open', (event) => this.#onConnection(event.detail))
     this.#discovery = new Discovery({
       init: this.#init,
-      keys: this.#door.keys,
-      isMember: (peer) => this.#door.isMember(peer),
+      keys: this.#gater.keys,
+      isMember: (peer) => this.#gater.isMember(peer),
       libp2p,
       port,
       session: this.#session,
       logger: this.#logger,
       onFound: (peer, endpoints, via) => this.#onFound(peer, endpoints, via),
     })
-    this.setPace(this.#pace)
+    this.setPace(this.#phase)
     this.#events.push(this.#own.event())
     await this.#discovery.start(this.#own.scan)
     for (const { id, endpoints } of this.#init.remembered) this.#onFound(id, endpoints, 'remembered')
@@ -197,21 +197,18 @@ class Libp2pNetwork implements Network {
   send(to: NodeId, message: Message): void {
     const record = this.#book.get(to)
     if (record === undefined || to === this.self || this.#stopping) {
-      this.#logger.debug({ to, kind: message.kind }, 'no way to this peer is known')
+      this.#logger.debug({ to, kind: message.kind }, 'no known address for this peer')
       return
     }
     const encoded = encodeMessage(message)
     if (encoded.byteLength > messageBytesMax) {
       // The peer would treat it as garbage and cut us off, which is worse than losing one message.
-      this.#logger.warn(
-        { to, kind: message.kind, bytes: encoded.byteLength },
-        'a message is too long to send',
-      )
+      this.#logger.warn({ to, kind: message.kind, bytes: encoded.byteLength }, 'message too large to send')
       return
     }
     record.queue.push(encoded, isUrgent(message))
     this.#flush(to)
-    if (record.links.length === 0) this.#reconnector.want(to, this.#patience(to))
+    if (record.links.length === 0) this.#reconnector.schedule(to, this.#flapBackoffMs(to))
   }
 
   keepPeers(peers: readonly PeerAddress[]): void {
@@ -221,33 +218,33 @@ class Libp2pNetwork implements Network {
       if (id === this.self) continue
       const record = this.#book.note(id, endpoints, 'membership', performance.now())
       record.kept = true
-      if (record.links.length === 0) this.#reconnector.want(id, this.#politeness(id))
+      if (record.links.length === 0) this.#reconnector.schedule(id, this.#dialDelayMs(id))
     }
   }
 
   cutOff(peer: NodeId, code: RefusalCode, detail: string): void {
     const record = this.#book.get(peer)
-    this.#refusals.bar(peer, code, detail, performance.now())
+    this.#denyList.bar(peer, code, detail, performance.now())
     for (const link of record?.links.slice() ?? []) {
       link.end({ reason: `cut off: ${code}: ${detail}`, replaced: false })
     }
     void this.#closeConnections(peer)
   }
 
-  setDoor(door: AccessList): void {
-    if (this.#door.setDoor(door)) this.#clearOut()
+  setDoor(accessList: AccessList): void {
+    if (this.#gater.setAccessList(accessList)) this.#dropRefusedPeers()
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
-    if (!this.#door.setSecrets(secrets)) return
-    this.#host?.handshakes.replace(this.#door.keys)
-    this.#discovery?.setKeys(this.#door.keys)
-    this.#clearOut()
+    if (!this.#gater.setSecrets(secrets)) return
+    this.#host?.handshakes.replace(this.#gater.keys)
+    this.#discovery?.setKeys(this.#gater.keys)
+    this.#dropRefusedPeers()
   }
 
-  setPace(pace: 'forming' | 'settled'): void {
-    this.#pace = pace
-    this.#discovery?.setPace(pace, this.#book.connectedCount)
+  setPace(phase: 'forming' | 'settled'): void {
+    this.#phase = phase
+    this.#discovery?.setPhase(phase, this.#book.connectedCount)
   }
 
   peers(): readonly PeerStatus[] {
@@ -263,29 +260,29 @@ class Libp2pNetwork implements Network {
 
   #onFound(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia): void {
     if (peer === this.self || this.#stopping) return
-    const record = this.#noted(peer, endpoints.map(withoutPeer), via)
+    const record = this.#notePeer(peer, endpoints.map(withoutPeer), via)
     if (record.links.length > 0) return
     if (record.kept || via === 'static' || this.#book.connectedCount < this.#limits.discoveredLinksMax) {
-      this.#reconnector.want(peer, this.#politeness(peer))
+      this.#reconnector.schedule(peer, this.#dialDelayMs(peer))
     }
   }
 
-  #noted(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia): PeerRecord {
+  #notePeer(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia): PeerRecord {
     const record = this.#book.note(peer, endpoints, via, performance.now())
-    // Anybody on the link can announce any peer by mDNS, and founding a cluster counts the known identities. All other
-    // methods are protected by the token. For mDNS we wait for the connection, which proves identity and token.
-    if (via !== 'mdns') this.#tellFound(record, via)
+    // Any host on the link can announce any peer by mDNS, and bootstrap counts the known identities. All other methods
+    // are protected by the token. For mDNS we wait for the connection, which proves identity and token.
+    if (via !== 'mdns') this.#reportFound(record, via)
     return record
   }
 
-  #tellFound(record: PeerRecord, via: DiscoveredVia): void {
-    if (record.told || this.#door.isBanned(record.id)) return
-    record.told = true
+  #reportFound(record: PeerRecord, via: DiscoveredVia): void {
+    if (record.isReported || this.#gater.isBanned(record.id)) return
+    record.isReported = true
     this.#events.push({ kind: 'peer-found', peer: record.id, via })
   }
 
   /** How a peer was found that was unknown before its connection. If this end opened it, the DHT did so. */
-  #unannounced(opener: NodeId): DiscoveredVia {
+  #implicitSource(opener: NodeId): DiscoveredVia {
     return opener === this.self ? 'dht' : 'inbound'
   }
 
@@ -296,44 +293,47 @@ class Libp2pNetwork implements Network {
       return
     }
     this.#anonymous.set(address, new Map())
-    this.#reconnector.want(address)
-  }
-
-  /** The wait before a dial. Both ends find each other at once, so one of them waits and they make one connection. */
-  #politeness(peer: NodeId): number {
-    const patienceMs = this.#patience(peer)
-    if (this.self < peer) return patienceMs
-    return patienceMs + this.#limits.politenessMs * (1 + this.#book.connectedCount / linksOfHaste)
+    this.#reconnector.schedule(address)
   }
 
   /**
-   * The wait after links that did not last. Two machines with one identity (a cloned disk) displace each other with
-   * every connection. Without this wait they would do so as fast as the network allows.
+   * The delay before a dial. Both ends discover each other simultaneously, so one waits to avoid a duplicate
+   * connection.
    */
-  #patience(peer: NodeId): number {
-    const shortLives = this.#book.get(peer)?.shortLives ?? 0
-    return shortLives < 2 ? 0 : backoffMs(shortLives - 2, this.#limits, Math.random())
+  #dialDelayMs(peer: NodeId): number {
+    const flapMs = this.#flapBackoffMs(peer)
+    if (this.self < peer) return flapMs
+    return flapMs + this.#limits.dialDelayMs * (1 + this.#book.connectedCount / linksPerDialDelay)
+  }
+
+  /**
+   * The backoff after short-lived links. Two machines with one identity (a cloned disk) displace each other with every
+   * connection, and would otherwise do so as fast as the network allows.
+   */
+  #flapBackoffMs(peer: NodeId): number {
+    const shortLivedLinks = this.#book.get(peer)?.shortLivedLinks ?? 0
+    return shortLivedLinks < 2 ? 0 : backoffMs(shortLivedLinks - 2, this.#limits, Math.random())
   }
 
   #isWanted(key: string): boolean {
     if (this.#anonymous.has(key)) return true
-    if (this.#door.isBanned(key)) return false
+    if (this.#gater.isBanned(key)) return false
     const record = this.#book.get(key)
     if (record === undefined || record.links.length > 0) return false
-    const isNamed = this.#named.has(record.id) || this.#waysTo(record.id).length > 0
+    const isNamed = this.#named.has(record.id) || this.#staticAddressesOf(record.id).length > 0
     return record.kept || isNamed || performance.now() - record.foundAtMs < this.#limits.foundLastsMs
   }
 
   /**
-   * Tries once to reach a peer or an anonymous address. Resolves with false if too many strangers are being dialled
+   * Dials a peer or an anonymous address once. Resolves with false if too many unverified peers are being dialled
    * already. Never rejects.
    */
   async #dial(key: string): Promise<boolean> {
-    if (this.#refusals.barred(key, performance.now()) !== undefined) return true
+    if (this.#denyList.barred(key, performance.now()) !== undefined) return true
     const record = this.#book.get(key)
-    const stranger = record !== undefined && isStranger(record)
-    if (stranger && this.#strangerDials >= this.#limits.strangerDialsMax) return false
-    if (stranger) this.#strangerDials++
+    const unverified = record !== undefined && isUnverified(record)
+    if (unverified && this.#unverifiedDials >= this.#limits.unverifiedDialsMax) return false
+    if (unverified) this.#unverifiedDials++
     const { dialTimeoutMs } = this.#limits
     this.#dialling.add(key)
     try {
@@ -342,38 +342,40 @@ class Libp2pNetwork implements Network {
     } catch (error) {
       if (record !== undefined) {
         record.lastError = describe(error)
-        // The core repeats what it still needs, so nothing old waits for the next try.
+        // The core resends what it still needs, so stale messages need not wait for the next attempt.
         record.queue.clear()
       }
-      this.#logger.debug({ to: key, error: describe(error) }, 'a dial failed')
+      this.#logger.debug({ to: key, error: describe(error) }, 'dial failed')
     } finally {
       this.#dialling.delete(key)
-      if (stranger) this.#strangerDials--
+      if (unverified) this.#unverifiedDials--
     }
     return true
   }
 
   /** Dials all peers behind an address that are not connected. Throws the first failure, after all were tried. */
   async #dialAnonymous(address: string, signal: AbortSignal): Promise<void> {
-    const places = (await placesOf(address)).filter((place) => !this.#own.isHere(multiaddr(place)))
+    const endpoints = (await resolveEndpoint(address)).filter(
+      (endpoint) => !this.#own.isHere(multiaddr(endpoint)),
+    )
     const found = this.#anonymous.get(address) ?? new Map<string, NodeId>()
-    for (const place of found.keys()) if (!places.includes(place)) found.delete(place)
-    const dials = places.map(async (place) => {
-      const known = found.get(place)
-      if (known !== undefined && this.#door.isBanned(known)) return
+    for (const endpoint of found.keys()) if (!endpoints.includes(endpoint)) found.delete(endpoint)
+    const dials = endpoints.map(async (endpoint) => {
+      const known = found.get(endpoint)
+      if (known !== undefined && this.#gater.isBanned(known)) return
       if (known !== undefined && (this.#book.get(known)?.links.length ?? 0) > 0) return
-      const connection = await this.#host?.libp2p.dial(multiaddr(place), { signal })
+      const connection = await this.#host?.libp2p.dial(multiaddr(endpoint), { signal })
       if (connection === undefined) return
       const peer = connection.remotePeer.toString()
-      found.set(place, peer)
-      this.#noted(peer, [place], 'static')
+      found.set(endpoint, peer)
+      this.#notePeer(peer, [endpoint], 'static')
     })
     const failed = (await Promise.allSettled(dials)).find((dial) => dial.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }
 
   /** The static addresses without a peer id that led to this peer. */
-  #waysTo(peer: NodeId): readonly string[] {
+  #staticAddressesOf(peer: NodeId): readonly string[] {
     return [...this.#anonymous].flatMap(([address, found]) =>
       [...found.values()].includes(peer) ? [address] : [],
     )
@@ -383,24 +385,24 @@ class Libp2pNetwork implements Network {
     const peer = connection.remotePeer.toString()
     if (this.#stopping) return
     const record = this.#book.get(peer)
-    if (record !== undefined) this.#tellFound(record, record.via)
+    if (record !== undefined) this.#reportFound(record, record.via)
     if (connection.direction === 'outbound') void this.#setup.open(connection)
     else this.#setup.expect(connection)
-    this.#logger.debug({ peer, direction: connection.direction }, 'a connection was opened')
+    this.#logger.debug({ peer, direction: connection.direction }, 'connection opened')
   }
 
   // -- links
 
   #onAdmitted(link: PeerLink): void {
     const endpoints = link.opener === this.self ? [withoutPeer(link.endpoint)] : []
-    const record = this.#noted(link.peer, endpoints, this.#unannounced(link.opener))
+    const record = this.#notePeer(link.peer, endpoints, this.#implicitSource(link.opener))
     for (const old of record.links.filter((other) => other.session !== link.session)) {
       old.end({ reason: 'the peer restarted', replaced: false })
     }
     const first = record.links.length === 0
     record.links.push(link)
     record.lastError = ''
-    this.#reconnector.satisfied(link.peer)
+    this.#reconnector.cancel(link.peer)
     if (first) {
       record.sinceMs = performance.now()
       this.#events.push({ kind: 'peer-up', peer: link.peer, endpoint: link.endpoint, via: record.via })
@@ -428,37 +430,37 @@ class Libp2pNetwork implements Network {
       this.#events.push({ kind: 'peer-up', peer: link.peer, endpoint: other.endpoint, via: record.via })
     }
     if (record.links.length > 0) this.#flush(link.peer)
-    else if (end.replaced) setTimeout(() => this.#tellDown(record, end.reason), swapGraceMs).unref()
-    else this.#tellDown(record, end.reason)
+    else if (end.replaced) setTimeout(() => this.#reportDown(record, end.reason), swapGraceMs).unref()
+    else this.#reportDown(record, end.reason)
   }
 
-  #tellDown(record: PeerRecord, reason: string): void {
+  #reportDown(record: PeerRecord, reason: string): void {
     if (record.links.length > 0 || this.#stopping) return
     const now = performance.now()
     record.lastError = reason
-    record.shortLives = now - record.sinceMs < steadyLinkMs ? record.shortLives + 1 : 0
+    record.shortLivedLinks = now - record.sinceMs < steadyLinkMs ? record.shortLivedLinks + 1 : 0
     record.sinceMs = now
     record.foundAtMs = now
     this.#events.push({ kind: 'peer-down', peer: record.id, reason })
-    this.#reconnector.want(record.id, this.#politeness(record.id))
-    for (const address of this.#waysTo(record.id)) {
-      // After links that did not last, the address keeps its back-off.
-      const patienceMs = this.#patience(record.id)
-      if (patienceMs === 0) this.#reconnector.wantAfresh(address)
-      else this.#reconnector.want(address, patienceMs)
+    this.#reconnector.schedule(record.id, this.#dialDelayMs(record.id))
+    for (const address of this.#staticAddressesOf(record.id)) {
+      // After short-lived links, the address keeps its backoff.
+      const flapMs = this.#flapBackoffMs(record.id)
+      if (flapMs === 0) this.#reconnector.resetAndSchedule(address)
+      else this.#reconnector.schedule(address, flapMs)
     }
   }
 
-  /** Ends the connections of all who may no longer be here. */
-  #clearOut(): void {
+  /** Disconnects every peer that the gater now refuses. */
+  #dropRefusedPeers(): void {
     for (const { links } of this.#book.all()) {
       for (const link of [...links]) {
-        const refusal = this.#door.refusal(link.peer, link.encryption)
+        const refusal = this.#gater.refusal(link.peer, link.encryption)
         if (refusal !== undefined) link.end({ reason: `cut off: ${refusal.detail}`, replaced: false })
       }
     }
     for (const connection of this.#host?.libp2p.getConnections() ?? []) {
-      const refusal = this.#door.refusal(connection.remotePeer.toString(), connection.encryption)
+      const refusal = this.#gater.refusal(connection.remotePeer.toString(), connection.encryption)
       if (refusal !== undefined) void closeQuietly(connection)
     }
   }
@@ -470,12 +472,12 @@ class Libp2pNetwork implements Network {
 
   #onRefused(peer: NodeId | undefined, address: string, code: RefusalCode, detail: string): void {
     if (this.#stopping) return
-    if (peer !== undefined) this.#refusals.noteFailure(peer, performance.now())
+    if (peer !== undefined) this.#denyList.noteFailure(peer, performance.now())
     const record = peer === undefined ? undefined : this.#book.get(peer)
     if (record !== undefined) record.lastError = `${code}: ${detail}`
     const who = peer ?? multiaddrHost(address) ?? address
-    const isBanned = peer !== undefined && this.#door.isBanned(peer)
-    if (!this.#refusals.worthTelling(who, isBanned ? 'BannedPeer' : code, performance.now())) return
+    const isBanned = peer !== undefined && this.#gater.isBanned(peer)
+    if (!this.#denyList.shouldReport(who, isBanned ? 'BannedPeer' : code, performance.now())) return
     this.#events.push({ kind: 'peer-refused', peer, address, code, detail })
   }
 
@@ -492,6 +494,6 @@ class Libp2pNetwork implements Network {
     if (!changed) return
     this.#events.push(this.#own.event())
     for (const { links } of this.#book.all()) for (const link of links) link.probe()
-    this.#reconnector.retryAll(this.#limits.politenessMs)
+    this.#reconnector.retryAll(this.#limits.dialDelayMs)
   }
 }

@@ -2,7 +2,9 @@ import { membersMax } from '../../core/model/limits.ts'
 import { TokenBucket } from '../../core/model/token-bucket.ts'
 import type { BeaconCall } from './beacon.ts'
 
-/** The wait between two dials of one run of an agent: it doubles, since a dial does not show that the verdict arrived. */
+/**
+ * Backoff between dials to one agent session. It is repeated because a dial does not prove that the verdict arrived.
+ */
 const [waitMinMs, waitMaxMs] = [2_000, 600_000]
 
 /** Limit for these dials: anybody with an old token can invent peers. */

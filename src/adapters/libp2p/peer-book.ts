@@ -6,8 +6,8 @@ import type { DiscoveredVia, PeerStatus } from '../../core/ports.ts'
 import type { PeerLink } from './peer-link.ts'
 import { SendQueue } from './send-queue.ts'
 
-/** Limit for addresses of one peer that only mDNS reported: a machine has few, but a stranger can invent any number. */
-const hearsayMax = 8
+/** Limit for a peer's addresses that only mDNS reported: a machine has few, but an outsider can invent any number. */
+const unverifiedMax = 8
 
 /** Everything known of one peer. */
 export interface PeerRecord {
@@ -16,10 +16,10 @@ export interface PeerRecord {
   readonly via: DiscoveredVia
   /** Addresses to dial, the newest first: reported by members, or known to have worked. */
   endpoints: readonly string[]
-  /** What its own record said last. What an earlier one said is dropped: each dead address costs a dial seconds. */
+  /** The addresses in its latest record. Earlier ones are dropped, because each dead address adds seconds to a dial. */
   announced: readonly string[]
-  /** Addresses that only mDNS reported. Anybody on the link can lie there, so they never displace an endpoint. */
-  hearsay: readonly string[]
+  /** Addresses that only mDNS reported. Any host on the link can forge them, so they never displace an endpoint. */
+  unverified: readonly string[]
   /** The core wants a connection. */
   kept: boolean
   /** When discovery last named it, on the monotonic clock. */
@@ -27,10 +27,10 @@ export interface PeerRecord {
   /** Admitted links, oldest first. More than one only while a pair settles on one. */
   links: PeerLink[]
   readonly queue: SendQueue
-  /** The core was told of this peer. */
-  told: boolean
-  /** Links in a row that did not last. */
-  shortLives: number
+  /** This peer has been reported to the core. */
+  isReported: boolean
+  /** Number of consecutive short-lived links. */
+  shortLivedLinks: number
   lastEndpoint: string
   lastError: string
   /** When it was last connected or disconnected. */
@@ -70,33 +70,34 @@ export class PeerBook {
   /** Notes a peer and where it is. */
   note(id: NodeId, endpoints: readonly string[], via: DiscoveredVia, nowMs: number): PeerRecord {
     const record = this.#records.get(id) ?? this.#add(id, via, nowMs)
-    if (via === 'mdns') record.hearsay = [...new Set([...record.hearsay, ...endpoints])].slice(-hearsayMax)
+    if (via === 'mdns')
+      record.unverified = [...new Set([...record.unverified, ...endpoints])].slice(-unverifiedMax)
     else {
       // A record without addresses comes from a machine that has just started or lost its link.
-      const isNews = via === 'membership' && endpoints.length > 0
-      const gone = isNews ? record.announced : []
+      const isAnnouncement = via === 'membership' && endpoints.length > 0
+      const gone = isAnnouncement ? record.announced : []
       const others = record.endpoints.filter((endpoint) => !gone.includes(endpoint))
       record.endpoints = [...new Set([...endpoints, ...others])].slice(0, endpointsMax)
-      if (isNews) record.announced = endpoints
+      if (isAnnouncement) record.announced = endpoints
     }
     record.foundAtMs = nowMs
     return record
   }
 
   #add(id: NodeId, via: DiscoveredVia, nowMs: number): PeerRecord {
-    if (this.#records.size >= membersMax) this.#forgetOne()
+    if (this.#records.size >= membersMax) this.#evictOne()
     const record: PeerRecord = {
       id,
       via,
       endpoints: [],
       announced: [],
-      hearsay: [],
+      unverified: [],
       kept: false,
       foundAtMs: nowMs,
       links: [],
       queue: new SendQueue(),
-      told: false,
-      shortLives: 0,
+      isReported: false,
+      shortLivedLinks: 0,
       lastEndpoint: '',
       lastError: '',
       sinceMs: nowMs,
@@ -105,22 +106,25 @@ export class PeerBook {
     return record
   }
 
-  #forgetOne(): void {
+  #evictOne(): void {
     const idle = [...this.#records.values()].filter(({ kept, links }) => !kept && links.length === 0)
-    const least = idle.find(isStranger) ?? idle[0]
+    const least = idle.find(isUnverified) ?? idle[0]
     if (least !== undefined) this.#records.delete(least.id)
   }
 }
 
 /** A peer that only mDNS has reported: it may not exist. */
-export function isStranger(record: PeerRecord): boolean {
-  return !record.told && !record.kept
+export function isUnverified(record: PeerRecord): boolean {
+  return !record.isReported && !record.kept
 }
 
-/** The next address from mDNS to try. Only one at a time: a row of dead ones would delay what members report. */
-export function takeHearsay(record: PeerRecord): string | undefined {
-  const next = record.hearsay.find((endpoint) => !record.endpoints.includes(endpoint))
-  if (next !== undefined) record.hearsay = [...record.hearsay.filter((endpoint) => endpoint !== next), next]
+/**
+ * The next mDNS address to try. Only one per dial: a series of dead ones would delay the addresses that members report.
+ */
+export function takeUnverified(record: PeerRecord): string | undefined {
+  const next = record.unverified.find((endpoint) => !record.endpoints.includes(endpoint))
+  if (next !== undefined)
+    record.unverified = [...record.unverified.filter((endpoint) => endpoint !== next), next]
   return next
 }
 
@@ -136,7 +140,7 @@ export function peerStatus(record: PeerRecord, nowMs: number, retryInMs: number 
     id: record.id,
     connected: link !== undefined,
     via: record.via,
-    endpoint: link?.endpoint ?? (record.lastEndpoint || (record.endpoints[0] ?? record.hearsay[0] ?? '')),
+    endpoint: link?.endpoint ?? (record.lastEndpoint || (record.endpoints[0] ?? record.unverified[0] ?? '')),
     rttMs: link?.rttMs,
     lastError: record.lastError,
     sinceMs: nowMs - record.sinceMs,

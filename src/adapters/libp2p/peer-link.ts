@@ -48,7 +48,7 @@ export function admissionStream(frames: Frames, bytesMax: number, signal: AbortS
   return {
     read: async () => {
       const frame = (await frames.read({ signal })).subarray()
-      if (frame.byteLength > bytesMax) throw new CodecError('', 'a short frame of the admission')
+      if (frame.byteLength > bytesMax) throw new CodecError('', 'a short admission frame')
       return frame
     },
     write: (frame) => frames.write(frame, { signal }),
@@ -107,11 +107,11 @@ export class PeerLink {
   readonly #control: Uint8Array[] = []
   #phase: 'open' | 'retired-by-us' | 'retired-by-peer' | 'ended' = 'open'
   #pumping = false
-  /** When the present write began; undefined if there is none. */
+  /** When the current write began; undefined if there is none. */
   #writingAt: number | undefined
-  #heardAt = performance.now()
-  /** When a sign of life was asked for, if nothing was heard since. */
-  #askedAt: number | undefined
+  #receivedAt = performance.now()
+  /** When a keepalive ping was sent, if nothing has been received since. */
+  #probedAt: number | undefined
   /** The newest ping, until its pong comes. */
   #pingedAt: number | undefined
   #measureAt = performance.now()
@@ -142,11 +142,11 @@ export class PeerLink {
     if (!this.#pumping && this.#phase !== 'ended') void this.#pump()
   }
 
-  /** Asks for a sign of life now: the machine's own addresses have changed, and this link may be dead. */
+  /** Pings the peer now, because the machine's addresses have changed and this link may be dead. */
   probe(): void {
-    if (this.#phase === 'ended' || this.#askedAt !== undefined) return
+    if (this.#phase === 'ended' || this.#probedAt !== undefined) return
     const now = performance.now()
-    this.#askedAt = now
+    this.#probedAt = now
     this.#ping(now)
   }
 
@@ -177,17 +177,17 @@ export class PeerLink {
       for (;;) {
         const frame = (await this.#init.frames.read()).subarray()
         if (this.#phase === 'ended') return
-        this.#heardAt = performance.now()
-        this.#askedAt = undefined
-        const isWithin = messages.take(this.peer, 1, this.#heardAt)
-        if (!isWithin || !bytes.take(this.peer, frame.byteLength, this.#heardAt)) {
-          this.#blame('Flood', 'more messages or bytes than any member sends')
+        this.#receivedAt = performance.now()
+        this.#probedAt = undefined
+        const isWithin = messages.take(this.peer, 1, this.#receivedAt)
+        if (!isWithin || !bytes.take(this.peer, frame.byteLength, this.#receivedAt)) {
+          this.#endWithFault('Flood', 'the peer exceeded the rate limit for messages or bytes')
           return
         }
         this.#receive(frame)
       }
     } catch (error) {
-      if (isGarbage(error)) this.#blame('Garbage', describe(error))
+      if (isGarbage(error)) this.#endWithFault('Garbage', describe(error))
       else this.end({ reason: readEnd(error), replaced: this.#phase.startsWith('retired') })
     }
   }
@@ -231,7 +231,7 @@ export class PeerLink {
       }
       if (this.#phase === 'retired-by-peer') await stream.close()
     } catch (error) {
-      this.end({ reason: `writing failed: ${describe(error)}`, replaced: this.#phase.startsWith('retired') })
+      this.end({ reason: `write failed: ${describe(error)}`, replaced: this.#phase.startsWith('retired') })
     } finally {
       this.#pumping = false
     }
@@ -259,9 +259,9 @@ export class PeerLink {
     this.#watch = setTimeout(
       () => {
         const now = performance.now()
-        if (this.#askedAt !== undefined && now - this.#askedAt >= limits.linkAnswerMs) {
+        if (this.#probedAt !== undefined && now - this.#probedAt >= limits.linkAnswerMs) {
           this.end({
-            reason: `no sign of life for ${Math.round((now - this.#heardAt) / 1_000)} s`,
+            reason: `no response for ${Math.round((now - this.#receivedAt) / 1_000)} s`,
             replaced: false,
           })
           return
@@ -270,13 +270,13 @@ export class PeerLink {
           // What waits is out of date, and the core repeats what it needs.
           this.#init.queue.clear()
           this.end({
-            reason: `it has not read what we wrote for ${Math.round((now - this.#writingAt) / 1_000)} s`,
+            reason: `the peer has not read any data for ${Math.round((now - this.#writingAt) / 1_000)} s`,
             replaced: false,
           })
           return
         }
-        const isSilent = this.#askedAt === undefined && now - this.#heardAt >= idleMs
-        if (isSilent) this.#askedAt = now
+        const isSilent = this.#probedAt === undefined && now - this.#receivedAt >= idleMs
+        if (isSilent) this.#probedAt = now
         // Measured apart from messages between members: their answers show how busy a node is, not how far away it is.
         if (isSilent || now >= this.#measureAt) {
           this.#measureAt = now + limits.roundTripMs * stretch
@@ -313,7 +313,7 @@ export class PeerLink {
     timer.unref()
   }
 
-  #blame(code: RefusalCode, detail: string): void {
+  #endWithFault(code: RefusalCode, detail: string): void {
     this.end({ reason: `${code}: ${detail}`, fault: { code, detail }, replaced: false })
   }
 }

@@ -22,14 +22,16 @@ interface Target {
 
 export interface ReconnectorInit {
   readonly limits: NetworkLimits
-  /** One try; resolves with false if it has to wait. Resolving does not mean success: `satisfied` says that. */
+  /**
+   * One attempt; resolves with false if it had to be postponed. Resolving does not mean success: `cancel` signals that.
+   */
   readonly attempt: (key: string) => Promise<boolean>
-  /** False once nobody wants this target any more. It is then dropped. */
+  /** False once the target is no longer needed. It is then dropped. */
   readonly wanted: (key: string) => boolean
 }
 
 /**
- * Tries each wanted target with back-off for as long as it is wanted. libp2p's own reconnection gives up
+ * Tries each wanted target with backoff for as long as it is wanted. libp2p's own reconnection gives up
  * after half a minute, which any partition outlasts.
  */
 export class Reconnector {
@@ -41,31 +43,31 @@ export class Reconnector {
     this.#init = init
   }
 
-  /** Tries `key` after `delayMs`, or sooner if a try was planned sooner. */
-  want(key: string, delayMs = 0): void {
+  /** Dials `key` after `delayMs`, unless an earlier attempt is already scheduled. */
+  schedule(key: string, delayMs = 0): void {
     if (this.#stopped) return
     const known = this.#targets.get(key)
     if (known === undefined)
-      this.#plan(key, delayMs, { attempts: 0, timer: undefined, dueAtMs: 0, trying: false })
-    else if (!known.trying && performance.now() + delayMs < known.dueAtMs) this.#plan(key, delayMs, known)
+      this.#setTimer(key, delayMs, { attempts: 0, timer: undefined, dueAtMs: 0, trying: false })
+    else if (!known.trying && performance.now() + delayMs < known.dueAtMs) this.#setTimer(key, delayMs, known)
   }
 
-  /** Like `want`, but forgets earlier failures, since something has changed (found again, link back). */
-  wantAfresh(key: string, delayMs = 0): void {
+  /** Like `schedule`, but resets the backoff, because something has changed (rediscovered, link back up). */
+  resetAndSchedule(key: string, delayMs = 0): void {
     const known = this.#targets.get(key)
     if (known !== undefined) known.attempts = 0
-    this.want(key, delayMs)
+    this.schedule(key, delayMs)
   }
 
-  /** The target is connected: ends the tries. */
-  satisfied(key: string): void {
+  /** Stops dialling a target, usually because it is connected. */
+  cancel(key: string): void {
     clearTimeout(this.#targets.get(key)?.timer)
     this.#targets.delete(key)
   }
 
   /** The machine's links changed: every target is tried soon, spread over `spreadMs`. */
   retryAll(spreadMs: number): void {
-    for (const key of this.#targets.keys()) this.wantAfresh(key, Math.random() * spreadMs)
+    for (const key of this.#targets.keys()) this.resetAndSchedule(key, Math.random() * spreadMs)
   }
 
   /** Time to the next try, or undefined if none is planned. */
@@ -76,17 +78,17 @@ export class Reconnector {
 
   stop(): void {
     this.#stopped = true
-    for (const key of [...this.#targets.keys()]) this.satisfied(key)
+    for (const key of [...this.#targets.keys()]) this.cancel(key)
   }
 
-  #plan(key: string, delayMs: number, target: Target): void {
+  #setTimer(key: string, delayMs: number, target: Target): void {
     clearTimeout(target.timer)
     target.dueAtMs = performance.now() + delayMs
-    target.timer = setTimeout(() => void this.#try(key, target), delayMs)
+    target.timer = setTimeout(() => void this.#attempt(key, target), delayMs)
     this.#targets.set(key, target)
   }
 
-  async #try(key: string, target: Target): Promise<void> {
+  async #attempt(key: string, target: Target): Promise<void> {
     if (!this.#init.wanted(key)) {
       this.#targets.delete(key)
       return
@@ -95,7 +97,7 @@ export class Reconnector {
     const tried = await this.#init.attempt(key)
     target.trying = false
     if (this.#stopped || this.#targets.get(key) !== target) return
-    this.#plan(key, backoffMs(target.attempts, this.#init.limits, Math.random()), target)
+    this.#setTimer(key, backoffMs(target.attempts, this.#init.limits, Math.random()), target)
     if (tried) target.attempts++
   }
 }

@@ -9,10 +9,10 @@ import type { NetworkLogger } from './settings.ts'
 /** A lookup that takes longer is waiting for peers that do not answer. */
 const lookupTimeoutMs = 10_000
 
-/** How long a node waits before it looks for a connection. Without one it can meet nobody. */
+/** How often a node checks for a first connection, without which it cannot query the DHT. */
 const firstWaitMs = 1_000
 
-/** The wait after the first meeting. It doubles after each one. */
+/** The delay after the first lookup. It doubles after each one. */
 const secondWaitMs = 5_000
 
 export interface RendezvousInit {
@@ -24,9 +24,9 @@ export interface RendezvousInit {
 }
 
 /**
- * Finds members in the network's own DHT: registers this node under a key from the token, and asks who else did. It
- * need not find everybody (a lookup stops at 20), since membership gossip does the rest. So meetings quickly become
- * rare: each takes some sixty streams, and fifty machines that meet every few seconds would do nothing else.
+ * Finds members in the private DHT: provides a key derived from the token, and looks up the other providers. It need
+ * not find every member (a lookup stops at 20), since membership gossip does the rest. So lookups back off quickly:
+ * each takes about sixty streams, and fifty nodes that ran one every few seconds would do nothing else.
  */
 export class Rendezvous {
   readonly #init: RendezvousInit
@@ -40,12 +40,12 @@ export class Rendezvous {
     this.#init = init
   }
 
-  /** Meets as soon as anybody is connected. */
+  /** Starts the first lookup as soon as any peer is connected. */
   start(): void {
     this.#wait(firstWaitMs)
   }
 
-  /** Sets the longest wait between two meetings. */
+  /** Sets the longest delay between two lookups. */
   setLongestWait(longestWaitMs: number): void {
     this.#longestWaitMs = longestWaitMs
   }
@@ -58,7 +58,7 @@ export class Rendezvous {
 
   #wait(ms: number): void {
     if (this.#stopping.signal.aborted) return
-    // Jitter, so that machines that were switched on together do not keep meeting at the same moment.
+    // Jitter, so that nodes that were powered on together do not keep querying at the same moment.
     this.#timer = setTimeout(() => this.#next(), ms * (0.85 + Math.random() * 0.3))
   }
 
@@ -68,13 +68,13 @@ export class Rendezvous {
       this.#wait(firstWaitMs)
       return
     }
-    this.#round = this.#meet().finally(() => {
+    this.#round = this.#lookUp().finally(() => {
       this.#wait(Math.min(this.#waitMs, this.#longestWaitMs))
       this.#waitMs = Math.min(2 * this.#waitMs, this.#longestWaitMs)
     })
   }
 
-  async #meet(): Promise<void> {
+  async #lookUp(): Promise<void> {
     const { libp2p, place, onFound, logger } = this.#init
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(lookupTimeoutMs)])
     const key = rendezvousKey(place)
@@ -87,14 +87,14 @@ export class Rendezvous {
         )
       }
     } catch (error) {
-      logger.debug({ error: describe(error) }, 'a meeting in the DHT was cut short')
+      logger.debug({ error: describe(error) }, 'DHT lookup was interrupted')
     }
   }
 }
 
 /**
- * The content id of the meeting place. It has the form of a peer id, since libp2p can make a content id of one without
- * another library. Nobody uses the key behind it.
+ * The content id of the rendezvous key. It has the form of a peer id, since libp2p can turn one into a content id
+ * without another library. Its private key is never used.
  */
 function rendezvousKey(place: string): Parameters<Libp2p['contentRouting']['provide']>[0] {
   const seed = createHash('sha256').update(place).digest()

@@ -7,7 +7,7 @@ export const sendQueueBytesMax: number = 16 * 1_024 * 1_024
 /** After this many urgent messages in a row, an ordinary one is sent, if any waits. */
 const urgentInARow = 4
 
-/** Gossip is repeated every 200 ms. If any other message is lost, somebody has to wait for a time-out. */
+/** Gossip is repeated every 200 ms. Losing any other message costs a timeout. */
 const ordinaryKinds: ReadonlySet<Message['kind']> = new Set<Message['kind']>([
   'hello',
   'gossip',

@@ -2,7 +2,7 @@ import type { ComponentLogger } from '@libp2p/interface'
 import { membersMax } from '../../core/model/limits.ts'
 import type { PeerAddress } from '../../core/ports.ts'
 
-/** Keys that open the door of the network, all derived from one secret under different labels. */
+/** The keys for joining the network, all derived from one secret under different labels. */
 export interface HandshakeKeys {
   /** A DNS label: names the mDNS service, so that networks on one link do not hear each other. */
   readonly discoveryTag: string
@@ -16,7 +16,7 @@ export interface HandshakeKeys {
   readonly admissionKey: Uint8Array
 }
 
-/** The keys of all secrets of the network, those of the present one first. */
+/** The keys of all secrets of the network, those of the current one first. */
 export type HandshakeKeyring = readonly [HandshakeKeys, ...HandshakeKeys[]]
 
 /** What the adapter writes to; pino and the console both fit. */
@@ -31,18 +31,18 @@ export interface NetworkComponents {
   readonly logger: NetworkLogger
 }
 
-/** What bounds the work with pieces of releases: every machine has an etcd, an overlay and pods to serve. */
+/** Limits on chunk transfers: every node also has etcd, the overlay and pods to serve. */
 export interface ChunkLimits {
-  /** Bytes per second that come and go. */
+  /** Bytes per second, sent and received together. */
   readonly bytesPerSecond: number
-  /** How many machines are served at once. The others get the same pieces from these. */
-  readonly askersMax: number
-  /** How long a machine keeps its place after its last piece. */
-  readonly placeMs: number
-  /** How long a question waits for a piece that is on its way to this machine. */
-  readonly patienceMs: number
-  /** How long a machine may take for its next answer, or to read one. */
-  readonly answerMs: number
+  /** How many peers are served concurrently. The others get the same chunks from these. */
+  readonly clientsMax: number
+  /** How long a peer keeps its slot after its last chunk. */
+  readonly slotHoldMs: number
+  /** How long a request waits for a chunk that this node is still downloading. */
+  readonly waitMs: number
+  /** How long a peer may take to send or read a response. */
+  readonly responseTimeoutMs: number
 }
 
 /** Every wait and bound of the adapter. Tests shorten them; nothing else should. */
@@ -54,8 +54,8 @@ export interface NetworkLimits {
   /** Handshakes in progress at once: more than one address can begin before its first ones time out. */
   readonly inboundPendingMax: number
   readonly dialsParallelMax: number
-  /** Of these, dials to peers that only mDNS reported: whoever invents some must not keep members waiting. */
-  readonly strangerDialsMax: number
+  /** Of these, dials to peers that only mDNS reported, so that forged peers cannot hold up members. */
+  readonly unverifiedDialsMax: number
   /** With this many links, discovered peers are dialled only if they are static or the core wants them. */
   readonly discoveredLinksMax: number
   /** Until an address answers at all. */
@@ -76,14 +76,14 @@ export interface NetworkLimits {
    * connection. It waits a little longer with each link that it has: one more matters less, and machines that make many
    * at once are slow.
    */
-  readonly politenessMs: number
+  readonly dialDelayMs: number
   readonly backoffMinMs: number
   readonly backoffMaxMs: number
-  /** A silent link is asked for a sign of life after this; multiplied by links / 20 in large networks. */
+  /** An idle link is pinged after this long; multiplied by links / 20 in large networks. */
   readonly linkIdleMs: number
   /** How often the round trip of a link is measured; stretched like the idle time. 300 bytes each. */
   readonly roundTripMs: number
-  /** A link is given up if a sign of life takes longer than this. */
+  /** A link is closed if a ping's reply takes longer than this. */
   readonly linkAnswerMs: number
   /** A link is given up if a single write takes longer than this: a peer may send and never read. */
   readonly linkWriteMs: number
@@ -92,7 +92,7 @@ export interface NetworkLimits {
   readonly refusalMaxMs: number
   /** The same refusal of the same address is reported once in this time. */
   readonly refusalReportMs: number
-  /** Rates and bursts allowed to one peer: far more than the protocol sends (50 messages a second at founding). */
+  /** Rates and bursts allowed to one peer: far more than the protocol sends (50 messages a second at bootstrap). */
   readonly messagesPerSecondMax: number
   readonly messagesBurstMax: number
   readonly bytesPerSecondMax: number
@@ -108,14 +108,14 @@ export const defaultLimits: NetworkLimits = {
   inboundPerSecondMax: 50,
   inboundPendingMax: 1_500,
   dialsParallelMax: 16,
-  strangerDialsMax: 8,
+  unverifiedDialsMax: 8,
   discoveredLinksMax: 96,
   connectTimeoutMs: 5_000,
   dialTimeoutMs: 60_000,
   firstBytesTimeoutMs: 10_000,
   handshakeTimeoutMs: 25_000,
   admissionTimeoutMs: 30_000,
-  politenessMs: 400,
+  dialDelayMs: 400,
   backoffMinMs: 500,
   backoffMaxMs: 30_000,
   linkIdleMs: 15_000,
@@ -133,10 +133,10 @@ export const defaultLimits: NetworkLimits = {
   foundLastsMs: 600_000,
   pieces: {
     bytesPerSecond: 8 * 1_024 * 1_024,
-    askersMax: 4,
-    placeMs: 2_000,
-    patienceMs: 1_000,
-    answerMs: 15_000,
+    clientsMax: 4,
+    slotHoldMs: 2_000,
+    waitMs: 1_000,
+    responseTimeoutMs: 15_000,
   },
 }
 
@@ -146,7 +146,7 @@ export const beaconPort = 4_710
 export interface NetworkInit {
   /** 32-byte Ed25519 seed of the node's identity. */
   readonly identitySeed: Uint8Array
-  /** The secrets of the network, the present one first: at least one. */
+  /** The secrets of the network, the current one first: at least one. */
   readonly secrets: readonly Uint8Array[]
   readonly keysOf: (secret: Uint8Array) => HandshakeKeys
   /** TCP port; 0 takes any free one. The default is in the configuration. */

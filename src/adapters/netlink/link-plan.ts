@@ -9,7 +9,7 @@ export interface LinkAddress {
   readonly prefixLength: number
 }
 
-/** The present state of a link. */
+/** The current state of a link. */
 export interface LinkState {
   readonly device: string
   readonly up: boolean
@@ -46,7 +46,7 @@ export function planLinkChanges(state: LinkState, intent: LinkIntent): readonly 
   ]
   const changes: LinkChange[] = []
   for (const { address, prefixLength } of state.addresses) {
-    if (wanted.some((wish) => sameAddress(wish, { address, prefixLength }))) continue
+    if (wanted.some((desired) => sameAddress(desired, { address, prefixLength }))) continue
     const text = `${address}/${prefixLength}`
     changes.push({ what: `removed ${text}`, arguments: ['addr', 'del', text, 'dev', device] })
   }
@@ -61,19 +61,19 @@ export function planLinkChanges(state: LinkState, intent: LinkIntent): readonly 
   if (!state.up) changes.push({ what: 'set up', arguments: ['link', 'set', 'dev', device, 'up'] })
   for (const { address, prefixLength } of wanted) {
     const text = `${address}/${prefixLength}`
-    // Nobody else can have the address: duplicate detection would only delay its use.
+    // No other node can have the address, so duplicate detection would only delay its use.
     const flags = address.includes(':') ? ['nodad'] : []
     const add = { what: `added ${text}`, arguments: ['addr', 'replace', text, 'dev', device, ...flags] }
-    const present = state.addresses.some((found) => sameAddress(found, { address, prefixLength }))
-    if (!present) changes.push(add)
-    // The kernel adds the prefix route with the address, but does not restore it after somebody deleted it.
+    const isAssigned = state.addresses.some((found) => sameAddress(found, { address, prefixLength }))
+    if (!isAssigned) changes.push(add)
+    // The kernel adds the prefix route with the address, but does not restore it once it is deleted.
     else if (state.up && !hasRoute(state, `${address}/${prefixLength}`))
       changes.push(routeChange(intent, address))
   }
   // The last address of a link takes all routes with it, and so does a link that was down.
-  const isWhole = changes.length === 0
-  const lacking = intent.serviceNetworks.filter((network) => !isWhole || !hasRoute(state, network))
-  return [...changes, ...lacking.map((network) => serviceRouteChange(intent, network))]
+  const isUnchanged = changes.length === 0
+  const missing = intent.serviceNetworks.filter((network) => !isUnchanged || !hasRoute(state, network))
+  return [...changes, ...missing.map((network) => serviceRouteChange(intent, network))]
 }
 
 function sameAddress(a: LinkAddress, b: LinkAddress): boolean {
@@ -97,10 +97,10 @@ function networkOf(destination: string): string {
 function routeChange(intent: LinkIntent, address: string): LinkChange {
   const isIpv6 = address.includes(':')
   const network = networkOf(`${address}/${isIpv6 ? intent.prefix6 : intent.prefix4}`)
-  const rest = isIpv6 ? [] : ['proto', 'kernel', 'scope', 'link', 'src', address]
+  const options = isIpv6 ? [] : ['proto', 'kernel', 'scope', 'link', 'src', address]
   return {
     what: `added route to ${network}`,
-    arguments: [isIpv6 ? '-6' : '-4', 'route', 'replace', network, 'dev', intent.device, ...rest],
+    arguments: [isIpv6 ? '-6' : '-4', 'route', 'replace', network, 'dev', intent.device, ...options],
   }
 }
 
@@ -109,7 +109,7 @@ function serviceRouteChange({ device }: LinkIntent, services: string): LinkChang
   const family = network.includes(':') ? '-6' : '-4'
   const metric = ['metric', String(serviceRouteMetric)]
   return {
-    what: `added route to the services in ${network}`,
+    what: `added route to the service network ${network}`,
     arguments: [family, 'route', 'replace', network, 'dev', device, ...metric],
   }
 }

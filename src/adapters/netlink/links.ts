@@ -49,7 +49,7 @@ class IpLinks implements Links {
       const result = await this.#run(['ip', ...change.arguments])
       if (result.exitCode === 0) changes.push(change.what)
       else if (change.arguments.some((argument) => argument.includes(':')) && isIpv6Off(result))
-        problems.add(`IPv6 is switched off on ${intent.device}: no ${intent.address6}`)
+        problems.add(`IPv6 is disabled on ${intent.device}, so ${intent.address6} cannot be assigned`)
       else throw failure(intent.device, result)
     }
     return { changes, problems: [...problems], networks: networksBehind(routes, intent.device) }
@@ -60,26 +60,27 @@ class IpLinks implements Links {
     return [
       { address: intent.address4, prefixLength: intent.prefix4 },
       { address: intent.address6, prefixLength: intent.prefix6 },
-    ].every((wish) =>
+    ].every((desired) =>
       found.some(
-        ({ address, cidr }) => sameIp(address, wish.address) && cidr?.endsWith(`/${wish.prefixLength}`),
+        ({ address, cidr }) => sameIp(address, desired.address) && cidr?.endsWith(`/${desired.prefixLength}`),
       ),
     )
   }
 
   async #routes(device: string): Promise<readonly IpRoute[]> {
     const [ipv4, ipv6] = [
-      await this.#ask<IpRoute>(device, ['-4', 'route']),
-      await this.#ask<IpRoute>(device, ['-6', 'route']),
+      await this.#query<IpRoute>(device, ['-4', 'route']),
+      await this.#query<IpRoute>(device, ['-6', 'route']),
     ]
     return [...ipv4, ...ipv6]
   }
 
   async #inspect(device: string, routes: readonly IpRoute[]): Promise<LinkState> {
-    const links = await this.#ask<IpLink>(device, ['address', 'show', 'dev', device])
+    const links = await this.#query<IpLink>(device, ['address', 'show', 'dev', device])
     // Some versions print an empty object for what a filter left out.
     const link = links.find((entry) => entry.ifname === device)
-    if (link === undefined) throw new MusterError('ERR_OVERLAY_DEVICE', { device, detail: 'it is not there' })
+    if (link === undefined)
+      throw new MusterError('ERR_OVERLAY_DEVICE', { device, detail: 'it does not exist' })
     return {
       device,
       up: link.flags?.includes('UP') ?? false,
@@ -94,7 +95,7 @@ class IpLinks implements Links {
     }
   }
 
-  async #ask<T>(device: string, command: readonly string[]): Promise<readonly T[]> {
+  async #query<T>(device: string, command: readonly string[]): Promise<readonly T[]> {
     const result = await this.#run(['ip', '-json', ...command])
     if (result.exitCode !== 0) throw failure(device, result)
     const text = result.stdout.trim()
@@ -120,6 +121,6 @@ export function failure(device: string, result: ProgramResult): MusterError {
   const detail = result.stderr.trim().split('\n').at(-1) ?? ''
   return new MusterError('ERR_OVERLAY_DEVICE', {
     device,
-    detail: detail === '' ? `ip ended with exit code ${result.exitCode}` : detail,
+    detail: detail === '' ? `ip exited with code ${result.exitCode}` : detail,
   })
 }

@@ -11,10 +11,9 @@ interface IpLink {
 }
 
 /**
- * The MTU, in bytes, that the overlay's device should have now; undefined if no link leads to other machines. The
- * smallest link on the way to a peer counts: another tunnel on this machine has a small one, and concerns nobody. Once
- * flannel runs, the device keeps its MTU: flannel read it at its start, and a smaller one would split every full packet.
- * Throws ERR_OVERLAY_DEVICE.
+ * The MTU, in bytes, that the overlay device should have now; undefined if no link leads to other machines. Only links
+ * on the route to a peer count, so an unrelated tunnel with a small MTU is ignored. Once flannel runs, the device keeps
+ * its MTU: flannel read it at startup, and a smaller one would fragment every full packet. Throws ERR_OVERLAY_DEVICE.
  *
  * @param hosts where the peers are; link-local ones with their zone
  */
@@ -26,16 +25,16 @@ export async function mtuOverLinks(
   const result = await run(['ip', '-json', 'link', 'show', 'up'])
   if (result.exitCode !== 0) throw failure(device, result)
   const links = JSON.parse(result.stdout.trim() || '[]') as readonly IpLink[]
-  const present = links.find(({ ifname }) => ifname === device)?.mtu
+  const current = links.find(({ ifname }) => ifname === device)?.mtu
   // With its backend `host-gw`, flannel has no device of its own, but the bridge of the pods.
   const hasPods = links.some(({ ifname = '' }) => ifname.startsWith('flannel') || ifname === 'cni0')
-  if (present !== undefined && hasPods) return present
+  if (current !== undefined && hasPods) return current
   const outward = links.filter(
     ({ ifname = device, flags = [], mtu }) =>
       !flags.includes('LOOPBACK') && ifname !== device && !isContainerLink(ifname) && mtu !== undefined,
   )
-  const ways = await linksTo(run, hosts)
-  const used = outward.filter(({ ifname = '' }) => ways.has(ifname))
+  const routed = await linksTo(run, hosts)
+  const used = outward.filter(({ ifname = '' }) => routed.has(ifname))
   // Before there are peers, they will most likely be on a network of several machines.
   const shared = outward.filter(({ flags = [] }) => !flags.includes('POINTOPOINT'))
   const counted = [used, shared, outward].find(({ length }) => length > 0)

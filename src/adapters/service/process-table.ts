@@ -20,7 +20,7 @@ export async function markOf(pid: number): Promise<ProcessMark | undefined> {
     const [state] = fields
     const startTime = fields[19]
     if (state === undefined || state === 'Z' || state === 'X' || startTime === undefined) return undefined
-    return { pid, startTime, boot: await presentBoot() }
+    return { pid, startTime, boot: await currentBootId() }
   } catch {
     return undefined
   }
@@ -28,10 +28,10 @@ export async function markOf(pid: number): Promise<ProcessMark | undefined> {
 
 /** Whether a mark was made before the last reboot. */
 export async function isOfEarlierBoot(mark: ProcessMark): Promise<boolean> {
-  return mark.boot !== (await presentBoot())
+  return mark.boot !== (await currentBootId())
 }
 
-async function presentBoot(): Promise<string> {
+async function currentBootId(): Promise<string> {
   return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
 }
 

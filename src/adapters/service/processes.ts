@@ -61,7 +61,7 @@ export function processServices(init: ProcessServicesInit): ProcessServices {
 class PlainSupervisor implements ProcessServices {
   readonly #init: Required<ProcessServicesInit>
   /** Calls for one service never overlap. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #queues = new Map<string, Promise<unknown>>()
   readonly #watches = new Map<string, NodeJS.Timeout>()
   readonly #endedAt = new Map<string, number>()
 
@@ -75,7 +75,7 @@ class PlainSupervisor implements ProcessServices {
   }
 
   start(unit: ServiceUnit): Promise<void> {
-    return this.#inTurn(unit.name, async () => {
+    return this.#enqueue(unit.name, async () => {
       const entry = await this.#read(unit.name)
       const same = JSON.stringify(entry?.unit) === JSON.stringify(unit)
       const running = entry?.mark !== null && entry?.mark !== undefined && (await isAlive(entry.mark))
@@ -90,7 +90,7 @@ class PlainSupervisor implements ProcessServices {
   }
 
   stop(name: string): Promise<void> {
-    return this.#inTurn(name, async () => {
+    return this.#enqueue(name, async () => {
       clearInterval(this.#watches.get(name))
       this.#watches.delete(name)
       const entry = await this.#read(name)
@@ -103,7 +103,7 @@ class PlainSupervisor implements ProcessServices {
   }
 
   state(name: string): Promise<ServiceState> {
-    return this.#inTurn(name, async () => {
+    return this.#enqueue(name, async () => {
       const entry = await this.#read(name)
       if (entry === undefined) return { name, state: 'absent', pid: undefined, restarts: 0, detail: '' }
       const isWanted = entry.wanted && !(entry.mark !== null && (await isOfEarlierBoot(entry.mark)))
@@ -122,14 +122,14 @@ class PlainSupervisor implements ProcessServices {
   #watch(name: string): void {
     if (this.#watches.has(name)) return
     const timer = setInterval(() => {
-      // A failed look is repeated at the next tick.
-      this.#inTurn(name, () => this.#look(name)).catch(() => undefined)
+      // A failed check is retried at the next tick.
+      this.#enqueue(name, () => this.#supervise(name)).catch(() => undefined)
     }, watchIntervalMs)
     timer.unref()
     this.#watches.set(name, timer)
   }
 
-  async #look(name: string): Promise<void> {
+  async #supervise(name: string): Promise<void> {
     const entry = await this.#read(name)
     if (entry === undefined || !entry.wanted || !this.#watches.has(name)) return
     if (entry.mark !== null && (await isAlive(entry.mark))) {
@@ -187,7 +187,7 @@ class PlainSupervisor implements ProcessServices {
     }
   }
 
-  /** Sends SIGTERM, and after a time-out kills the process with its group, if it is still the same process. */
+  /** Sends SIGTERM, and after a timeout kills the process with its group, if it is still the same process. */
   async #end(entry: Entry): Promise<void> {
     const { mark, unit } = entry
     if (mark === null || !(await isAlive(mark))) return
@@ -201,7 +201,7 @@ class PlainSupervisor implements ProcessServices {
         throw new MusterError('ERR_SERVICE', {
           name: unit.name,
           action: 'stopped',
-          detail: 'it does not end',
+          detail: 'it did not exit after SIGKILL',
         })
       }
       await delay(50)
@@ -249,13 +249,13 @@ class PlainSupervisor implements ProcessServices {
     await writeDurably(join(this.#init.directory, name, 'service.json'), JSON.stringify(entry), 0o600)
   }
 
-  #inTurn<T>(name: string, action: () => Promise<T>): Promise<T> {
-    const turn = (this.#turns.get(name) ?? Promise.resolve()).then(action, action)
-    this.#turns.set(
+  #enqueue<T>(name: string, action: () => Promise<T>): Promise<T> {
+    const result = (this.#queues.get(name) ?? Promise.resolve()).then(action, action)
+    this.#queues.set(
       name,
-      turn.catch(() => undefined),
+      result.catch(() => undefined),
     )
-    return turn
+    return result
   }
 }
 

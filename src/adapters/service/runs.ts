@@ -3,7 +3,7 @@ import type { ServiceUnit } from '../../core/ports.ts'
 /** systemd notes each start in the journal of a unit. The plain supervisor writes the same line into its log. */
 const startPattern = /^Starting .+\.\.\.$/
 
-/** The line before the first words of a run. */
+/** The log line that precedes the output of a run. */
 export function startLine({ name, description }: ServiceUnit): string {
   return `Starting ${name}.service - ${description}...\n`
 }
@@ -15,7 +15,7 @@ export function lastRuns(log: string): readonly string[] {
     if (startPattern.test(line)) runs.push([])
     else if (line !== '') runs.at(-1)?.push(line)
   }
-  // What stands before the first start is the end of a run that began earlier.
+  // Anything before the first start line is the end of an earlier run.
   const known = runs[0]?.length === 0 ? runs.slice(1) : runs
   return known.slice(-2).map((lines) => lines.join('\n'))
 }

@@ -44,7 +44,7 @@ export function systemdServices(
     if ((await readFile(path, 'utf8').catch(() => undefined)) === text) return false
     const made = await mkdir(dirname(path), { recursive: true })
     await writeFile(path, text, { mode })
-    // The agent's umask takes away what everybody may read.
+    // The agent's umask removes the read permission for others.
     await chmod(path, mode)
     if (made !== undefined) await chmod(dirname(path), 0o755)
     return true
@@ -106,7 +106,7 @@ export function systemdServices(
 const linesMax = 3_000
 const logBytesMax = 8 * 1_024 * 1_024
 
-/** Where else systemd finds units: somebody may have installed k3s by hand. */
+/** Other places where systemd finds units: k3s may have been installed by hand. */
 const unitDirectories = [
   preferredDirectory,
   '/run/systemd/generator',
@@ -134,7 +134,7 @@ function isOutdated(output: string): boolean {
   return /^(?:LoadState=not-found|NeedDaemonReload=yes)$/m.test(output)
 }
 
-/** The environment of a service. It has its own file: everybody may read a unit, and there may be passwords here. */
+/** The environment of a service. It has its own file because units are world-readable and it may contain passwords. */
 export function environmentText(unit: ServiceUnit): string {
   return Object.entries(unit.environment)
     .map(([name, value]) => `${name}="${escaped(value)}"\n`)

@@ -53,7 +53,9 @@ export function readRecords(log: Uint8Array, mark: ChainMark): readonly Uint8Arr
     tip = check
     at += headBytes + payload.length
   }
-  return at === mark.bytes && Buffer.from(mark.tip).equals(tip) ? payloads : 'it belongs to another state'
+  return at === mark.bytes && Buffer.from(mark.tip).equals(tip)
+    ? payloads
+    : 'it belongs to a different state file'
 }
 
 /** Reads one copy of the log. */

@@ -20,7 +20,7 @@ export async function readCopies<T extends { readonly kind: string }>(
     } catch (error) {
       if (!isCode(error, 'EIO')) throw error
       failures.push(error)
-      copies.push({ kind: 'damaged', detail: 'the disk cannot read it (EIO)' })
+      copies.push({ kind: 'damaged', detail: 'I/O error (EIO)' })
     }
   }
   // The cause may be a loose cable, which must not cost a node its identity.
@@ -36,4 +36,34 @@ export async function putInPlace(fileSystem: FileSystem, directory: string, name
   const path = join(directory, name)
   await fileSystem.rename(temporary(path), path)
   await fileSystem.syncDirectory(directory)
+}
+
+/** The two copies of the state document, in the order in which they are written. */
+export const copyNames = ['a.state', 'b.state'] as const
+
+/** The two copies of the log of certified headers. Versions before the second one read and write only the first. */
+export const chainNames = ['chain.log', 'chain.copy'] as const
+
+/** Names of files that were set aside, for example `a.state.damaged-1`. */
+export const asideName = /\.(damaged|cloned)-\d+$/
+
+/**
+ * Renames the files of a state, documents first, since the chain alone is not an identity. Deletes nothing: an operator
+ * may be able to recover more from the files.
+ */
+export async function setAside(
+  fileSystem: FileSystem,
+  directory: string,
+  why: 'damaged' | 'cloned',
+): Promise<void> {
+  const names = await fileSystem.list(directory)
+  let number = 1
+  while (names.some((name) => name.endsWith(`.${why}-${number}`))) number += 1
+  for (const group of [copyNames, chainNames]) {
+    for (const name of group.filter((file) => names.includes(file))) {
+      await fileSystem.rename(join(directory, name), join(directory, `${name}.${why}-${number}`))
+    }
+    // The documents must be gone durably before the chain is: a document without its chain looks damaged.
+    await fileSystem.syncDirectory(directory)
+  }
 }

@@ -79,7 +79,8 @@ export function decodeCopy(file: Uint8Array | undefined): CopyState {
   if (file === undefined) return { kind: 'missing' }
   const copy = Buffer.from(file.buffer, file.byteOffset, file.byteLength)
   if (copy.length < payloadAt) return { kind: 'damaged', detail: `it has only ${copy.length} bytes` }
-  if (!copy.subarray(0, magic.length).equals(magic)) return { kind: 'damaged', detail: 'it is no state file' }
+  if (!copy.subarray(0, magic.length).equals(magic))
+    return { kind: 'damaged', detail: 'it is not a state file' }
   if (copy.length !== payloadAt + copy.readUInt32BE(20))
     return { kind: 'damaged', detail: 'its length is wrong' }
   if (!checksumOf(copy).equals(copy.subarray(checksumAt, payloadAt))) {

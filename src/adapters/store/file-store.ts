@@ -1,17 +1,16 @@
 import { join } from 'node:path'
-import { MusterError } from '../../errors/index.ts'
 import type { BirthRecord } from '../../core/identity/birth.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { decodeStrict, encodeCanonical } from '../../core/model/codec.ts'
 import type { Store, StoredState, Write } from '../../core/ports.ts'
 import { describeErrno } from '../../errors/errno.ts'
+import { MusterError } from '../../errors/index.ts'
 import { encodeRecords } from './chain-log.ts'
-import { putInPlace, temporary } from './copies.ts'
+import { chainNames, copyNames, putInPlace, setAside, temporary } from './copies.ts'
 import type { StateDocument } from './document.ts'
 import { encodeCopy } from './document.ts'
 import type { FileSystem, Lock } from './file-system.ts'
-import { chainNames, copyNames, setAside } from './set-aside.ts'
-import { stateError } from './state-errors.ts'
+import { stateError } from './file-system.ts'
 
 const anything: Codec<unknown> = { read: (value) => value }
 
@@ -39,7 +38,7 @@ export class FileStore implements Store {
   #document: StateDocument
   #sequence: number
   readonly #chain: Uint8Array[]
-  /** Resolves after the last call: calls are carried out one after another. */
+  /** Resolves after the last call: calls run one after another. */
   #last: Promise<void> = Promise.resolve()
   #failure: MusterError | undefined
   #closed = false

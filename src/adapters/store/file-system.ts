@@ -1,5 +1,7 @@
 import { chmod, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import { describeErrno } from '../../errors/errno.ts'
+import { MusterError } from '../../errors/index.ts'
 import { isCode, syncPath } from '../../system/files.ts'
 import { acquireLock } from './lock.ts'
 
@@ -29,7 +31,7 @@ export interface FileSystem {
   remove(path: string): Promise<void>
   /** Makes the names in a directory durable. */
   syncDirectory(path: string): Promise<void>
-  /** Takes a lock. If somebody else has it, resolves with the holder's process id (0: unknown). */
+  /** Takes a lock. If another process holds it, resolves with that process's id (0: unknown). */
   lock(path: string): Promise<Lock | { readonly heldBy: number }>
 }
 
@@ -98,4 +100,17 @@ async function openOrMake(path: string): ReturnType<typeof open> {
     if (!isCode(error, 'ENOENT')) throw error
     return open(path, 'wx+', 0o600)
   }
+}
+
+/** Turns the error of a file system call into one that names the directory and what to do. */
+export function stateError(directory: string, error: unknown): MusterError {
+  if (error instanceof MusterError) return error
+  if (isCode(error, 'ENOSPC', 'EDQUOT')) {
+    return new MusterError('ERR_STATE_FULL', { path: directory }, { cause: error })
+  }
+  return new MusterError(
+    'ERR_STATE_UNREADABLE',
+    { path: directory, detail: describeErrno(error) },
+    { cause: error },
+  )
 }

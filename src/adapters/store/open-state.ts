@@ -1,18 +1,16 @@
 import { join } from 'node:path'
-import { MusterError } from '../../errors/index.ts'
 import type { BirthRecord } from '../../core/identity/birth.ts'
 import type { IdentityDecision } from '../../core/identity/clone.ts'
 import { decideIdentity } from '../../core/identity/clone.ts'
+import { MusterError } from '../../errors/index.ts'
 import { decodeLog, emptyChain, encodeRecords } from './chain-log.ts'
 import type { BadCopy } from './copies.ts'
-import { putInPlace, readCopies, temporary } from './copies.ts'
+import { asideName, chainNames, copyNames, putInPlace, readCopies, setAside, temporary } from './copies.ts'
 import type { ChainMark, CopyState, StateDocument } from './document.ts'
 import { decodeCopy, formatVersion } from './document.ts'
 import { FileStore } from './file-store.ts'
 import type { FileSystem, Lock } from './file-system.ts'
-import { nodeFileSystem } from './file-system.ts'
-import { asideName, chainNames, copyNames, setAside } from './set-aside.ts'
-import { stateError } from './state-errors.ts'
+import { nodeFileSystem, stateError } from './file-system.ts'
 
 // Identity key and votes are in one document, so that neither is ever lost alone: a key can never come back with a
 // register that is older than the votes sent under it.
@@ -30,9 +28,9 @@ export interface OpenedState {
   readonly store: FileStore
   /** Ed25519 seed of the identity, 32 bytes. */
   readonly seed: Uint8Array
-  /** The identity was just made: this is the first start, or the former identity was lost. */
+  /** The identity was just made: this is the first start, or the previous identity was lost. */
   readonly created: boolean
-  /** Why a former identity was lost. Undefined if none was. */
+  /** Why a previous identity was lost. Undefined if none was. */
   readonly loss: { readonly kind: 'damaged' | 'cloned'; readonly reason: string } | undefined
   /** What the birth record says about a kept identity; `quarantine` must be resolved by the core. */
   readonly decision: IdentityDecision
@@ -90,9 +88,9 @@ async function openLocked(init: OpenStateInit, fileSystem: FileSystem, lock: Loc
     await setAside(fileSystem, directory, 'damaged')
     return create(init, fileSystem, lock, { kind: 'damaged', reason })
   }
-  const { chain, mended } = await readChain(fileSystem, directory, newest.document.chain)
-  const chartered = newest.document.values['plan'] !== undefined || chain.length > 0
-  const decision = decideIdentity(newest.document.birth, birth, chartered)
+  const { chain, repairs: chainRepairs } = await readChain(fileSystem, directory, newest.document.chain)
+  const hasPlan = newest.document.values['plan'] !== undefined || chain.length > 0
+  const decision = decideIdentity(newest.document.birth, birth, hasPlan)
   if (decision.kind === 're-key') {
     await setAside(fileSystem, directory, 'cloned')
     return create(init, fileSystem, lock, { kind: 'cloned', reason: decision.reason })
@@ -108,7 +106,7 @@ async function openLocked(init: OpenStateInit, fileSystem: FileSystem, lock: Loc
     created: false,
     loss: undefined,
     decision,
-    repairs: [...repairs, ...mended],
+    repairs: [...repairs, ...chainRepairs],
   }
 }
 
@@ -116,14 +114,14 @@ function newestValid(
   copies: readonly CopyState[],
   directory: string,
 ): Extract<CopyState, { kind: 'valid' }> | undefined {
-  const whole = copies
+  const intact = copies
     .filter((copy) => copy.kind === 'valid' || copy.kind === 'newer')
     .toSorted((a, b) => b.sequence - a.sequence)[0]
-  if (whole?.kind !== 'newer') return whole
-  throw new MusterError('ERR_STATE_FORMAT', { path: directory, found: whole.version, known: formatVersion })
+  if (intact?.kind !== 'newer') return intact
+  throw new MusterError('ERR_STATE_FORMAT', { path: directory, found: intact.version, known: formatVersion })
 }
 
-/** Why a former identity was lost; undefined at a first start. */
+/** Why a previous identity was lost; undefined at a first start. */
 async function lossReason(
   fileSystem: FileSystem,
   directory: string,
@@ -133,28 +131,28 @@ async function lossReason(
   const damaged = copies.flatMap((copy, index) =>
     copy.kind === 'damaged' ? [`${copyNames[index]!}: ${copy.detail}`] : [],
   )
-  if (damaged.length > 0) return `no whole copy of the state is left (${damaged.join('; ')})`
+  if (damaged.length > 0) return `no intact copy of the state is left (${damaged.join('; ')})`
   const log = chainNames.find((name) => names.includes(name))
-  if (log !== undefined) return `${copyNames.join(' and ')} are gone, ${log} is still there`
+  if (log !== undefined) return `${copyNames.join(' and ')} are missing, but ${log} still exists`
   // After a crash between setting the state aside and making a new one, the loss must still be reported.
   const aside = names.filter((name) => asideName.test(name)).toSorted()
-  return aside.length > 0 ? `the former state was put aside as ${aside.join(', ')}` : undefined
+  return aside.length > 0 ? `the previous state was moved to ${aside.join(', ')}` : undefined
 }
 
-/** Reads the chain from a copy of its log that is whole, and writes the other one anew if it is not. */
+/** Reads the chain from an intact copy of its log, and rewrites the other copy if it is damaged. */
 async function readChain(
   fileSystem: FileSystem,
   directory: string,
   mark: ChainMark,
-): Promise<{ readonly chain: readonly Uint8Array[]; readonly mended: readonly string[] }> {
-  if (mark.records === 0) return { chain: [], mended: [] }
+): Promise<{ readonly chain: readonly Uint8Array[]; readonly repairs: readonly string[] }> {
+  if (mark.records === 0) return { chain: [], repairs: [] }
   const copies = await readCopies(fileSystem, directory, chainNames, (file) => decodeLog(file, mark))
   const chain = copies.find((copy) => copy.kind === 'valid')?.records
   if (chain === undefined) {
-    const flaws = copies.map(
+    const problems = copies.map(
       (copy, index) => `${chainNames[index]!}: ${copy.kind === 'damaged' ? copy.detail : 'it is missing'}`,
     )
-    throw new MusterError('ERR_STATE_DAMAGED', { path: directory, detail: flaws.join('; ') })
+    throw new MusterError('ERR_STATE_DAMAGED', { path: directory, detail: problems.join('; ') })
   }
   const { bytes } = encodeRecords(emptyChain, chain)
   for (const [index, name] of chainNames.entries()) {
@@ -162,7 +160,7 @@ async function readChain(
     await fileSystem.writeSynced(join(directory, temporary(name)), bytes)
     await putInPlace(fileSystem, directory, name)
   }
-  return { chain, mended: copies.flatMap((copy, index) => repairOf(chainNames[index]!, copy)) }
+  return { chain, repairs: copies.flatMap((copy, index) => repairOf(chainNames[index]!, copy)) }
 }
 
 /** @param newest sequence of the newest copy of a document */
@@ -171,10 +169,10 @@ function repairOf(
   copy: BadCopy | { readonly kind: 'valid' | 'newer'; readonly sequence?: number },
   newest = 0,
 ): readonly string[] {
-  if (copy.kind === 'missing') return [`${name} was missing and was written anew`]
-  if (copy.kind === 'damaged') return [`${name} was damaged (${copy.detail}) and was written anew`]
+  if (copy.kind === 'missing') return [`${name} was missing and has been restored`]
+  if (copy.kind === 'damaged') return [`${name} was damaged (${copy.detail}) and has been restored`]
   const isOlder = copy.sequence !== undefined && copy.sequence < newest
-  return isOlder ? [`${name} was older than the other copy and was written anew`] : []
+  return isOlder ? [`${name} was older than the other copy and has been updated`] : []
 }
 
 async function create(
@@ -191,7 +189,7 @@ async function create(
   const decision: IdentityDecision = {
     kind: 'keep',
     rewriteBirth: false,
-    reason: 'the identity was born here',
+    reason: 'the identity was created on this machine',
   }
   return { store, seed, created: true, loss, decision, repairs: [] }
 }

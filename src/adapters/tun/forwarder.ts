@@ -27,12 +27,12 @@ import type { UdpEvents, UdpSocket } from './udp-socket.ts'
 const keepPathMs = 10_000
 /** A peer sends something at least every 12 s. If one is silent for this long, all its addresses are tried. */
 const silentMs = 13_000
-/** After this silence of a peer, the state says so. */
+/** A peer that is silent for this long is reported as such. */
 const cutOffMs = 40_000
 /** A peer that moved sends frames to all our addresses in a row. This waits for the last one, which we answer. */
 const answerDelayMs = 100
-/** Least time between two questions whether the routes have changed. */
-const askNetworksMs = 10_000
+/** Minimum interval between checks for changed routes. */
+const refreshNetworksMs = 10_000
 
 /** The UDP socket, as far as frames need it. */
 export type FrameSocket = Pick<UdpSocket, 'port' | 'outbox' | 'isPlain' | 'room' | 'send' | 'flush' | 'close'>
@@ -48,9 +48,9 @@ export type DropCounts = Readonly<Record<DropReason | FrameFault | 'no-path' | '
 /** What a forwarder needs from outside. */
 export interface ForwarderComponents {
   readonly clock: { now(): Instant }
-  /** The device's present MTU. */
+  /** The device's current MTU. */
   readonly mtu: () => number
-  /** A packet came that belongs to nobody: there may be a new network of pods. */
+  /** A packet arrived for no known node: there may be a new pod network. */
   readonly onUnknownNetwork: () => void
 }
 
@@ -64,7 +64,7 @@ interface Peer {
   sentAt: Instant
   /** When all its addresses were last tried. */
   triedAt: Instant
-  /** What it can do; undefined while it has not said so. A node that does not know greetings never does. */
+  /** Its capabilities; undefined until it has sent a greeting, which older versions never do. */
   greeting: Greeting | undefined
   askedAt: Instant
   readonly width: PathWidth
@@ -137,9 +137,9 @@ export class Forwarder {
   #peers = new Map<NodeId, Peer>()
   #nodes: readonly RouteEntry[] = []
   #networks: readonly NetworkBehind[] = []
-  /** The MTU that peers were told. */
-  #saidMtu = 0
-  #askedNetworksAt: Instant = Number.NEGATIVE_INFINITY
+  /** The MTU that was last announced to peers. */
+  #announcedMtu = 0
+  #refreshedNetworksAt: Instant = Number.NEGATIVE_INFINITY
   #overlayHosts: ReadonlySet<string> = new Set()
   /** Peers whose frames come from another address than before; they are answered together. */
   readonly #moved = new Set<NodeId>()
@@ -174,8 +174,8 @@ export class Forwarder {
     this.#nodes = [own, ...intent.peers]
     this.#routes = new RouteTable(this.#self, this.#nodes, this.#networks)
     this.#overlayHosts = new Set(this.#nodes.flatMap((node) => [node.address4, node.address6]))
-    const former = this.#peers
-    this.#peers = new Map(intent.peers.map((peer) => [peer.id, peerOf(peer, former.get(peer.id), now)]))
+    const previous = this.#peers
+    this.#peers = new Map(intent.peers.map((peer) => [peer.id, peerOf(peer, previous.get(peer.id), now)]))
   }
 
   /** Replaces the networks of pods: what comes from there, and goes there, belongs to their nodes. */
@@ -198,12 +198,14 @@ export class Forwarder {
     })
   }
 
-  /** What makes it slower than it could be. */
+  /** Reasons why forwarding is slower than it could be. */
   get slowdowns(): string[] {
-    const isWhole = this.tun?.canOffload === false
+    const hasNoOffload = this.tun?.canOffload === false
     return [
-      ...(isWhole ? ['the kernel hands over packets one by one, which is slower'] : []),
-      ...(this.#plane?.socket.isPlain === true ? ['datagrams are sent one by one, which is slower'] : []),
+      ...(hasNoOffload ? ['TUN offload is unavailable, which reduces throughput'] : []),
+      ...(this.#plane?.socket.isPlain === true
+        ? ['UDP segmentation offload is unavailable, which reduces throughput']
+        : []),
     ]
   }
 
@@ -212,28 +214,28 @@ export class Forwarder {
     return { ...this.#drops }
   }
 
-  /** Those that belong to no present peer. */
-  strangeDrops(): Record<string, number> {
-    const strange: Record<string, number> = { ...this.#drops }
+  /** Drops that belong to no current peer. */
+  unattributedDrops(): Record<string, number> {
+    const unattributed: Record<string, number> = { ...this.#drops }
     for (const { counters } of this.#peers.values())
-      for (const [reason, count] of Object.entries(counters.drops)) strange[reason]! -= count
-    return Object.fromEntries(Object.entries(strange).filter(([, count]) => count > 0))
+      for (const [reason, count] of Object.entries(counters.drops)) unattributed[reason]! -= count
+    return Object.fromEntries(Object.entries(unattributed).filter(([, count]) => count > 0))
   }
 
-  /** Call this every two seconds: tells quiet peers where we are, and looks for silent ones. */
+  /** Call this every two seconds: sends keepalives to idle peers, and probes silent ones. */
   keepPaths(): void {
     const now = this.#clock.now()
     const mtu = this.#components.mtu()
-    const isNews = mtu !== this.#saidMtu
-    this.#saidMtu = mtu
+    const hasMtuChanged = mtu !== this.#announcedMtu
+    this.#announcedMtu = mtu
     for (const [id, peer] of this.#peers) {
-      if (isNews && peer.greeting !== undefined) this.#greet(id, peer, 0)
+      if (hasMtuChanged && peer.greeting !== undefined) this.#greet(id, peer, 0)
       const isSilent = peer.heard === undefined || now - peer.heard.at >= silentMs
       if (isSilent && now - peer.triedAt >= keepPathMs) this.#tryAll(id, peer)
-      else if (now - peer.sentAt >= keepPathMs) this.#show(id, peer)
-      const questions = peer.greeting === undefined ? 0 : peer.width.questions(now, peer.heard?.at ?? 0)
-      if (questions > 0) this.#greet(id, peer, 0)
-      for (let count = 0; count < questions; count++) this.#greet(id, peer, 0, this.#questionBytes(peer))
+      else if (now - peer.sentAt >= keepPathMs) this.#sendKeepalive(id, peer)
+      const probes = peer.greeting === undefined ? 0 : peer.width.questions(now, peer.heard?.at ?? 0)
+      if (probes > 0) this.#greet(id, peer, 0)
+      for (let count = 0; count < probes; count++) this.#greet(id, peer, 0, this.#probeBytes(peer))
     }
     this.#flush()
   }
@@ -246,7 +248,7 @@ export class Forwarder {
   }
 
   /** Size of a greeting that shows whether a path carries the packets of this device. */
-  #questionBytes({ greeting }: Peer): number {
+  #probeBytes({ greeting }: Peer): number {
     const mtu = Math.min(this.#components.mtu(), greeting?.mtu ?? 0, hello.bytes.length)
     return Math.max(mtu, overlayMtuMin)
   }
@@ -257,7 +259,7 @@ export class Forwarder {
     const { announced, heard } = peer
     const isKnown = heard === undefined || announced.some((one) => isSameEndpoint(one, heard))
     for (const endpoint of [...(isKnown ? [] : [heard]), ...announced.toReversed()]) {
-      // If the socket accepts none of them, the next look tries again.
+      // If the socket accepts none of them, the next call retries.
       if (!this.#send(id, frameKinds.packet, nothing, 0, 0, endpoint) || this.#plane?.socket.flush() !== 0)
         continue
       peer.triedAt = now
@@ -266,7 +268,7 @@ export class Forwarder {
   }
 
   /** Sends an empty frame to where a peer is. */
-  #show(id: NodeId, peer: Peer): void {
+  #sendKeepalive(id: NodeId, peer: Peer): void {
     const now = this.#clock.now()
     const path = choosePath(peer.announced[0], peer.heard, now)
     if (path === undefined || !this.#send(id, frameKinds.packet, nothing, 0, 0, path)) return
@@ -280,7 +282,7 @@ export class Forwarder {
       this.#answer = undefined
       for (const one of this.#moved) {
         const peer = this.#peers.get(one)
-        if (peer !== undefined) this.#show(one, peer)
+        if (peer !== undefined) this.#sendKeepalive(one, peer)
       }
       this.#moved.clear()
     }, answerDelayMs).unref()
@@ -356,7 +358,7 @@ export class Forwarder {
 
   /** Whatever arrives at the UDP port, from anybody. */
   #onDatagrams(inbox: NativeBytes, size: number, step: number, from: UdpEndpoint): void {
-    // Only a forger sends from port 0, where nobody can be answered.
+    // Source port 0 is forged, and cannot be replied to.
     if (from.port === 0) return
     const now = this.#clock.now()
     for (let at = 0; at < size; at += step) this.#onFrame(inbox, at, Math.min(step, size - at), from, now)
@@ -378,7 +380,7 @@ export class Forwarder {
       return
     }
     // A path through the overlay itself would be a loop.
-    if (opened.isNewest && !this.#overlayHosts.has(from.host)) this.#hear(id, peer, from, now)
+    if (opened.isNewest && !this.#overlayHosts.has(from.host)) this.#notePath(id, peer, from, now)
     if (opened.frame === frameKinds.greeting) {
       if (opened.isNewest) this.#onGreeting(id, peer, readGreeting(tray.bytes, to, opened.size), opened.size)
       return
@@ -397,7 +399,7 @@ export class Forwarder {
     if (greeting === undefined) return
     peer.greeting = greeting
     if (!greeting.isAnswer) this.#greet(id, peer, size)
-    else if (greeting.heardBytes >= this.#questionBytes(peer)) peer.width.proved(this.#clock.now())
+    else if (greeting.heardBytes >= this.#probeBytes(peer)) peer.width.proved(this.#clock.now())
   }
 
   /**
@@ -413,7 +415,7 @@ export class Forwarder {
     this.#send(id, frameKinds.greeting, hello, 0, size, path)
   }
 
-  #hear(id: NodeId, peer: Peer, from: UdpEndpoint, now: Instant): void {
+  #notePath(id: NodeId, peer: Peer, from: UdpEndpoint, now: Instant): void {
     if (peer.greeting === undefined && now - peer.askedAt >= keepPathMs) {
       peer.askedAt = now
       this.#greet(id, peer, 0)
@@ -426,30 +428,30 @@ export class Forwarder {
     peer.heard = { host: from.host, port: from.port, at: now }
   }
 
-  #askNetworks(): void {
+  #refreshNetworks(): void {
     const now = this.#clock.now()
-    if (now - this.#askedNetworksAt < askNetworksMs) return
-    this.#askedNetworksAt = now
+    if (now - this.#refreshedNetworksAt < refreshNetworksMs) return
+    this.#refreshedNetworksAt = now
     this.#components.onUnknownNetwork()
   }
 
   #drop(reason: keyof DropCounts, id: NodeId | undefined): void {
     this.#drops[reason]++
-    if (mayBeNews.has(reason)) this.#askNetworks()
+    if (routingDrops.has(reason)) this.#refreshNetworks()
     const peer = id === undefined ? undefined : this.#peers.get(id)
     if (peer !== undefined) peer.counters.drops[reason] = (peer.counters.drops[reason] ?? 0) + 1
   }
 }
 
-/** What happens to packets of pods until the routes to them are known. */
-const mayBeNews: ReadonlySet<keyof DropCounts> = new Set(['no-route', 'wrong-source', 'wrong-destination'])
+/** Drop reasons that may mean a pod route is not known yet. */
+const routingDrops: ReadonlySet<keyof DropCounts> = new Set(['no-route', 'wrong-source', 'wrong-destination'])
 
 /** Where frames are opened while there is no device for their packets. */
 const spare = nativeBytes(65_536)
 
 /** Keeps the counters of a peer while this agent runs. The address where it was heard is dropped when it restarts. */
-function peerOf({ key, endpoints: announced }: OverlayPeer, former: Peer | undefined, now: Instant): Peer {
-  if (former?.key === key) return { ...former, announced }
+function peerOf({ key, endpoints: announced }: OverlayPeer, previous: Peer | undefined, now: Instant): Peer {
+  if (previous?.key === key) return { ...previous, announced }
   const none: Counters = { sentPackets: 0, receivedPackets: 0, sentBytes: 0, receivedBytes: 0, drops: {} }
   return {
     key,
@@ -461,7 +463,7 @@ function peerOf({ key, endpoints: announced }: OverlayPeer, former: Peer | undef
     greeting: undefined,
     askedAt: Number.NEGATIVE_INFINITY,
     width: new PathWidth(),
-    counters: former?.counters ?? none,
+    counters: previous?.counters ?? none,
   }
 }
 

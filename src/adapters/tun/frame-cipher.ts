@@ -117,7 +117,7 @@ class OpenSslCipher implements FrameCipher {
     const isReady =
       init(this.#context, ssl.aes256Gcm(), 0, 0, 0) === 1 && init(this.#context, 0, 0, copy.address, 0) === 1
     copy.bytes.fill(0)
-    if (!isReady) throw new Error('OpenSSL refuses AES-256-GCM')
+    if (!isReady) throw new Error('OpenSSL could not initialise AES-256-GCM')
   }
 
   seal(counter: number, packet: NativeBytes, at: number, size: number, frame: NativeBytes, to: number): void {

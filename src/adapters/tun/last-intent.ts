@@ -3,8 +3,8 @@ import type { OverlayIntent } from '../../core/overlay/intent.ts'
 import { version } from '../../version.ts'
 
 /**
- * The last intent of the overlay, for the next start of the agent: packets flow again before the agent has read its plan.
- * Another version of this program may have other intents, and begins without.
+ * The overlay's last intent, saved so that packets flow again before the next agent has read its plan. A different
+ * version ignores it, because its intents may differ.
  */
 export class LastIntent {
   readonly #path: string | undefined

@@ -17,7 +17,7 @@ export interface OverlayEvent {
   readonly message: string
 }
 
-/** What the keeper holds of the device: it stays while this is open. */
+/** The controller's handle on the device. */
 export interface HeldDevice {
   readonly device: string
   /** The device was missing. */
@@ -42,7 +42,7 @@ export interface LinkControllerInit {
   readonly mtu?: ((hosts: readonly string[]) => Promise<number | undefined>) | undefined
   /** Called for repairs and failures, never synchronously within `apply`. */
   readonly onEvent?: ((event: OverlayEvent) => void) | undefined
-  /** Called when the device was missing and had to be made: whatever was built on the former one is gone. */
+  /** Called when the device was missing and had to be created: anything built on the previous one is gone. */
   readonly onDeviceMade?: (() => void) | undefined
 }
 
@@ -55,7 +55,7 @@ export type KeptLink = LinkIntent & Pick<OverlayIntent, 'mtuMin' | 'peers'>
  * ```
  *  idle ──apply──▶ up ──device lost, addresses lost──▶ broken
  *   ▲               ▲                                     │
- *   └─────stop──────┴─────────── repaired by `look` ──────┘
+ *   └─────stop──────┴────────── repaired by `check` ──────┘
  * ```
  * The device outlives all of these: addresses that k3s has bound to must stay while the agent restarts.
  */
@@ -73,12 +73,12 @@ export class LinkController {
   #mtu = 0
   #problems: readonly string[] = []
   #fullCheckAt: Instant = 0
-  /** Resolves after the last change of the link: changes are carried out in the order of their requests. */
+  /** Resolves after the last change to the link. Changes are applied in the order in which they were requested. */
   #work: Promise<void> = Promise.resolve()
   /** Number of changes that are running or waiting. */
   #changes = 0
   /** The intent that the link was last configured for, as `linkText`; empty while that changes. */
-  #made = ''
+  #applied = ''
 
   constructor({ links, clock, attach, onNetworks }: LinkControllerComponents, init: LinkControllerInit) {
     this.#links = links
@@ -88,12 +88,12 @@ export class LinkController {
     this.#init = init
   }
 
-  /** Whether the link matches the present intent. */
-  get isMade(): boolean {
-    return this.#up && this.#intent !== undefined && this.#made === linkText(this.#intent)
+  /** Whether the link matches the current intent. */
+  get isApplied(): boolean {
+    return this.#up && this.#intent !== undefined && this.#applied === linkText(this.#intent)
   }
 
-  /** Why it is not up, or what it lacks. */
+  /** Why it is down or degraded. */
   get detail(): string {
     return this.#detail
   }
@@ -110,19 +110,19 @@ export class LinkController {
   /** Makes the link match the intent. Throws ERR_OVERLAY_DEVICE. */
   async apply(intent: KeptLink): Promise<void> {
     this.#intent = intent
-    if (this.isMade) return
-    await this.#inOrder(async () => {
-      if (!this.isMade) await this.#reconcile()
+    if (this.isApplied) return
+    await this.#enqueue(async () => {
+      if (!this.isApplied) await this.#reconcile()
     })
   }
 
-  /** The machine's links or routes may have changed: the next look is a full one. */
+  /** The machine's links or routes may have changed: the next check is a full one. */
   linksChanged(): void {
     this.#fullCheckAt = 0
   }
 
   async stop(): Promise<void> {
-    await this.#inOrder(async () => {
+    await this.#enqueue(async () => {
       this.#held?.close()
       this.#held = undefined
       this.#intent = undefined
@@ -131,12 +131,12 @@ export class LinkController {
     })
   }
 
-  async #inOrder(change: () => Promise<void>): Promise<void> {
+  async #enqueue(change: () => Promise<void>): Promise<void> {
     this.#changes++
-    const turn = this.#work.then(change).finally(() => this.#changes--)
+    const result = this.#work.then(change).finally(() => this.#changes--)
     // The caller handles a failed change. Those that wait behind it still run.
-    this.#work = turn.catch(() => undefined)
-    await turn
+    this.#work = result.catch(() => undefined)
+    await result
   }
 
   /** Makes device, addresses, MTU and routes match the intent. Throws ERR_OVERLAY_DEVICE. */
@@ -144,7 +144,7 @@ export class LinkController {
     const intent = this.#intent
     if (intent === undefined) return
     const wanted = linkText(intent)
-    if (this.#made !== wanted) this.#made = ''
+    if (this.#applied !== wanted) this.#applied = ''
     try {
       if (this.#held?.device !== intent.device) {
         this.#held?.close()
@@ -162,15 +162,15 @@ export class LinkController {
       const { changes, problems, networks } = await this.#links.configure({ ...intent, mtu })
       this.#onNetworks(networks)
       this.#mtu = mtu
-      const isNews = problems.join() !== this.#problems.join()
+      const hasChanged = problems.join() !== this.#problems.join()
       this.#problems = problems
       this.#up = true
-      this.#made = wanted
+      this.#applied = wanted
       this.#detail = problems.join('; ')
       if (changes.length > 0)
-        this.#say('info', 'OverlayConfigured', `${intent.device}: ${changes.join(', ')}`)
-      if (problems.length > 0 && isNews)
-        this.#say('warn', 'OverlayDegraded', `${intent.device}: ${problems.join('; ')}`)
+        this.#emit('info', 'OverlayConfigured', `${intent.device}: ${changes.join(', ')}`)
+      if (problems.length > 0 && hasChanged)
+        this.#emit('warn', 'OverlayDegraded', `${intent.device}: ${problems.join('; ')}`)
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error))
       throw error
@@ -178,40 +178,42 @@ export class LinkController {
   }
 
   /** Runs a quick check each time, and a full one if it is due or if the quick one finds a fault. */
-  look(): void {
+  check(): void {
     const intent = this.#intent
-    // If a change is running, the next look sees its result.
+    // If a change is running, the next check sees its result.
     if (intent === undefined || this.#changes > 0) return
     const isDue = this.#clock.now() >= this.#fullCheckAt
     // With IPv6 switched off, the quick check would never pass. The full one is enough.
     const isWrong =
       this.#held === undefined || (this.#problems.length === 0 && !this.#links.isConfigured(intent))
     if (this.#up && !isDue && !isWrong) return
-    if (this.#up && isWrong) this.#fail(`${intent.device} lost its addresses or was switched off`)
-    void this.#inOrder(async () => {
+    if (this.#up && isWrong) this.#fail(`${intent.device} lost its addresses or was brought down`)
+    void this.#enqueue(async () => {
       const wasUp = this.#up
       await this.#reconcile()
-      if (!wasUp) this.#say('info', 'OverlayRepaired', `${intent.device} is up again`)
+      if (!wasUp) this.#emit('info', 'OverlayRepaired', `${intent.device} is up again`)
     }).catch(() => {
-      // Said by #fail; the next look tries again.
+      // Already reported by #fail; the next check retries.
     })
   }
 
   #onLost(detail: string): void {
     this.#held = undefined
     const device = this.#intent?.device ?? overlayDeviceName
-    this.#fail(new MusterError('ERR_OVERLAY_DEVICE', { device, detail: `it vanished (${detail})` }).message)
-    this.look()
+    this.#fail(
+      new MusterError('ERR_OVERLAY_DEVICE', { device, detail: `it disappeared (${detail})` }).message,
+    )
+    this.check()
   }
 
   #fail(message: string): void {
-    // Reported once for each failure, not at each look.
-    if (this.#up || this.#detail !== message) this.#say('error', 'OverlayFailed', message)
+    // Reported once per failure, not on every check.
+    if (this.#up || this.#detail !== message) this.#emit('error', 'OverlayFailed', message)
     this.#up = false
     this.#detail = message
   }
 
-  #say(level: OverlayEvent['level'], reason: string, message: string): void {
+  #emit(level: OverlayEvent['level'], reason: string, message: string): void {
     this.#init.onEvent?.({ level, reason, message })
   }
 }

@@ -46,13 +46,13 @@ export interface OverlayDeviceInit extends LinkControllerInit {
   readonly port: number
   readonly device?: string
   /**
-   * A directory that is empty after a boot, for root alone. If the agent is killed, the next one goes on from there: with
-   * the same keys and peers, at once. Undefined: each start has new keys, which the peers must learn first.
+   * A root-only directory that is empty after a boot. If the agent is killed, the next one resumes from it immediately,
+   * with the same keys and peers. Undefined: each start has new keys, which the peers must learn first.
    */
   readonly memory?: string
 }
 
-/** Peers of the process before are left alone after this time, unless somebody still wants them. */
+/** Peers restored from the previous process are dropped after this time, unless a new intent confirms them. */
 const unconfirmedMs = 30_000
 
 /** The userspace data plane: the port, and its counters of drops for metrics. */
@@ -68,11 +68,11 @@ export function createOverlayDevice(
   return new TunOverlay(components, init)
 }
 
-/** The keeper looks after the link, and the forwarder carries the packets. */
+/** The link controller maintains the interface, and the forwarder carries the packets. */
 class TunOverlay implements UserspaceOverlay {
   readonly #ends: OverlayEnds
   readonly #init: OverlayDeviceInit
-  readonly #keeper: LinkController
+  readonly #link: LinkController
   readonly #forwarder: Forwarder
   readonly #last: LastIntent
   #isStarted = false
@@ -86,27 +86,27 @@ class TunOverlay implements UserspaceOverlay {
     this.#last = new LastIntent(init.memory === undefined ? undefined : join(init.memory, 'overlay-intent'))
     this.#forwarder = new Forwarder(init.self, {
       clock,
-      mtu: () => this.#keeper.mtu,
-      onUnknownNetwork: () => this.#keeper.linksChanged(),
+      mtu: () => this.#link.mtu,
+      onUnknownNetwork: () => this.#link.linksChanged(),
     })
     const attach = (device: string, onLost: (detail: string) => void): PacketFile =>
       this.#attach(device, onLost)
     const onNetworks = (networks: readonly NetworkBehind[]): void => this.#forwarder.setNetworks(networks)
-    this.#keeper = new LinkController({ links, clock, attach, onNetworks }, init)
+    this.#link = new LinkController({ links, clock, attach, onNetworks }, init)
   }
 
   async start(): Promise<{ readonly port: number; readonly publicKey: string }> {
-    if (this.#isStarted) throw new Error('the overlay is started already')
+    if (this.#isStarted) throw new Error('the overlay is already started')
     const { psk, self, port } = this.#init
-    // First, as only one process can: two with the same counters would give away what they seal.
+    // Bind first, which only one process can do: two processes with the same counters would reuse nonces.
     const socket = await this.#ends.bind(port, this.#forwarder.socketEvents)
     const memory = this.#openMemory()
     const agreement = new KeyAgreement(psk, memory.privateKey)
     memory.privateKey = agreement.privateKey
     this.#forwarder.start(socket, new SessionTable(self, agreement, memory))
-    this.#keeper.start()
+    this.#link.start()
     this.#isStarted = true
-    this.#goOn()
+    this.#resume()
     return { port: socket.port, publicKey: agreement.publicKey }
   }
 
@@ -117,7 +117,7 @@ class TunOverlay implements UserspaceOverlay {
     await this.#apply(intent)
   }
 
-  /** The memory of the process before, or a new one. */
+  /** The previous process's session memory, or a new one. */
   #openMemory(): SessionMemory {
     const { memory, onEvent } = this.#init
     if (memory === undefined) return SessionMemory.open()
@@ -126,17 +126,17 @@ class TunOverlay implements UserspaceOverlay {
       return SessionMemory.open(join(memory, 'overlay-sessions'))
     } catch (error) {
       const detail = error instanceof Error ? error.message : String(error)
-      const message = `a restart of the agent will interrupt the overlay for some seconds: ${detail}`
+      const message = `cannot save the overlay's sessions, so restarting the agent will interrupt the overlay for a few seconds: ${detail}`
       onEvent?.({ level: 'warn', reason: 'OverlayForgets', message })
       return SessionMemory.open()
     }
   }
 
-  /** Does what the process before was told last. */
-  #goOn(): void {
+  /** Applies the previous process's last intent. */
+  #resume(): void {
     const intent = this.#last.read()
     if (intent === undefined) return
-    // Said by the keeper, and tried again.
+    // The link controller reports failures and retries.
     const apply = (wanted: OverlayIntent): void => void this.#apply(wanted).catch(() => undefined)
     apply(intent)
     this.#confirmation = setTimeout(() => apply({ ...intent, peers: [] }), unconfirmedMs).unref()
@@ -147,26 +147,26 @@ class TunOverlay implements UserspaceOverlay {
     // Before the link: a peer with a new key cannot wait for the programs that configure it.
     this.#forwarder.apply(intent)
     this.#watch ??= setInterval(() => {
-      this.#keeper.look()
+      this.#link.check()
       this.#forwarder.keepPaths()
     }, watchIntervalMs).unref()
-    await this.#keeper.apply(intent)
+    await this.#link.apply(intent)
   }
 
   linksChanged(): void {
-    this.#keeper.linksChanged()
+    this.#link.linksChanged()
   }
 
   state(): OverlayState {
     return {
-      up: this.#keeper.isMade,
+      up: this.#link.isApplied,
       device: this.#intent?.device ?? this.#init.device ?? overlayDeviceName,
       address4: this.#intent?.address4 ?? '',
       address6: this.#intent?.address6 ?? '',
-      mtu: this.#keeper.mtu,
-      detail: [this.#keeper.detail, ...this.#forwarder.slowdowns].filter((text) => text !== '').join('; '),
+      mtu: this.#link.mtu,
+      detail: [this.#link.detail, ...this.#forwarder.slowdowns].filter((text) => text !== '').join('; '),
       peers: this.#forwarder.peers(),
-      drops: this.#forwarder.strangeDrops(),
+      drops: this.#forwarder.unattributedDrops(),
     }
   }
 
@@ -180,7 +180,7 @@ class TunOverlay implements UserspaceOverlay {
     this.#watch = undefined
     this.#isStarted = false
     this.#forwarder.stop()
-    await this.#keeper.stop()
+    await this.#link.stop()
     this.#forwarder.tun = undefined
     this.#intent = undefined
   }

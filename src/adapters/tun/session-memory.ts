@@ -6,14 +6,14 @@ import { replayWindowWords } from '../../core/overlay/replay-window.ts'
 import { libc } from './libc.ts'
 
 // One page for the key, then the sessions. Numbers are those of this machine: the file never leaves it.
-const form = 1
+const formatVersion = 1
 const headerBytes = 4_096
 const keyOffset = 64
 const keyBytesMax = 256
 const nameBytes = 32
 const counterBytes = 16
 const sessionBytes: number = nameBytes + counterBytes + replayWindowWords * 4
-/** Peers, and former keys of peers. */
+/** Peers, and previous keys of peers. */
 const sessionsMax = 8_192
 const totalBytes: number = headerBytes + sessionsMax * sessionBytes
 
@@ -29,25 +29,25 @@ export interface SessionCounters {
 }
 
 /**
- * The private key of this start, and the counters of all sessions. They may lie in a file that is mapped into memory:
- * then the next process goes on with them at once, however this one ends, and no peer has to learn a new key. The file
- * belongs into a directory that is empty after a boot.
+ * The private key of this start, and the counters of all sessions. They can live in a memory-mapped file, so that the
+ * next process resumes them immediately, however this one ends, and no peer has to learn a new key. The file must be in
+ * a directory that is empty after a boot.
  */
 export class SessionMemory {
   readonly #buffer: ArrayBuffer
   /** The form, the floor, the number of sessions so far, and whether one had no room. */
   readonly #header: Float64Array
-  readonly #places = new Map<string, number>()
+  readonly #slots = new Map<string, number>()
   readonly #free: number[] = []
 
   private constructor(buffer: ArrayBuffer) {
     this.#buffer = buffer
     this.#header = new Float64Array(buffer, 0, 4)
-    this.#header[0] = form
-    for (let place = 0; place < this.#header[2]!; place++) {
-      const name = this.#nameAt(place).toString('hex')
-      if (/^0+$/.test(name)) this.#free.push(place)
-      else this.#places.set(name, place)
+    this.#header[0] = formatVersion
+    for (let slot = 0; slot < this.#header[2]!; slot++) {
+      const name = this.#nameAt(slot).toString('hex')
+      if (/^0+$/.test(name)) this.#free.push(slot)
+      else this.#slots.set(name, slot)
     }
   }
 
@@ -55,9 +55,9 @@ export class SessionMemory {
   static open(path?: string): SessionMemory {
     if (path === undefined) return new SessionMemory(new ArrayBuffer(totalBytes))
     const kept = map(path)
-    const [itsForm, , , isFull] = new Float64Array(kept, 0, 4)
+    const [keptVersion, , , isFull] = new Float64Array(kept, 0, 4)
     // A session without a place would begin again with a counter that was used.
-    if (itsForm === form && isFull === 0) return new SessionMemory(kept)
+    if (keptVersion === formatVersion && isFull === 0) return new SessionMemory(kept)
     return new SessionMemory(map(path, true))
   }
 
@@ -81,18 +81,18 @@ export class SessionMemory {
   session(name: string): SessionCounters {
     const digest = digestOf(name)
     const key = digest.toString('hex')
-    const known = this.#places.get(key)
-    const place = known ?? this.#free.pop() ?? this.#header[2]!
-    if (place >= sessionsMax) {
+    const known = this.#slots.get(key)
+    const slot = known ?? this.#free.pop() ?? this.#header[2]!
+    if (slot >= sessionsMax) {
       this.#header[3] = 1
       return { next: Float64Array.of(this.floor), window: emptyWindow() }
     }
-    const found = this.#at(place)
+    const found = this.#at(slot)
     if (known !== undefined) return found
     found.next[0] = this.floor
-    this.#header[2] = Math.max(this.#header[2]!, place + 1)
-    this.#nameAt(place).set(digest)
-    this.#places.set(key, place)
+    this.#header[2] = Math.max(this.#header[2]!, slot + 1)
+    this.#nameAt(slot).set(digest)
+    this.#slots.set(key, slot)
     return found
   }
 
@@ -100,19 +100,19 @@ export class SessionMemory {
   forget(name: string, next: number): void {
     this.#header[1] = Math.max(this.floor, next)
     const key = digestOf(name).toString('hex')
-    const place = this.#places.get(key)
-    if (place === undefined) return
-    this.#places.delete(key)
-    Buffer.from(this.#buffer, headerBytes + place * sessionBytes, sessionBytes).fill(0)
-    this.#free.push(place)
+    const slot = this.#slots.get(key)
+    if (slot === undefined) return
+    this.#slots.delete(key)
+    Buffer.from(this.#buffer, headerBytes + slot * sessionBytes, sessionBytes).fill(0)
+    this.#free.push(slot)
   }
 
-  #nameAt(place: number): Buffer {
-    return Buffer.from(this.#buffer, headerBytes + place * sessionBytes, nameBytes)
+  #nameAt(slot: number): Buffer {
+    return Buffer.from(this.#buffer, headerBytes + slot * sessionBytes, nameBytes)
   }
 
-  #at(place: number): SessionCounters {
-    const start = headerBytes + place * sessionBytes + nameBytes
+  #at(slot: number): SessionCounters {
+    const start = headerBytes + slot * sessionBytes + nameBytes
     return {
       next: new Float64Array(this.#buffer, start, 1),
       window: {
@@ -138,7 +138,7 @@ function map(path: string, isNew = false): ArrayBuffer {
     if (isNew) ftruncateSync(descriptor, 0)
     ftruncateSync(descriptor, totalBytes)
     const address = libc().mmap(0, totalBytes, readAndWrite, shared, descriptor, 0)
-    if (address <= 0) throw new Error(`${path} cannot be mapped into memory`)
+    if (address <= 0) throw new Error(`cannot map ${path} into memory`)
     return koffi.view(BigInt(address), totalBytes)
   } finally {
     closeSync(descriptor)

@@ -13,8 +13,8 @@ import type { KeyAgreement, SessionKeys } from './key-agreement.ts'
 import type { NativeBytes } from './native-bytes.ts'
 import { SessionMemory } from './session-memory.ts'
 
-/** How long frames with a peer's former key are still accepted after its restart. */
-const formerKeyMs = 5_000
+/** How long frames with a peer's previous key are still accepted after its restart. */
+const previousKeyMs = 5_000
 /** How many unused sessions are kept for the sake of their counters. */
 const parkedMax = 1_024
 
@@ -41,7 +41,7 @@ interface Session {
   readonly window: ReplayWindow
   /** One number: the counter of the next frame. */
   readonly next: Float64Array
-  /** From when on its frames are refused; undefined while it is the peer's present session. */
+  /** From when on its frames are refused; undefined while it is the peer's current session. */
   refusedFrom: Instant | undefined
 }
 
@@ -50,7 +50,7 @@ interface Session {
  *
  * ```
  *            peer restarts (other key)          5 s pass
- *  present ────────────────────────────▶ former ────────▶ parked
+ *  current ────────────────────────────▶ previous ──────▶ parked
  *     ▲  └───── peer leaves the intent ───────────────────▶ │
  *     └──────── the same key comes back ────────────────────┘
  * ```
@@ -60,8 +60,8 @@ interface Session {
 export class SessionTable {
   readonly #self: NodeId
   readonly #agreement: KeyAgreement
-  readonly #present = new Map<NodeId, Session>()
-  /** The sessions that open frames: present and former ones. */
+  readonly #current = new Map<NodeId, Session>()
+  /** The sessions that open frames: current and previous ones. */
   readonly #byKeyId = new Map<number, Session>()
   /** All of them, by peer and key; parked ones in the order in which they were parked. */
   readonly #known = new Map<string, Session>()
@@ -76,30 +76,30 @@ export class SessionTable {
   /** Replaces the peers. If the key of a peer did not change, its session continues. */
   setPeers(peers: readonly OverlayPeer[], now: Instant): void {
     const wanted = new Set(peers.map((peer) => peer.id))
-    for (const [id, session] of this.#present) {
+    for (const [id, session] of this.#current) {
       if (wanted.has(id)) continue
-      this.#present.delete(id)
+      this.#current.delete(id)
       this.#park(session)
     }
     for (const session of this.#byKeyId.values()) {
       if (isRefused(session, now)) this.#park(session)
     }
     for (const peer of peers) {
-      const held = this.#present.get(peer.id)
+      const held = this.#current.get(peer.id)
       if (held?.peer.key === peer.key) continue
-      if (held !== undefined) held.refusedFrom = now + formerKeyMs
-      this.#present.delete(peer.id)
+      if (held !== undefined) held.refusedFrom = now + previousKeyMs
+      this.#current.delete(peer.id)
       const session = this.#known.get(sessionName(peer)) ?? this.#agree(peer)
       if (session === undefined) continue
       session.refusedFrom = undefined
-      this.#present.set(peer.id, session)
+      this.#current.set(peer.id, session)
       this.#byKeyId.set(session.keys.receive.id, session)
     }
   }
 
   /**
-   * Seals the packet of `size` bytes at `at` into a frame of this kind at `to`. False if there is no session with the peer, or if its
-   * counters are used up.
+   * Seals the packet of `size` bytes at `at` into a frame of this kind at `to`. False if there is no session with the
+   * peer, or if its counters are used up.
    */
   seal(
     peer: NodeId,
@@ -110,7 +110,7 @@ export class SessionTable {
     frame: NativeBytes,
     to: number,
   ): boolean {
-    const session = this.#present.get(peer)
+    const session = this.#current.get(peer)
     if (session === undefined || session.next[0]! >= frameCounterMax) return false
     const counter = session.next[0]!++
     const { id, cipher } = session.keys.send

@@ -23,7 +23,7 @@ const iffNoPacketInformation = 0x1000
 const iffOffload = 0x4000
 /** Partial checksums, and joined TCP packets of IPv4 and IPv6, also such that say that the sender slows down. */
 const offloads = 0x0f
-/** Joined UDP packets. The kernel only says by this whether it takes them: it is not asked to give any. */
+/** Coalesced UDP packets. This only probes whether the kernel accepts them; it is never asked to deliver any. */
 const udpOffloads = 0x60
 const nameBytesMax = 15
 const flagsOffset = 16
@@ -79,7 +79,7 @@ export class TunFile {
     this.device = device
     this.#events = events
     if (!/^[A-Za-z0-9_.-]+$/.test(device) || device.length > nameBytesMax)
-      throw deviceError(device, 'the name is not one of a network device')
+      throw deviceError(device, 'it is not a valid interface name')
     try {
       this.#fd = openSync('/dev/net/tun', 'r+')
     } catch (cause) {
@@ -89,7 +89,7 @@ export class TunFile {
       this.canOffload = wantsOffload && this.#attach(iffOffload)
       if (!this.canOffload && !this.#attach(0))
         throw deviceError(device, attachFailure(errnoName(lastError())))
-      this.isNew = this.#keep()
+      this.isNew = this.#makePersistent()
       this.#joiner = new PacketJoiner(this.tray.bytes, this.#joining(), (at, size) => this.#write(at, size))
       // libuv's status comes first; the declared types leave it out.
       const onPoll = (status: unknown): void => this.#drain(status === 0)
@@ -161,7 +161,7 @@ export class TunFile {
   }
 
   /** Makes the device stay. Returns whether it is new. */
-  #keep(): boolean {
+  #makePersistent(): boolean {
     const { ioctl } = libc()
     const { bytes, address } = this.#request
     // Every device that an agent or the boot has made before is persistent.
@@ -172,11 +172,11 @@ export class TunFile {
       throw deviceError(this.device, `it cannot be made persistent (${errnoName(lastError())})`)
     // Without an owner, anybody could attach to the device while the agent does not, and read the overlay's traffic.
     if (ioctl(this.#fd, tunSetOwner, process.getuid?.() ?? 0) < 0)
-      throw deviceError(this.device, `it cannot be given an owner (${errnoName(lastError())})`)
+      throw deviceError(this.device, `cannot set its owner (${errnoName(lastError())})`)
     return isNew
   }
 
-  /** @param isPolled false if the poll has failed: then it has also ended, and nobody would read the next packet */
+  /** @param isPolled false if the poll has failed and stopped, so that no further packet would be read */
   #drain(isPolled: boolean): void {
     const { read } = libc()
     const { bytes, address } = this.#input
@@ -217,6 +217,6 @@ function deviceError(device: string, detail: string, cause?: unknown): MusterErr
 function attachFailure(errno: string): string {
   if (errno === 'EPERM') return 'permission denied (EPERM)'
   if (errno === 'EBUSY') return 'another program has it open (EBUSY)'
-  if (errno === 'EINVAL') return 'a device of this name and another kind exists (EINVAL)'
+  if (errno === 'EINVAL') return 'an interface of another type already has this name (EINVAL)'
   return errno
 }

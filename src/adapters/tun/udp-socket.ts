@@ -90,7 +90,7 @@ export class UdpSocket {
       if (ipv4 instanceof FamilySocket)
         return new UdpSocket(ipv4.port, outbox, ipv4, ipv6 instanceof FamilySocket ? ipv6 : undefined)
       if (ipv6 instanceof FamilySocket) ipv6.close()
-      if (ipv4 !== 'EADDRINUSE') throw new Error(`UDP port ${port} cannot be bound: ${ipv4}`)
+      if (ipv4 !== 'EADDRINUSE') throw new Error(`cannot bind UDP port ${port}: ${ipv4}`)
       if (port !== 0 || attempt === freePortTries)
         throw new MusterError('ERR_PORT_IN_USE', { address: `UDP port ${port}` })
     }

@@ -19,11 +19,11 @@ export interface NodeControllerInit {
   readonly now: () => number
 }
 
-/** All that this agent does with the Node objects of Kubernetes. Nothing in the plan depends on it. */
+/** Runs everything that this agent does with Kubernetes Node objects. Nothing in the plan depends on it. */
 export class NodeController {
   readonly own: OwnNode
   readonly #init: NodeControllerInit
-  readonly #care: NodeReconciler
+  readonly #reconciler: NodeReconciler
   readonly #timers = new Set<NodeJS.Timeout>()
   #isStopped = false
 
@@ -31,17 +31,17 @@ export class NodeController {
     const { nodes, agent, logger, now } = init
     this.#init = init
     this.own = new OwnNode({ nodes, agent, logger, now })
-    this.#care = new NodeReconciler({ nodes, view: () => agent.view(), logger, now })
+    this.#reconciler = new NodeReconciler({ nodes, view: () => agent.view(), logger, now })
   }
 
-  /** The drains under way that this machine carries out. */
+  /** The drains that this node is currently running. */
   get drains(): readonly Drain[] {
     return [this.own.drain, this.#init.demotions.drain].filter((drain) => drain !== undefined)
   }
 
   start(): void {
     void this.#repeat(() => this.own.tick())
-    void this.#repeat(() => this.#care.tick())
+    void this.#repeat(() => this.#reconciler.tick())
   }
 
   stop(): void {

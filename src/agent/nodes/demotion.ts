@@ -6,7 +6,7 @@ import type { NodeGlance } from '../../core/node.ts'
 import type { Distribution, KubeNodes } from '../../core/ports.ts'
 import { Drain, drainMsDefault } from './drain.ts'
 
-/** Longest wait within one step: other steps of this machine's k3s may be due, such as a restart. */
+/** Longest wait within one step, since other k3s steps such as a restart may be due. */
 const stepMsMax = 20_000
 const pauseMs = 2_000
 
@@ -20,9 +20,9 @@ export interface DemotionsInit {
 }
 
 /**
- * Drains a server that is to become a worker, before this machine removes its member from etcd: without its member, its
- * k3s ends, and its pods with it. All other servers do this at the same time, which does no harm. A server that is dead
- * has nothing to drain, and one that leaves has done it itself, or did not want to.
+ * Drains a server that is being demoted before this node removes its etcd member: once the member is gone, its k3s
+ * exits and takes its pods with it. All other servers drain it concurrently, which is harmless. A dead server has
+ * nothing to drain, and one that is leaving has drained itself or chosen not to.
  */
 export class Demotions {
   readonly #init: DemotionsInit
@@ -33,7 +33,7 @@ export class Demotions {
     this.#init = init
   }
 
-  /** The drain under way, for the status. */
+  /** The drain in progress, for the status. */
   get drain(): Drain | undefined {
     return this.#last?.drain.isOver === false ? this.#last.drain : undefined
   }
@@ -52,7 +52,7 @@ export class Demotions {
   async #run(step: K3sStep): Promise<K3sStepResult> {
     const drain = step.kind === 'remove-member' ? this.#drainBefore(step.memberId) : undefined
     if (drain !== undefined) await this.#advance(drain)
-    // The core repeats the step.
+    // The core retries the step.
     if (drain?.isOver === false) return { kind: 'failed', step: step.kind, detail: drain.message }
     return this.#init.distribution.run(step)
   }

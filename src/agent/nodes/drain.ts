@@ -1,10 +1,10 @@
 import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../core/ports.ts'
 import { counted, listed } from '../../core/status/phrases.ts'
 
-/** After this long without an answer of the Kubernetes API, a drain gives up: there may be none any more. */
-const silenceMsMax = 30_000
+/** A drain gives up if the Kubernetes API is unreachable for this long: there may be no server left. */
+const unreachableMsMax = 30_000
 
-/** How long a drain may take, unless somebody says otherwise. */
+/** Default timeout of a drain. */
 export const drainMsDefault = 300_000
 
 /** What a drain needs. */
@@ -19,8 +19,8 @@ export interface DrainInit {
 }
 
 /**
- * Moves the pods of one node elsewhere, with respect for their disruption budgets: cordons the node, and evicts its pods
- * again and again until none is left or the time is over. The owner calls `step` at intervals.
+ * Drains one node, respecting disruption budgets: cordons it, then evicts its pods repeatedly until none is left or the
+ * timeout expires. The owner must call `step` periodically.
  */
 export class Drain {
   readonly #init: DrainInit
@@ -34,7 +34,7 @@ export class Drain {
     this.#init = init
     this.startedAt = init.now()
     this.#answeredAt = this.startedAt
-    this.#message = `Draining ${init.name}: asking for its pods.`
+    this.#message = `Draining ${init.name}: listing its pods.`
   }
 
   get isOver(): boolean {
@@ -50,48 +50,48 @@ export class Drain {
     if (this.#isOver) return
     const { nodes, name, limitMs, now } = this.#init
     const node = await nodes.find(name)
-    if (node === undefined) return this.#noteSilence()
+    if (node === undefined) return this.#onApiUnreachable()
     if (node === 'absent' || node.kubelet === 'silent')
-      return this.#end(`Kubernetes does not hear ${name}: there is nothing to drain.`)
-    if (!this.#hasBegun && !(await this.#begin(node))) return this.#noteSilence()
+      return this.#end(`${name} is not reporting to Kubernetes, so there is nothing to drain.`)
+    if (!this.#hasBegun && !(await this.#begin(node))) return this.#onApiUnreachable()
     if (this.#isOver) return
     const pods = await nodes.pods(name)
-    if (pods === undefined) return this.#noteSilence()
+    if (pods === undefined) return this.#onApiUnreachable()
     this.#answeredAt = now()
-    const moved = pods.filter((pod) => this.#isMoved(pod))
-    if (moved.length === 0) return this.#end(`${name} is drained.`)
+    const evictable = pods.filter((pod) => this.#shouldEvict(pod))
+    if (evictable.length === 0) return this.#end(`${name} is drained.`)
     const waits: string[] = []
-    for (const pod of moved) {
+    for (const pod of evictable) {
       const refusal = pod.isEnding ? '' : await nodes.evict(pod)
-      if (refusal === undefined) return this.#noteSilence()
-      waits.push(`${pod.namespace}/${pod.name} (${refusal === '' ? 'is ending' : refusal})`)
+      if (refusal === undefined) return this.#onApiUnreachable()
+      waits.push(`${pod.namespace}/${pod.name} (${refusal === '' ? 'terminating' : refusal})`)
     }
-    const left = `${counted(moved.length, 'pod')} of ${name} still ${moved.length === 1 ? 'runs' : 'run'}: ${listed(waits)}`
-    if (now() - this.startedAt >= limitMs) return this.#end(`The time to drain ${name} is over. ${left}.`)
+    const left = `${counted(evictable.length, 'pod')} still running: ${listed(waits)}`
+    if (now() - this.startedAt >= limitMs) return this.#end(`Draining ${name} timed out with ${left}.`)
     this.#message = `Draining ${name}: ${left}.`
   }
 
-  /** Keeps new pods away. Returns whether the API has answered. */
+  /** Cordons the node. Returns whether the API responded. */
   async #begin({ name, takesPods }: KubeNode): Promise<boolean> {
     const { nodes, reason } = this.#init
     const others = (await nodes.all())?.filter((other) => other.name !== name)
     if (others?.some((other) => other.kubelet === 'ready' && other.takesPods) === false)
-      this.#end(`${name} is not drained: no other node takes pods now.`)
-    // A node that a person cordoned stays cordoned afterwards.
+      this.#end(`${name} was not drained: no other node is schedulable.`)
+    // A node that an operator cordoned stays cordoned afterwards.
     else if (takesPods && !(await nodes.cordon(name, reason))) return false
     this.#hasBegun = true
     return true
   }
 
-  /** A pod that nobody replaces would be lost. It goes only if its machine does not come back. */
-  #isMoved({ isReplaced }: KubePod): boolean {
+  /** A pod without a controller would be lost, so it is evicted only if the node is leaving permanently. */
+  #shouldEvict({ isReplaced }: KubePod): boolean {
     return isReplaced || this.#init.reason === 'leaving'
   }
 
-  #noteSilence(): void {
+  #onApiUnreachable(): void {
     const { name, now } = this.#init
-    if (now() - this.#answeredAt < silenceMsMax) return
-    this.#end(`${name} cannot be drained: the Kubernetes API does not answer.`)
+    if (now() - this.#answeredAt < unreachableMsMax) return
+    this.#end(`${name} cannot be drained: the Kubernetes API is not responding.`)
   }
 
   #end(message: string): void {

@@ -7,7 +7,7 @@ import type { KubeNodes } from '../../core/ports.ts'
 import type { Agent } from '../agent.ts'
 import { Drain } from './drain.ts'
 
-/** Who restarts the machine asks again and again. If it has not asked for this long, the machine stays. */
+/** The caller of `restart` repeats the call. If it stops for this long, the reboot counts as cancelled. */
 const restartHoldMs = 120_000
 
 /** What `OwnNode` needs. */
@@ -26,13 +26,13 @@ export interface DrainProgress {
 }
 
 /**
- * Drains this machine's own node before it leaves or restarts, and lets pods come again when it is back, or stays after
- * all. Only a note on the Node object outlives the agent: after a restart, the agent finds it there.
+ * Drains this node before it leaves or reboots, and uncordons it when it is back or the operation is cancelled. The
+ * only state that outlives the agent is an annotation on the Node object.
  *
  * ```
- *   takes pods ── leave ────▶ drained ──▶ says goodbye ──▶ its Node is deleted by a server (care.ts)
- *       ▲  └───── restart ──▶ drained ──▶ restarts ──┐
- *       └──── cancelled, refused, or ready again ◀───┘
+ *   schedulable ── leave ───▶ drained ──▶ leaves ──▶ a server deletes its Node (reconciler.ts)
+ *       ▲  └────── reboot ──▶ drained ──▶ reboots ──┐
+ *       └───── cancelled, refused, or ready again ◀─┘
  * ```
  */
 export class OwnNode {
@@ -47,37 +47,37 @@ export class OwnNode {
     this.#init = init
   }
 
-  /** The drain under way, for the status. */
+  /** The drain in progress, for the status. */
   get drain(): Drain | undefined {
     return this.#drain?.isOver === false ? this.#drain : undefined
   }
 
-  /** Drains the node, and then leaves the cluster. To be repeated: the answer says `Draining` until it has left. */
+  /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
   async leave(limitMs: number): Promise<LocalAnswer> {
     const { agent } = this.#init
     const view = agent.view()
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
     const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
     const isLeaving = this.#drain !== undefined && this.#purpose === 'leaving'
-    if (!verdict.accepted || (!isLeaving && !this.#begin('leaving', limitMs))) {
+    if (!verdict.accepted || (!isLeaving && !this.#beginDrain('leaving', limitMs))) {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }
     return { accepted: true, reason: 'Draining', message: this.#drain?.message ?? '' }
   }
 
-  /** Drains the node for a restart of the machine. To be repeated until the restart. */
+  /** Drains the node for a reboot. The caller repeats the call until it reboots. */
   restart(limitMs: number): DrainProgress {
     this.#askedAt = this.#init.now()
     const { own } = this.#init.agent.view()
-    const nothing = { isOver: true, message: 'k3s is not ready on this machine: there is nothing to drain.' }
-    if (own.left || (this.#drain === undefined && !this.#begin('restart', limitMs))) return nothing
+    const nothing = { isOver: true, message: 'k3s is not ready on this node, so there is nothing to drain.' }
+    if (own.left || (this.#drain === undefined && !this.#beginDrain('restart', limitMs))) return nothing
     const { isOver, message } = this.#drain ?? nothing
-    // A machine that leaves says goodbye first.
+    // A node that is leaving must finish leaving before it reboots.
     return { isOver: isOver && this.#purpose === 'restart', message }
   }
 
-  /** The machine stays: pods may come again. With a purpose: unless it is drained for another one. */
+  /** Cancels the drain so that the node is uncordoned. With `purpose`, only a drain for that purpose is cancelled. */
   stay(purpose: 'leaving' | 'restart' = this.#purpose): void {
     if (purpose === this.#purpose) this.#drain = undefined
   }
@@ -85,10 +85,10 @@ export class OwnNode {
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
   async tick(): Promise<void> {
     const drain = this.#drain
-    if (drain === undefined) return this.#release()
+    if (drain === undefined) return this.#uncordon()
     if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
     if (!drain.isOver) await drain.step()
-    // Somebody may have cancelled it meanwhile.
+    // The drain may have been cancelled in the meantime.
     if (!drain.isOver || this.#drain !== drain || this.#purpose !== 'leaving') return
     this.#init.logger.info({ reason: 'Drained' }, drain.message)
     const { accepted, message } = await this.#init.agent.request({ kind: 'leave', cancel: false })
@@ -97,7 +97,7 @@ export class OwnNode {
   }
 
   /** Returns whether there is a node to drain: one whose k3s is ready. */
-  #begin(purpose: 'leaving' | 'restart', limitMs: number): boolean {
+  #beginDrain(purpose: 'leaving' | 'restart', limitMs: number): boolean {
     const { nodes, now, agent } = this.#init
     const name = nameIfReady(agent.view())
     if (name === undefined) return false
@@ -107,17 +107,17 @@ export class OwnNode {
     return true
   }
 
-  async #release(): Promise<void> {
+  async #uncordon(): Promise<void> {
     const { nodes, agent, logger } = this.#init
     const view = agent.view()
     const name = nameIfReady(view)
     if (!this.#mayBeCordoned || view.own.left || name === undefined) return
     const node = await nodes.find(name)
-    // Somebody may have begun to drain it meanwhile.
+    // A new drain may have started in the meantime.
     if (node === undefined || node === 'absent' || this.#drain !== undefined) return
-    // The servers end what they began (care.ts).
+    // The servers uncordon the nodes that they drained (reconciler.ts).
     if (node.drainedFor !== 'leaving' && node.drainedFor !== 'restart') this.#mayBeCordoned = false
-    else if (await nodes.release(name)) logger.info({ reason: 'TakesPods' }, `${name} takes pods again`)
+    else if (await nodes.release(name)) logger.info({ reason: 'TakesPods' }, `uncordoned ${name}`)
   }
 }
 

@@ -11,42 +11,42 @@ import type { NodeView } from '../../core/node.ts'
 import { isNewestKnown } from '../../core/planner/newest.ts'
 import type { KubeNode, KubeNodes } from '../../core/ports.ts'
 
-/** Pause between two looks. A look at a large cluster takes longer, and so does the pause after it. */
-const lookIntervalMs = 15_000
-const restFactor = 50
+/** Minimum delay between two passes. A pass over a large cluster takes longer, and so does the delay after it. */
+const reconcileIntervalMs = 15_000
+const backoffFactor = 50
 
 /** What is out of date about a Node object. */
 export type NodeFault =
-  /** Its machine has left, was removed, or was installed again and has another address. */
+  /** Its node has left, was removed, or was reinstalled and has a new address. */
   | 'gone'
-  /** Its machine was a server, and is a worker now. */
+  /** Its node was demoted from server to worker. */
   | 'server-marks'
-  /** It was drained because it lost its role, and runs again. */
+  /** It was drained for a demotion and is running again. */
   | 'drained'
 
-/** What a server knows when it looks at the Node objects. */
-export interface CareInput {
+/** What a server knows when it reconciles the Node objects. */
+export interface ReconcileInput {
   readonly plan: ClusterPlan
   readonly view: MembershipView
   readonly etcd: K3sObservation['members']
 }
 
 /**
- * Whether this server may judge Node objects by its plan: an older plan could lack a machine that has just joined. It
- * must hear a majority of the voters, and nobody with a newer plan.
+ * Whether this server's plan is recent enough to reconcile Node objects: a stale plan could lack a node that has just
+ * joined. The server must reach a majority of the voters, and no node may have a newer plan.
  */
 export function isUpToDate(plan: ClusterPlan, view: MembershipView): boolean {
   const { header } = plan
   const members = membersById(view)
-  const heard = header.voters.filter(
+  const reachable = header.voters.filter(
     (voter) => voter === view.self || members.get(voter)?.liveness === 'alive',
   )
   const isNewest = isNewestKnown(plan, view)
-  return header.phase === 'active' && isNewest && heard.length >= majorityOf(header.voters.length)
+  return header.phase === 'active' && isNewest && reachable.length >= majorityOf(header.voters.length)
 }
 
 /** What is out of date about a Node object of muster. Others are left alone: their addresses are not of the overlay. */
-export function faultsOf(node: KubeNode, { plan, view, etcd }: CareInput): readonly NodeFault[] {
+export function faultsOf(node: KubeNode, { plan, view, etcd }: ReconcileInput): readonly NodeFault[] {
   const { body, header } = plan
   const overlay = parsePrefix(body.spec.addresses.ipv4)
   const isOurs = node.addresses.some((text) => {
@@ -75,7 +75,7 @@ export function faultsOf(node: KubeNode, { plan, view, etcd }: CareInput): reado
 }
 
 /** What `NodeReconciler` needs. */
-export interface NodeCareInit {
+export interface NodeReconcilerInit {
   readonly nodes: KubeNodes
   readonly view: () => NodeView
   readonly logger: Logger
@@ -83,12 +83,12 @@ export interface NodeCareInit {
   readonly now: () => number
 }
 
-/** Keeps the Node objects of Kubernetes like the plan. Every server does this; what one has done, the next finds done. */
+/** Keeps the Kubernetes Node objects in line with the plan. Every server runs it; all changes are idempotent. */
 export class NodeReconciler {
-  readonly #init: NodeCareInit
-  #lookAt = 0
+  readonly #init: NodeReconcilerInit
+  #reconcileAt = 0
 
-  constructor(init: NodeCareInit) {
+  constructor(init: NodeReconcilerInit) {
     this.#init = init
   }
 
@@ -96,17 +96,17 @@ export class NodeReconciler {
   async tick(): Promise<void> {
     const { now, nodes } = this.#init
     const startedAt = now()
-    if (startedAt < this.#lookAt || this.#input() === undefined) return
+    if (startedAt < this.#reconcileAt || this.#input() === undefined) return
     for (const node of (await nodes.all()) ?? []) {
-      // Each time anew: a plan may have come since.
+      // Read again for each node, since a newer plan may have arrived.
       const input = this.#input()
-      for (const fault of input === undefined ? [] : faultsOf(node, input)) await this.#mend(node, fault)
+      for (const fault of input === undefined ? [] : faultsOf(node, input)) await this.#repair(node, fault)
     }
-    this.#lookAt = now() + Math.max(lookIntervalMs, restFactor * (now() - startedAt))
+    this.#reconcileAt = now() + Math.max(reconcileIntervalMs, backoffFactor * (now() - startedAt))
   }
 
-  /** Undefined if this machine is no server that may judge. */
-  #input(): CareInput | undefined {
+  /** Undefined unless this node is a ready server with a current plan. */
+  #input(): ReconcileInput | undefined {
     const { self, chain, membership, k3sObservation } = this.#init.view()
     const plan = chain.newest?.plan
     const isServing = k3sObservation?.ready === true && !k3sObservation.runsAgent
@@ -115,14 +115,14 @@ export class NodeReconciler {
     return isUpToDate(plan, membership) ? { plan, view: membership, etcd: k3sObservation.members } : undefined
   }
 
-  async #mend(node: KubeNode, fault: NodeFault): Promise<void> {
+  async #repair(node: KubeNode, fault: NodeFault): Promise<void> {
     const { nodes, logger } = this.#init
     const { name } = node
     if (fault === 'gone' && (await nodes.delete(node)))
-      logger.info({ reason: 'NodeDeleted' }, `deleted the Node ${name} of a machine that is gone`)
+      logger.info({ reason: 'NodeDeleted' }, `deleted Node ${name}, which is no longer in the cluster`)
     if (fault === 'server-marks' && (await nodes.removeServerMarks(name)))
-      logger.info({ reason: 'NodeRole' }, `${name} is a worker: removed its labels of a server`)
+      logger.info({ reason: 'NodeRole' }, `removed the server labels from ${name}, which is now a worker`)
     if (fault === 'drained' && (await nodes.release(name)))
-      logger.info({ reason: 'TakesPods' }, `${name} takes pods again`)
+      logger.info({ reason: 'TakesPods' }, `uncordoned ${name}`)
   }
 }

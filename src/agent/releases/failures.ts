@@ -2,29 +2,29 @@ import type { Installed } from '../../core/ports.ts'
 import type { ErrorCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
 
-/** They pass by themselves, or when somebody else is done. */
-const passing: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_READY', 'ERR_SLOT_BUSY']
+/** Errors that clear up without intervention. */
+const transient: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_READY', 'ERR_SLOT_BUSY']
 
 /**
- * What a failed attempt says about a machine: it cannot have the release, or only not yet.
- * @param lack what other machines did not send; empty: nothing
+ * Turns a failed attempt into a state: `unable` if it needs intervention, `getting` if a retry may succeed.
+ * @param downloadError why the download from peers failed; empty if it did not
  */
-export function failureOf(error: unknown, lack: string): Installed {
-  if (lack !== '') return { state: 'getting', detail: lack }
-  const isFinal = error instanceof MusterError && !passing.includes(error.code)
+export function failureOf(error: unknown, downloadError: string): Installed {
+  if (downloadError !== '') return { state: 'getting', detail: downloadError }
+  const isFinal = error instanceof MusterError && !transient.includes(error.code)
   return { state: isFinal ? 'unable' : 'getting', detail: reasonOf(error) }
 }
 
 const retryMsMin = 10_000
-/** Somebody may have made room, or have replaced the disk. */
+/** Retries never stop: an operator may have freed space or replaced the disk. */
 const retryMsMax = 600_000
 
-/** Pause after so many failed attempts. */
+/** Backoff after this many failed attempts. */
 export function retryMs(attempts: number): number {
   return Math.min(retryMsMax, retryMsMin * 2 ** attempts)
 }
 
-/** One sentence, without the advice that a command would give. */
+/** The error's message, without the hint that a command would print. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

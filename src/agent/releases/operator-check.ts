@@ -4,9 +4,9 @@ import type { ProgramResult, RunProgram } from '../../core/ports.ts'
 import { reasonOf } from './failures.ts'
 import type { Time } from './time.ts'
 
-/** Longest run of the check. One that hangs must not hold the roll-out without a word. */
+/** Timeout of one run. A hung check must not stall the rollout silently. */
 const runMsMax = 120_000
-/** Pause before a check that failed runs again. */
+/** Delay before a failed check is retried. */
 const pauseMs = 30_000
 
 /** What `OperatorCheck` needs. */
@@ -16,10 +16,10 @@ export interface OperatorCheckInit {
   readonly onResult: () => void
 }
 
-/** Runs the command that the operator wants to succeed before the next machine restarts, until it does. */
+/** Runs the operator's check command until it succeeds. The next node does not reboot before then. */
 export class OperatorCheck {
   readonly #init: OperatorCheckInit
-  #wanted: SystemIntent['check'] = null
+  #requested: SystemIntent['check'] = null
   #running = new AbortController()
   #result: ShownCheck | null = null
 
@@ -27,14 +27,16 @@ export class OperatorCheck {
     this.#init = init
   }
 
-  /** Of the last run; null: none ran. It stays when nothing is to be checked any more, since others act on it. */
+  /**
+   * The last run's result; null if none ran. It is kept after the check is withdrawn, because other nodes act on it.
+   */
   get result(): ShownCheck | null {
     return this.#result
   }
 
-  want(check: SystemIntent['check']): void {
-    if (sameData(check, this.#wanted)) return
-    this.#wanted = check
+  request(check: SystemIntent['check']): void {
+    if (sameData(check, this.#requested)) return
+    this.#requested = check
     this.#running.abort()
     this.#running = new AbortController()
     if (check !== null) void this.#repeat(check, this.#running.signal)
@@ -58,16 +60,16 @@ export class OperatorCheck {
   async #runOnce(command: string, signal: AbortSignal): Promise<Omit<ShownCheck, 'since'>> {
     try {
       const ended = await this.#init.run(['sh', '-c', command], { timeoutMs: runMsMax, signal })
-      return { passed: ended.exitCode === 0, detail: lastWords(ended) }
+      return { passed: ended.exitCode === 0, detail: lastOutputLine(ended) }
     } catch (error) {
       return { passed: false, detail: reasonOf(error) }
     }
   }
 }
 
-/** The last line that a program wrote: what went wrong, if it says so. */
-function lastWords({ exitCode, stdout, stderr }: ProgramResult): string {
+/** The last line of a program's output, which usually explains a failure. */
+function lastOutputLine({ exitCode, stdout, stderr }: ProgramResult): string {
   const lastLine = (text: string): string => text.trimEnd().split('\n').at(-1)!.trim()
-  const said = exitCode === 0 ? lastLine(stdout) : lastLine(stderr) || lastLine(stdout)
-  return said === '' && exitCode !== 0 ? `exit code ${exitCode}` : said
+  const line = exitCode === 0 ? lastLine(stdout) : lastLine(stderr) || lastLine(stdout)
+  return line === '' && exitCode !== 0 ? `exit code ${exitCode}` : line
 }

@@ -1,6 +1,6 @@
 import { setTimeout as timer } from 'node:timers/promises'
 
-/** Time for what waits. Tests have one of their own. */
+/** A clock and a sleep, which tests replace. */
 export interface Time {
   /** Milliseconds of a monotonic clock. */
   now(): number

@@ -1,6 +1,6 @@
 // Proves that the access rules of the API are read only every fifteen seconds, but that a change is seen at once.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { ApiFirewall } from '../../../src/adapters/k3s/guard.ts'
+import { ApiFirewall } from '../../../src/adapters/k3s/firewall.ts'
 import { accessKeyOf } from '../../../src/core/k3s/files.ts'
 import type { RunProgram } from '../../../src/core/ports.ts'
 

@@ -16,41 +16,44 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-const look = (pid: number | undefined, restarts: number, ready = false): Promise<number> => {
+const observe = (pid: number | undefined, restarts: number, ready = false): Promise<number> => {
   nowMs += 5_000
-  return loop.look({ name: 'k3s', state: 'running', detail: '', pid, restarts }, ready, nowMs)
+  return loop.observe({ name: 'k3s', state: 'running', detail: '', pid, restarts }, ready, nowMs)
 }
 
 it('counts restarts by the service manager, also those that were not seen', async () => {
-  expect([await look(undefined, 0), await look(1, 0), await look(2, 1), await look(undefined, 1)]).toEqual([
-    ...[0, 1, 2, 2],
-  ])
-  expect(await look(9, 25)).toBe(26)
+  expect([
+    await observe(undefined, 0),
+    await observe(1, 0),
+    await observe(2, 1),
+    await observe(undefined, 1),
+  ]).toEqual([...[0, 1, 2, 2]])
+  expect(await observe(9, 25)).toBe(26)
   expect([3, 4].map(isCrashLoop)).toEqual([false, true])
 })
 
 it('counts starts of a unit that is made anew each time, as muster does it', async () => {
   const starts = []
-  for (const pid of [undefined, 1, undefined, 2, 3, 4]) starts.push(await look(pid, 0))
+  for (const pid of [undefined, 1, undefined, 2, 3, 4]) starts.push(await observe(pid, 0))
   expect(starts).toEqual([0, 1, 1, 2, 3, 4])
 })
 
 it('counts on after a restart of the machine, and does not take the k3s that runs for a new one', async () => {
-  await look(undefined, 0)
-  for (const pid of [1, 2]) await look(pid, 0)
+  await observe(undefined, 0)
+  for (const pid of [1, 2]) await observe(pid, 0)
   loop = new CrashLoop(join(directory, 'starts'))
-  expect(await look(undefined, 0)).toBe(2)
-  expect(await look(1, 0)).toBe(3)
+  expect(await observe(undefined, 0)).toBe(2)
+  expect(await observe(1, 0)).toBe(3)
   loop = new CrashLoop(join(directory, 'starts'))
-  expect(await look(1, 0)).toBe(3)
+  expect(await observe(1, 0)).toBe(3)
 })
 
 it('begins anew only after k3s was ready for a while, and not because of a short moment', async () => {
-  await look(undefined, 0)
-  for (const pid of [1, 2, 3]) for (const ready of [false, true, true]) await look(pid, 0, ready)
-  expect(await look(4, 0)).toBe(4)
-  expect(await look(4, 0, true)).toBe(4)
+  await observe(undefined, 0)
+  for (const pid of [1, 2, 3]) for (const ready of [false, true, true]) await observe(pid, 0, ready)
+  expect(await observe(4, 0)).toBe(4)
+  expect(await observe(4, 0, true)).toBe(4)
   nowMs += 60_000
-  expect(await look(4, 0, true)).toBe(0)
-  expect(await look(5, 0)).toBe(1)
+  expect(await observe(4, 0, true)).toBe(0)
+  expect(await observe(5, 0)).toBe(1)
 })

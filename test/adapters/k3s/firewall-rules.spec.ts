@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { rulesFor, setAccess } from '../../../src/adapters/k3s/guard.ts'
+import { rulesFor, setAccess } from '../../../src/adapters/k3s/firewall.ts'
 import type { AccessRule, ClusterNetworks } from '../../../src/core/k3s/types.ts'
 import type { Knock } from '../../support/knock.ts'
 import { canNetns, createNetLab, type NetHost, type NetLab, timeFactor } from '../../support/netns.ts'

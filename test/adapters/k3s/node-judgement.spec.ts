@@ -48,7 +48,7 @@ const view: KubeNodeView = {
 }
 
 it('is ready with a Node that is, and a kubelet that reports, though its state is minutes old', () => {
-  expect(judgeNode(view)).toEqual({ isHeard: true, isReady: true, obstacle: '' })
+  expect(judgeNode(view)).toEqual({ isReporting: true, isReady: true, blocker: '' })
 })
 
 it.each<readonly [string, Partial<KubeNodeView>, string]>([
@@ -61,24 +61,24 @@ it.each<readonly [string, Partial<KubeNodeView>, string]>([
     { lease: leaseOf('2026-08-03T09:58:50.000000Z') },
     'its kubelet no longer reports',
   ],
-])('is not heard %s', (_, change, obstacle) => {
-  expect(judgeNode({ ...view, ...change })).toMatchObject({ isHeard: false, isReady: false, obstacle })
+])('is not heard %s', (_, change, blocker) => {
+  expect(judgeNode({ ...view, ...change })).toMatchObject({ isReporting: false, isReady: false, blocker })
 })
 
 it('is heard again before Kubernetes has noticed that its kubelet is back', () => {
   const node = nodeOf('Unknown', 'NodeStatusUnknown', 'Kubelet stopped posting node status.')
-  const obstacle = 'nothing is known of its Node: Kubelet stopped posting node status.'
-  expect(judgeNode({ ...view, node })).toEqual({ isHeard: true, isReady: false, obstacle })
+  const blocker = 'nothing is known of its Node: Kubelet stopped posting node status.'
+  expect(judgeNode({ ...view, node })).toEqual({ isReporting: true, isReady: false, blocker })
 })
 
 it('lacks nothing of ours where the user brings the network of the pods', () => {
   const node = nodeOf('False', 'KubeletNotReady', noNetwork)
-  expect(judgeNode({ ...view, node, hasFlannel: false })).toMatchObject({ isReady: true, obstacle: '' })
-  const flannel = { isHeard: true, isReady: false, obstacle: `its Node is not ready: ${noNetwork}` }
+  expect(judgeNode({ ...view, node, hasFlannel: false })).toMatchObject({ isReady: true, blocker: '' })
+  const flannel = { isReporting: true, isReady: false, blocker: `its Node is not ready: ${noNetwork}` }
   expect(judgeNode({ ...view, node })).toEqual(flannel)
   const more = nodeOf('False', 'KubeletNotReady', `[${noNetwork}, container runtime is down]`)
   expect(judgeNode({ ...view, node: more, hasFlannel: false })).toMatchObject({
-    isHeard: true,
+    isReporting: true,
     isReady: false,
   })
 })

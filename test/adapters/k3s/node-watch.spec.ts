@@ -18,8 +18,8 @@ const ready = {
   spec: { renewTime: wallClock.toISOString() },
   status: { conditions: [{ type: 'Ready', status: 'True' }] },
 }
-const lookAt = (seconds: number, pid = 100): ReturnType<NodeWatch['look']> =>
-  watch.look('agent', pid, wallClock, seconds * 1_000)
+const observeAt = (seconds: number, pid = 100): ReturnType<NodeWatch['observe']> =>
+  watch.observe('agent', pid, wallClock, seconds * 1_000)
 
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'muster-node-'))
@@ -38,13 +38,13 @@ beforeEach(async () => {
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 
 it('asks for the node by the name that the servers certified, and before that for nothing', async () => {
-  expect((await lookAt(0)).isReady).toBe(true)
+  expect((await observeAt(0)).isReady).toBe(true)
   expect(asked[0]).toMatch(/^\/api\/v1\/nodes\/h4/)
   rmSync(join(layoutUnder(root).agent, 'client-kubelet.crt'))
   asked = []
-  expect(await lookAt(1)).toMatchObject({
+  expect(await observeAt(1)).toMatchObject({
     isReady: false,
-    obstacle: 'no server has accepted this machine yet',
+    blocker: 'no server has accepted this machine yet',
   })
   expect(asked).toEqual([])
 })
@@ -52,31 +52,31 @@ it('asks for the node by the name that the servers certified, and before that fo
 it.each([undefined, { status: 503, body: undefined }])(
   'a ready machine stays ready during a short outage of the API, and not longer: %j',
   async (outage) => {
-    await lookAt(0)
+    await observeAt(0)
     answer = outage
-    expect((await lookAt(29)).isReady).toBe(true)
-    expect(await lookAt(30)).toMatchObject({ isReady: false, obstacle: 'no API server answers' })
+    expect((await observeAt(29)).isReady).toBe(true)
+    expect(await observeAt(30)).toMatchObject({ isReady: false, blocker: 'no API server answers' })
     answer = { status: 200, body: ready }
-    expect((await lookAt(31)).isReady).toBe(true)
+    expect((await observeAt(31)).isReady).toBe(true)
   },
 )
 
 it('what was known of an earlier run of k3s does not help the next one', async () => {
-  await lookAt(0)
+  await observeAt(0)
   answer = undefined
-  expect((await lookAt(1, 101)).isReady).toBe(false)
+  expect((await observeAt(1, 101)).isReady).toBe(false)
 })
 
 it('what the API says counts at once', async () => {
   answer = { status: 404, body: {} }
-  expect(await lookAt(0)).toMatchObject({ isReady: false, obstacle: 'its Node is not registered' })
+  expect(await observeAt(0)).toMatchObject({ isReady: false, blocker: 'its Node is not registered' })
   answer = { status: 401, body: {} }
-  expect((await lookAt(2)).obstacle).toContain('refuses its certificate (401)')
+  expect((await observeAt(2)).blocker).toContain('refuses its certificate (401)')
 })
 
 it('says how a machine comes back whose Node was deleted under a running kubelet', async () => {
-  await lookAt(0)
+  await observeAt(0)
   answer = { status: 404, body: {} }
-  expect((await lookAt(1)).obstacle).toContain('was deleted, and a restart of k3s')
-  expect((await lookAt(2, 101)).obstacle).toBe('its Node is not registered')
+  expect((await observeAt(1)).blocker).toContain('was deleted, and a restart of k3s')
+  expect((await observeAt(2, 101)).blocker).toBe('its Node is not registered')
 })

@@ -10,7 +10,7 @@ for (const { name, run } of chunkExchangeSuite) {
   try {
     await run({
       async start(machines, strangers) {
-        site = await startSite(machines, strangers, { askersMax: 2, placeMs: 500, patienceMs: 800 })
+        site = await startSite(machines, strangers, { clientsMax: 2, slotHoldMs: 500, waitMs: 800 })
         return site.map(({ self: id, pieces }) => ({ id, pieces }))
       },
     })

@@ -8,12 +8,12 @@ const secrets = (...names: readonly string[]) => names.map(secretNamed)
 const protocolOf = (name: string): string => keysOf(secretNamed(name)).noiseProtocol
 
 function doorkeeper(): ConnectionGater {
-  const door = new ConnectionGater({ secrets: secrets('one-2', 'one'), keysOf: (secret) => keysOf(secret) })
-  door.setDoor({ banned: ['thief', 'traitor'], members: ['member', 'traitor'] })
-  return door
+  const gater = new ConnectionGater({ secrets: secrets('one-2', 'one'), keysOf: (secret) => keysOf(secret) })
+  gater.setAccessList({ banned: ['thief', 'traitor'], members: ['member', 'traitor'] })
+  return gater
 }
 
-describe('the door', () => {
+describe('the gater', () => {
   it.each([
     ['a member with the present secret', 'member', 'one-2', undefined],
     ['a member with a former one', 'member', 'one', undefined],
@@ -30,27 +30,27 @@ describe('the door', () => {
   })
 
   it('says whether anything has changed', () => {
-    const door = doorkeeper()
-    expect(door.setDoor({ banned: ['thief', 'traitor'], members: ['member', 'traitor'] })).toBe(false)
-    expect(door.setDoor({ banned: ['thief', 'traitor'], members: ['member', 'other'] })).toBe(true)
-    expect(door.setSecrets(secrets('one-2', 'one'))).toBe(false)
-    expect(door.setSecrets(secrets('one', 'one-2'))).toBe(true)
-    expect(door.setSecrets(secrets('one'))).toBe(true)
+    const gater = doorkeeper()
+    expect(gater.setAccessList({ banned: ['thief', 'traitor'], members: ['member', 'traitor'] })).toBe(false)
+    expect(gater.setAccessList({ banned: ['thief', 'traitor'], members: ['member', 'other'] })).toBe(true)
+    expect(gater.setSecrets(secrets('one-2', 'one'))).toBe(false)
+    expect(gater.setSecrets(secrets('one', 'one-2'))).toBe(true)
+    expect(gater.setSecrets(secrets('one'))).toBe(true)
   })
 
   it('understands an ended secret, to say why it opens no link', () => {
-    const door = doorkeeper()
-    door.setSecrets(secrets('one-2'))
-    expect(door.keys.map(({ noiseProtocol }) => noiseProtocol)).toEqual(['one-2', 'one'].map(protocolOf))
+    const gater = doorkeeper()
+    gater.setSecrets(secrets('one-2'))
+    expect(gater.keys.map(({ noiseProtocol }) => noiseProtocol)).toEqual(['one-2', 'one'].map(protocolOf))
     for (const peer of ['member', 'newcomer'])
-      expect(door.refusalOfNewLink(peer, protocolOf('one'))?.detail).toContain('old one')
-    expect(door.refusalOfNewLink('member', protocolOf('one-2'))).toBeUndefined()
+      expect(gater.refusalOfNewLink(peer, protocolOf('one'))?.detail).toContain('old one')
+    expect(gater.refusalOfNewLink('member', protocolOf('one-2'))).toBeUndefined()
   })
 
   it('asks for the proof of the secret that a connection began with', () => {
-    const door = doorkeeper()
+    const gater = doorkeeper()
     for (const name of ['one', 'one-2']) {
-      expect(door.admissionKey(protocolOf(name))).toEqual(keysOf(secretNamed(name)).admissionKey)
+      expect(gater.admissionKey(protocolOf(name))).toEqual(keysOf(secretNamed(name)).admissionKey)
     }
   })
 })

@@ -1,6 +1,6 @@
 // Proves that a reinstalled machine does not take the members that still dial its former identity for strangers.
 import { afterEach, expect, it, vi } from 'vitest'
-import { reportForeignTokens } from '../../../src/adapters/libp2p/handshake-failures.ts'
+import { reportForeignTokens } from '../../../src/adapters/libp2p/handshakes.ts'
 
 afterEach(() => void vi.useRealTimers())
 

@@ -122,7 +122,7 @@ describe.skipIf(!canNetns).concurrent('links (skipped without root and network n
 
   it('settle on one connection after simultaneous dials, without a lost message or a false alarm', () =>
     withPair(async (lab) => {
-      const [a, b] = await pair(lab, { politenessMs: 0 })
+      const [a, b] = await pair(lab, { dialDelayMs: 0 })
       const burst = { do: 'send', times: 200 } as const
       a.tell({ ...burst, to: b.id, message: ping(1) })
       b.tell({ ...burst, to: a.id, message: ping(2) })

@@ -81,7 +81,7 @@ export class Rig implements Installations, ChunkExchange {
     const quiet = (): undefined => undefined
     this.keeper = new ReleaseController({
       installations: this,
-      pieces: this,
+      chunks: this,
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,
       time: this.time,

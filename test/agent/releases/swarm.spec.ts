@@ -50,7 +50,7 @@ class Site {
         this.ids.filter((each) => this.medium.find(each) !== undefined),
         id,
       )
-    const fetcher = new ChunkFetcher({ pieces: exchange, sources, time: this.time })
+    const fetcher = new ChunkFetcher({ chunks: exchange, sources, time: this.time })
     exchange.serve(async (piece) => written.get(piece) ?? fetcher.find(piece))
     await this.time.sleep(startMs)
     const get = async (piece: string): Promise<readonly [string, Uint8Array]> => {

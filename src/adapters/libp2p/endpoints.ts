@@ -14,12 +14,12 @@ export function isNamed(endpoint: string): boolean {
  * the dial: a slow resolver then takes no time from the connection, and the connection shows the address that works.
  * Throws the resolver's error.
  */
-export async function placesOf(endpoint: string): Promise<readonly string[]> {
+export async function resolveEndpoint(endpoint: string): Promise<readonly string[]> {
   const match = named.exec(endpoint)
   if (match === null) return [endpoint]
-  const [, family = '', name = '', rest = ''] = match
+  const [, family = '', name = '', suffix = ''] = match
   const found = await lookup(name, { all: true, family: Number(family) })
-  return found.map((place) => `/ip${place.family}/${place.address}${rest}`)
+  return found.map((entry) => `/ip${entry.family}/${entry.address}${suffix}`)
 }
 
 /** The peer that a multiaddr names. */

@@ -10,10 +10,10 @@ const table = 'inet muster'
 const chain = `${table} k3s_api`
 
 /**
- * Sets the firewall for k3s (S14). Until `active`, only this machine, its pods and the team's overlay addresses reach
- * the API. Afterwards everybody in `from` does, but etcd and flannel are open to the overlay alone. Only `routedFrom` is
- * routed into the cluster's networks, and banned machines reach nothing of all this. The nftables table `muster` is
- * replaced in one transaction. Resolves with the script that was loaded. Throws ERR_API_GUARD.
+ * Sets the firewall for k3s (S14). Until `active`, only this node, its pods and the overlay addresses of the initial
+ * servers can reach the API. Afterwards any source in `from` can, but etcd and flannel stay restricted to the overlay.
+ * Only `routedFrom` is routed into the cluster's networks, and banned nodes reach none of this. The nftables table
+ * `muster` is replaced in one transaction. Resolves with the script that was loaded. Throws ERR_API_GUARD.
  */
 export async function setAccess(
   exec: RunProgram,
@@ -68,7 +68,7 @@ async function listRules(exec: RunProgram): Promise<string> {
 /** How long a result is reused. */
 const accessLastsMs = 15_000
 
-/** What the door of a machine is made of. */
+/** What `ApiFirewall` needs. */
 export interface ApiFirewallInit {
   readonly exec: RunProgram
   readonly watch: Pick<FirewallWatch, 'keep' | 'end'>
@@ -76,7 +76,7 @@ export interface ApiFirewallInit {
   readonly routedFrom?: readonly string[] | undefined
 }
 
-/** The firewall rules, with a cache: they are needed at every look at k3s, and reading them starts a program. */
+/** The firewall rules, with a cache: every poll of k3s needs them, and reading them starts a program. */
 export class ApiFirewall {
   readonly #init: ApiFirewallInit
   #known: { readonly key: string; readonly untilMs: number } | undefined
@@ -103,7 +103,7 @@ export class ApiFirewall {
     }
   }
 
-  /** `accessKeyOf` the rules in place. Reads them again after a while, since somebody may have flushed the firewall. */
+  /** `accessKeyOf` the rules in place. The cache expires, since the firewall may have been flushed. */
   async read(): Promise<string> {
     if (this.#known !== undefined && performance.now() < this.#known.untilMs) return this.#known.key
     const sets = this.#sets

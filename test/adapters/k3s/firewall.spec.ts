@@ -13,7 +13,7 @@ import {
   removeAccess,
   rulesFor,
   setAccess,
-} from '../../../src/adapters/k3s/guard.ts'
+} from '../../../src/adapters/k3s/firewall.ts'
 import { accessKeyOf } from '../../../src/core/k3s/files.ts'
 import type { AccessRule, ApiAccess } from '../../../src/core/k3s/types.ts'
 import type { RunProgram, ServiceManager } from '../../../src/core/ports.ts'

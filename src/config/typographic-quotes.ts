@@ -14,12 +14,13 @@ const tolerant: ReadonlySet<string> = new Set([
  * Warns about strings in typographic quotes, usually pasted from a web page or word processor. YAML treats them as part
  * of the string, so they would end up in a password.
  */
-export function warnOfOddQuotes(value: Located, report: Report, path: readonly string[] = []): void {
+export function warnOfTypographicQuotes(value: Located, report: Report, path: readonly string[] = []): void {
   if (value.kind === 'map') {
     for (const [key, entry] of value.entries)
-      if (!tolerant.has(key)) warnOfOddQuotes(entry.value, report, [...path, key])
+      if (!tolerant.has(key)) warnOfTypographicQuotes(entry.value, report, [...path, key])
   } else if (value.kind === 'list') {
-    for (const [index, item] of value.items.entries()) warnOfOddQuotes(item, report, [...path, String(index)])
+    for (const [index, item] of value.items.entries())
+      warnOfTypographicQuotes(item, report, [...path, String(index)])
   } else if (/^[“”„‟«»‘’‚‛‹›][^\n]*[“”„‟«»‘’‚‛‹›]$/.test(value.text)) {
     const quotes = `${value.text[0]}${value.text.at(-1)}`
     const message = `the typographic quotes ${quotes} become part of the value`

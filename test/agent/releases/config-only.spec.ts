@@ -7,8 +7,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { newNetwork } from '../../../src/agent/api/operator.ts'
 import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
-import type { ConfigHealth } from '../../../src/agent/releases/config-alone.ts'
-import { configAlone, judgeConfig } from '../../../src/agent/releases/config-alone.ts'
+import type { ConfigHealth } from '../../../src/agent/releases/config-only.ts'
+import { configOnlyInstallations, judgeConfig } from '../../../src/agent/releases/config-only.ts'
 import { configRelease } from '../../../src/components/config-release.ts'
 import type { TrialEnd } from '../../../src/components/site-config.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
@@ -40,7 +40,11 @@ const usedBy = ({ sources }: OwnConfig): string => sources.map(({ text }) => tex
 /** Brings the configuration to a healthy machine. Returns how often its agent was to start again. */
 async function order({ site }: OwnConfig): Promise<number> {
   let starts = 0
-  const installations = configAlone({ site, look: () => well, startAgain: () => void starts++ })
+  const installations = configOnlyInstallations({
+    site,
+    checkHealth: () => well,
+    restartAgent: () => void starts++,
+  })
   await installations.prepare(releases, work)
   expect(await installations.look(releases)).toMatchObject({ state: 'ready' })
   expect(starts).toBe(0)
@@ -51,10 +55,10 @@ async function order({ site }: OwnConfig): Promise<number> {
 }
 
 /** Judges in a time that passes as fast as the disk is. */
-function judge({ site }: OwnConfig, look: () => ConfigHealth): Promise<TrialEnd | undefined> {
+function judge({ site }: OwnConfig, checkHealth: () => ConfigHealth): Promise<TrialEnd | undefined> {
   let now = 0
   const time = { now: () => now, sleep: async (ms: number) => void (now += ms) }
-  return judgeConfig({ site, look, time }, new AbortController().signal)
+  return judgeConfig({ site, checkHealth, time }, new AbortController().signal)
 }
 
 it('starts again with it, and keeps it when the machine is as well as before', async () => {
@@ -89,7 +93,7 @@ it('goes back if the agent never came up with it', async () => {
 
 it('leaves images to others, and says so when it has the configuration', async () => {
   const { site } = await start()
-  const { look } = configAlone({ site, look: () => well, startAgain: () => undefined })
+  const { look } = configOnlyInstallations({ site, checkHealth: () => well, restartAgent: () => undefined })
   expect(await look({ image: release, config: null })).toMatchObject({ state: 'foreign' })
   expect(await look({ image: release, config: release })).toMatchObject({ state: 'getting' })
   const present = configRelease(textOf('info'), '').release

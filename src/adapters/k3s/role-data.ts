@@ -3,22 +3,22 @@ import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
 import { namesIn, readIfThere } from '../../system/files.ts'
 import { applied, isMade, moveOwnFiles } from './authority.ts'
-import { putAside } from './backups.ts'
+import { moveToBackup } from './backups.ts'
 import type { K3sLayout } from './layout.ts'
 import { nodePasswordPath } from './node-password.ts'
 
 /**
- * Ends what the former role of this machine has left on its disk. Data of a server become a backup; the site's own files
- * stay, except manifests, which belong to the old cluster. No key, certificate or password of the cluster stays.
- * @param byPlan the plans had etcd remove its member
+ * Removes what this node's previous role left on disk. Server data becomes a backup. The user's own files stay, except
+ * manifests, which belong to the old cluster. All keys, certificates and passwords of the cluster are deleted.
+ * @param byPlan its etcd member was removed by a plan
  */
-export async function putAway(layout: K3sLayout, byPlan: boolean, now: Date): Promise<void> {
+export async function removeRoleData(layout: K3sLayout, byPlan: boolean, now: Date): Promise<void> {
   const { server, staging, agent, kubeconfig, root } = layout
   if ((await namesIn(server)).some(isMade)) {
-    // Only k3s itself leaves an empty one: its etcd had followed the cluster until its member was removed.
+    // Only k3s itself leaves an empty tombstone, so its etcd was in sync until the member was removed.
     const isCopied = byPlan && (await readIfThere(layout.tombstone)) === ''
     await moveOwnFiles(server, staging, applied)
-    await putAside(server, now, isCopied)
+    await moveToBackup(server, now, isCopied)
   }
   // Also runs after a crash between the two moves.
   await moveOwnFiles(staging, server)
@@ -28,7 +28,7 @@ export async function putAway(layout: K3sLayout, byPlan: boolean, now: Date): Pr
     if (/\.(crt|key|kubeconfig)$/.test(name)) await rm(join(agent, name))
   }
   await rm(kubeconfig, { force: true })
-  // muster's own files go last: while one of them is there, this is tried again after a crash.
+  // muster's own files go last: as long as one remains, the cleanup is retried after a crash.
   for (const path of [nodePasswordPath, ...ownedPaths]) {
     await rm(join(root === '' ? '/' : root, path), { force: true })
   }

@@ -4,26 +4,26 @@ import type { Installations } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { Time } from './time.ts'
 
-// Where no image of muster runs, an order can still bring a configuration: the agent alone starts again with it, while
-// k3s and its pods run on. If the machine is not as healthy with it as before, the agent goes back by itself.
+// Without the muster image, a rollout can still deliver a configuration: only the agent restarts, while k3s and its
+// pods keep running. If the node is less healthy than before, the agent rolls back automatically.
 
 /** What a configuration for the agent can break. */
 export interface ConfigHealth {
-  /** Ids of the machines that are connected. */
+  /** Ids of the connected peers. */
   readonly peers: readonly string[]
   readonly k3sReady: boolean
 }
 
-/** What `configAlone` needs. */
-export interface ConfigAloneInit {
+/** What `configOnlyInstallations` needs. */
+export interface ConfigOnlyInit {
   readonly site: SiteConfig
-  readonly look: () => ConfigHealth
-  /** Has the agent start again in this process. */
-  readonly startAgain: () => void
+  readonly checkHealth: () => ConfigHealth
+  /** Restarts the agent within this process. */
+  readonly restartAgent: () => void
 }
 
-/** Installs configurations only. An image is the business of somebody else. */
-export function configAlone({ site, look, startAgain }: ConfigAloneInit): Installations {
+/** Installs configurations only. The operating system is managed by something else. */
+export function configOnlyInstallations({ site, checkHealth, restartAgent }: ConfigOnlyInit): Installations {
   return {
     keepsPods: true,
     look: async ({ image, config }) => {
@@ -33,29 +33,29 @@ export function configAlone({ site, look, startAgain }: ConfigAloneInit): Instal
       return isOver ? { state: 'foreign', detail: '' } : found
     },
     prepare: async ({ config }, work) => {
-      const detail = 'no image of muster runs here, so it cannot hand one on'
+      const detail = 'this node does not run the muster image, so it cannot distribute one'
       if (config === null) throw new MusterError('ERR_NOT_INSTALLED', { detail })
       await receiveConfig(site, config, work)
     },
     restart: async () => {
-      const { peers, k3sReady } = look()
+      const { peers, k3sReady } = checkHealth()
       await site.tryNext('', { peers: peers.join(','), k3sReady })
-      startAgain()
+      restartAgent()
     },
-    readPiece: (piece) => readConfigChunk(site, piece),
+    readPiece: (chunk) => readConfigChunk(site, chunk),
   }
 }
 
-/** How long the agent must be healthy, and after which time without that it goes back. */
-const [steadyMs, patienceMs] = [10_000, 300_000]
-const lookMs = 1_000
+/** How long the agent must stay healthy, and how long it gets to do so before it rolls back. */
+const [steadyMs, trialTimeoutMs] = [10_000, 300_000]
+const pollMs = 1_000
 
 /**
- * Judges the configuration that this start of the agent tries. Returns how that ended, after it is on the disk; undefined:
- * nothing is tried, or the signal came first.
+ * Evaluates the configuration on trial. Returns the outcome once it is on disk; undefined if there is no trial or the
+ * signal came first.
  */
 export async function judgeConfig(
-  { site, look, time }: Pick<ConfigAloneInit, 'site' | 'look'> & { readonly time: Time },
+  { site, checkHealth, time }: Pick<ConfigOnlyInit, 'site' | 'checkHealth'> & { readonly time: Time },
   signal: AbortSignal,
 ): Promise<TrialEnd | undefined> {
   const tried = await site.tried()
@@ -65,26 +65,26 @@ export async function judgeConfig(
   const startedAt = time.now()
   let goodSince: number | undefined
   while (!signal.aborted) {
-    const awaited = lackOf(look(), before)
+    const awaited = regressionOf(checkHealth(), before)
     const now = time.now()
     goodSince = awaited === '' ? (goodSince ?? now) : undefined
     const isGood = goodSince !== undefined && now - goodSince >= steadyMs
-    if (isGood || now - startedAt >= patienceMs) {
+    if (isGood || now - startedAt >= trialTimeoutMs) {
       const end: TrialEnd = { end: isGood ? 'good' : 'bad', awaited }
       await site.conclude(end)
       return end
     }
-    await time.sleep(lookMs, signal)
+    await time.sleep(pollMs, signal)
   }
   return undefined
 }
 
-/** What the agent had before and does not have now; empty: nothing. */
-function lackOf({ peers, k3sReady }: ConfigHealth, before: Readonly<Record<string, unknown>>): string {
+/** How the node's health has regressed from the baseline; empty if it has not. */
+function regressionOf({ peers, k3sReady }: ConfigHealth, before: Readonly<Record<string, unknown>>): string {
   const known = String(before['peers'] ?? '')
     .split(',')
     .filter((id) => id !== '')
   if (known.length > 0 && !known.some((id) => peers.includes(id)))
-    return `none of ${known.length} machines that were connected before is`
-  return before['k3sReady'] === true && !k3sReady ? 'k3s was ready before and is not' : ''
+    return `none of the ${known.length} known peers is reachable`
+  return before['k3sReady'] === true && !k3sReady ? 'k3s is no longer ready' : ''
 }

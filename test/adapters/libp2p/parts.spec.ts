@@ -8,12 +8,12 @@ import { admit, decodeHello, encodeHello } from '../../../src/adapters/libp2p/ad
 import type { AdmissionTerms, FrameStream } from '../../../src/adapters/libp2p/admission.ts'
 import { dialAddress, openCall, sealCall } from '../../../src/adapters/libp2p/beacon.ts'
 import { BoundedDatastore } from '../../../src/adapters/libp2p/bounded-datastore.ts'
-import { discoveryPace } from '../../../src/adapters/libp2p/discovery.ts'
+import { discoveryIntervals } from '../../../src/adapters/libp2p/discovery.ts'
 import { hostKey } from '../../../src/adapters/libp2p/host-key.ts'
 import { isExcluded, localNetworks, ownEndpoints } from '../../../src/adapters/libp2p/interfaces.ts'
 import type { InterfaceAddress, LinkScan } from '../../../src/adapters/libp2p/interfaces.ts'
 import { addressesOnly } from '../../../src/adapters/libp2p/mdns.ts'
-import { PeerBook, takeHearsay } from '../../../src/adapters/libp2p/peer-book.ts'
+import { PeerBook, takeUnverified } from '../../../src/adapters/libp2p/peer-book.ts'
 import { backoffMs } from '../../../src/adapters/libp2p/reconnect.ts'
 import { DenyList } from '../../../src/adapters/libp2p/deny-list.ts'
 import { SendQueue, sendQueueBytesMax } from '../../../src/adapters/libp2p/send-queue.ts'
@@ -156,7 +156,7 @@ describe('pace', () => {
   it('keeps multicast of a settled network of any size under 8 kbit/s a node', () => {
     // Each query makes every member answer: about 600 bytes each on the wire. A beacon call has 150 bytes, twice.
     for (const members of [1, 15, 16, 50, 300, 1_000]) {
-      const { mdnsMs, beaconMs } = discoveryPace('settled', members)
+      const { mdnsMs, beaconMs } = discoveryIntervals('settled', members)
       const bits = (members * 600 * 8) / (mdnsMs / 1_000) + (300 * 8) / (beaconMs / 1_000)
       expect(bits).toBeLessThan(8_000)
     }
@@ -189,8 +189,8 @@ describe('what only mDNS tells', () => {
     const record = book.note('a', ['/ip4/10.0.0.1/tcp/1'], 'beacon', 0)
     book.note('a', [...made(2 * endpointsMax), '/ip4/10.0.0.1/tcp/1'], 'mdns', 1)
     expect(record.endpoints).toEqual(['/ip4/10.0.0.1/tcp/1'])
-    const turns = record.hearsay.length - 1
-    const tried = Array.from({ length: 2 * turns }, () => takeHearsay(record))
+    const turns = record.unverified.length - 1
+    const tried = Array.from({ length: 2 * turns }, () => takeUnverified(record))
     expect(new Set(tried).size).toBe(turns)
     expect(tried.slice(turns)).toEqual(tried.slice(0, turns))
     expect(tried).not.toContain('/ip4/10.0.0.1/tcp/1')
@@ -198,7 +198,7 @@ describe('what only mDNS tells', () => {
 
   it('pushes no peer out of which somebody with the token spoke', () => {
     const book = new PeerBook()
-    book.note('a', made(1), 'beacon', 0).told = true
+    book.note('a', made(1), 'beacon', 0).isReported = true
     for (let i = 0; i < membersMax + 10; i++) book.note(`invented ${i}`, made(1), 'mdns', i)
     expect(book.get('a')).toBeDefined()
     expect(book.all()).toHaveLength(membersMax)
@@ -259,13 +259,13 @@ describe('refusals', () => {
     expect(refusals.bar('p', 'Flood', 'x', 20)).toBe(20)
     expect(refusals.bar('p', 'Flood', 'x', 50)).toBe(35)
     expect(refusals.bar('p', 'Flood', 'x', 10_000)).toBe(10)
-    expect([0, 50, 99, 100].map((at) => refusals.worthTelling('p', 'Flood', at))).toEqual([
+    expect([0, 50, 99, 100].map((at) => refusals.shouldReport('p', 'Flood', at))).toEqual([
       true,
       false,
       false,
       true,
     ])
-    expect([0, 1e9].map((at) => refusals.worthTelling('p', 'BannedPeer', at))).toEqual([true, false])
+    expect([0, 1e9].map((at) => refusals.shouldReport('p', 'BannedPeer', at))).toEqual([true, false])
   })
 })
 
