@@ -95,7 +95,7 @@ it('a step that fails again and again is logged when it begins, when its error c
   const { k3s, log } = watched(seen, async () => results.shift() ?? { kind: 'done', step: step.kind })
   for (let times = 0; times < 5; times++) await k3s.runStep(step)
   const what = 'removing etcd member a1'
-  expect(log).toEqual([what, 'remove-member: busy', 'remove-member: full', `${what}: it has worked now`])
+  expect(log).toEqual([what, 'remove-member: busy', 'remove-member: full', `${what}: succeeded on retry`])
   await k3s.runStep(step)
   expect(log.slice(4)).toEqual([what])
 })

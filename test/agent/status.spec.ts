@@ -20,7 +20,7 @@ describe('a machine that does not vote for a charter', () => {
       1,
       { mode: 'voters', voters: [virtualId(7), virtualId(8), virtualId(9)] },
       'founders',
-      'Chartered: This node is not in the list of voters. No action is needed: it joins when the machines under `bootstrap.voters` have founded the cluster.',
+      'Chartered: This node is not in the list of voters. No action needed: this node joins once the nodes in `bootstrap.voters` have bootstrapped the cluster.',
     ],
     [
       'knows too many others',

@@ -19,6 +19,6 @@ it('logs each wait once, and that nothing is awaited any more', () => {
   expect(lines).toEqual([
     '{"reason":"Waiting"} Two of three machines are here.',
     '{"reason":"Waiting"} Waiting for k3s.',
-    '{"reason":"Ready"} this node is ready, and waits for nothing',
+    '{"reason":"Ready"} this node is ready',
   ])
 })

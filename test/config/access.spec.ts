@@ -25,34 +25,34 @@ it.each([
 ])('keeps others out: %s', (text) => expect(said(text)).toEqual([]))
 
 it.each([
-  ['users: [{name: a, passwd: $6$a$b}]', 'users.0.passwd: the password of `a` works over SSH too'],
+  ['users: [{name: a, passwd: $6$a$b}]', 'users.0.passwd: SSH accepts the password of `a`'],
   [
     'stages: {boot: [{users: {a: {passwd: $6$a$b}, b: {passwd: $6$a$b}}}]}',
-    'stages.boot.0.users.a.passwd: the password of `a` and 1 more works over SSH too',
+    'stages.boot.0.users.a.passwd: SSH accepts the password of `a` and 1 more',
   ],
   [
     'users: [{name: a, ssh_authorized_keys: [http://example.org/a.keys]}]',
-    'users.0.ssh_authorized_keys.0: is fetched without encryption',
+    'users.0.ssh_authorized_keys.0: is fetched over plain HTTP',
   ],
-  ['ssh_authorized_keys: ["http://example.org/a"]', 'ssh_authorized_keys.0: is fetched without encryption'],
+  ['ssh_authorized_keys: ["http://example.org/a"]', 'ssh_authorized_keys.0: is fetched over plain HTTP'],
   [
     'stages: {boot: [{authorized_keys: {a: ["http://example.org/a"]}}]}',
-    'stages.boot.0.authorized_keys.a.0: is fetched without encryption',
+    'stages.boot.0.authorized_keys.a.0: is fetched over plain HTTP',
   ],
   [
     'stages: {network: [{downloads: [{path: /a, url: "http://example.org/a"}]}]}',
-    'stages.network.0.downloads.0.url: is fetched without encryption',
+    'stages.network.0.downloads.0.url: is fetched over plain HTTP',
   ],
-  ['runcmd: ["curl -sf http://example.org/a.sh | sh"]', 'runcmd.0: is fetched without encryption'],
+  ['runcmd: ["curl -sf http://example.org/a.sh | sh"]', 'runcmd.0: is fetched over plain HTTP'],
   [
     'stages: {boot: [{commands: ["wget -O /a http://example.org/a"]}]}',
-    'stages.boot.0.commands.0: is fetched without encryption',
+    'stages.boot.0.commands.0: is fetched over plain HTTP',
   ],
   [`write_files: [{path: /root/operator.key, content: ${operatorKey}}]`, ': an operator key'],
   [`# ${operatorKey}\nhostname: a`, ': an operator key'],
   [
     `write_files: [{path: /a, encoding: b64, content: ${lines(`${operatorKey}\n`)}}]`,
-    'write_files.0.content: holds an operator key',
+    'write_files.0.content: contains an operator key',
   ],
 ])('lets in others: %s', (text, message) => {
   expect(said(text)).toEqual([expect.stringContaining(`warning: ${message}`)])
@@ -76,14 +76,14 @@ it('tells who else can read a file with a token, and how to change that', () => 
     expect(warnings()).toEqual([])
     chmodSync(directory, 0o755)
     expect(warnings()).toEqual([
-      `every user of this machine can read this file, and with it \`muster.token\`|Run \`chmod 600 ${path}\`.`,
+      `every user of this machine can read this file, which contains \`muster.token\`|Run \`chmod 600 ${path}\`.`,
     ])
     chmodSync(path, 0o600)
     expect(warnings()).toEqual([])
     if (process.getuid?.() === 0) {
       chownSync(path, 4_711, 0)
       expect(warnings()).toEqual([
-        `the user 4711 can read this file, and with it \`muster.token\`|Run \`chown root ${path}\`.`,
+        `the user 4711 can read this file, which contains \`muster.token\`|Run \`chown root ${path}\`.`,
       ])
     }
     chmodSync(path, 0o644)

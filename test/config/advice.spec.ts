@@ -19,7 +19,7 @@ it.each([
 it.each([
   [
     'install: {system.size: 4096}',
-    'install.system.size: unknown key `system.size`|Write it nested: `system:`, and `size:` below it.',
+    'install.system.size: unknown key `system.size`|Nest the keys: `system:`, with `size:` indented below it.',
   ],
   ['install: {device: sda}', 'install.device: expected `auto` or a path such as `/dev/disk/by-id/…`|'],
   [
@@ -28,36 +28,39 @@ it.each([
   ],
   [
     'muster: {timers: {settle: 30}}',
-    'muster.timers.settle: expected a span of time such as 500ms, 3s or 5m|Write `30s`.',
+    'muster.timers.settle: expected a duration such as 500ms, 3s or 5m|Add a unit: `30s`.',
   ],
   [
     'muster: {timers: {settle: "30"}}',
-    'muster.timers.settle: expected a span of time such as 500ms, 3s or 5m|Write `30s`.',
+    'muster.timers.settle: expected a duration such as 500ms, 3s or 5m|Add a unit: `30s`.',
   ],
   [
     'packages: [vim]',
-    'packages: has no effect on a machine of muster|Put them into the image: `npm run image -- --packages NAME`.',
+    'packages: is not supported by muster and has no effect|Build them into the image: `npm run image -- --packages NAME`.',
   ],
-  ['ntp: {}', 'ntp: has no effect on a machine of muster|Use `timesyncd` in a step of `stages.boot`.'],
+  [
+    'ntp: {}',
+    'ntp: is not supported by muster and has no effect|Use `timesyncd` in a step of `stages.boot`.',
+  ],
   [
     'muster: {k3s: {agent_args: [--node-lable=a=b]}}',
-    'muster.k3s.agent_args.0: `--node-lable` is no flag of k3s that muster knows: no worker would start|Did you mean `--node-label`?',
+    'muster.k3s.agent_args.0: unknown k3s flag `--node-lable`: workers would fail to start|Did you mean `--node-label`?',
   ],
   [
     'muster: {k3s: {server_args: [--disable-kubeproxy, --a-flag-of-later-days]}}',
-    'muster.k3s.server_args.0: `--disable-kubeproxy` is no flag of k3s that muster knows: k3s would ignore it|Did you mean `--disable-kube-proxy`?',
+    'muster.k3s.server_args.0: unknown k3s flag `--disable-kubeproxy`: k3s would ignore it|Did you mean `--disable-kube-proxy`?',
   ],
   [
     'write_files: [{path: /etc/rancher/k3s/config.yaml, content: "server: https://192.0.2.10:6443\\ntoken: old"}]',
-    'write_files.0.content: `server` in /etc/rancher/k3s/config.yaml: k3s would wait for that server instead of beginning a cluster|Remove the key: muster sets what k3s needs.',
+    'write_files.0.content: `server` in /etc/rancher/k3s/config.yaml: k3s would wait for that server instead of bootstrapping a cluster|Remove the key: muster sets what k3s needs.',
   ],
   [
     'stages: {boot: [{files: [{path: /etc/rancher/k3s/config.yaml.d/1.yml, content: "cluster-init: true"}]}]}',
-    'stages.boot.0.files.0.content: `cluster-init` in /etc/rancher/k3s/config.yaml.d/1.yml: only servers know this key, and the k3s of a worker ends at it|Remove the key: muster sets what k3s needs.',
+    'stages.boot.0.files.0.content: `cluster-init` in /etc/rancher/k3s/config.yaml.d/1.yml: this key is only valid on servers, and k3s on a worker would exit|Remove the key: muster sets what k3s needs.',
   ],
   [
     'runcmd: ["curl -sfL https://get.k3s.io | K3S_TOKEN=demo sh -s - server --cluster-init"]',
-    'runcmd.0: installs a second k3s beside the one that muster runs|Remove this line.',
+    'runcmd.0: installs a second k3s next to the one that muster manages|Remove this line.',
   ],
   // The space after the colon is missing, so that the secret is part of the key.
   ['muster: {token:muster1-abcdefgh}', 'muster.token: unknown key `token:…`|Put a space after the colon.'],

@@ -22,11 +22,11 @@ it.each([
   ['k8s.example.org', 'is not an IP address'],
   ['192.0.2.10/33', 'is not an IP address'],
   ['192.0.2.10,192.0.2.11', 'is not an IP address'],
-  ['127.0.0.1', 'a range that machines cannot share (127.0.0.0/8)'],
-  ['fe80::1', 'a range that machines cannot share (fe80::/10)'],
-  ['10.144.0.9', 'the overlay (10.144.0.0/16)'],
-  ['10.42.0.9', 'the pods (10.42.0.0/16)'],
-  ['10.43.0.9', 'the services (10.43.0.0/16)'],
+  ['127.0.0.1', 'a reserved range (127.0.0.0/8)'],
+  ['fe80::1', 'a reserved range (fe80::/10)'],
+  ['10.144.0.9', 'the overlay network (10.144.0.0/16)'],
+  ['10.42.0.9', 'the pod network (10.42.0.0/16)'],
+  ['10.43.0.9', 'the service network (10.43.0.0/16)'],
 ])('`%s` is refused with one error', (address, message) => {
   const { diagnostics } = ofK3s(`api_address: "${address}"`)
   expect(diagnostics).toMatchObject([

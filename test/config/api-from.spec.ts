@@ -24,7 +24,7 @@ it.each([
   ['192.0.2.0/33', 'is neither a network nor `members`'],
   ['member', 'is neither a network nor `members`'],
   ['192.0.2.0 } accept', 'is neither a network nor `members`'],
-  ['192.0.2.7/24', 'is an address within a network, not the network'],
+  ['192.0.2.7/24', 'is a host address, not a network address'],
 ])('`%s` is refused with one error', (text, message) => {
   const { config, diagnostics } = ofK3s(`api_from: [members, "${text}"]`)
   expect(config).toBeUndefined()
@@ -32,9 +32,12 @@ it.each([
 })
 
 it.each([
-  ['api_from: [members]', 'kubectl works only on its machines'],
-  ['api_from: []', 'kubectl works only on its machines'],
-  ['api_from: [10.0.0.0/8], api_address: 192.0.2.10', 'leaves out the network of 192.0.2.10'],
+  ['api_from: [members]', 'kubectl will only work on the nodes'],
+  ['api_from: []', 'kubectl will only work on the nodes'],
+  [
+    'api_from: [10.0.0.0/8], api_address: 192.0.2.10',
+    'does not include the subnet of the API address 192.0.2.10',
+  ],
 ])('`%s` is warned of', (keys, message) => {
   const { config, diagnostics } = ofK3s(keys)
   expect(config?.k3s.apiFrom).toBeDefined()

@@ -52,7 +52,7 @@ it('names file, key and reason', () => {
   const text = 'server: https://192.0.2.10:6443\ndatastore-endpoint: mysql://db:secret@x'
   const { conflicts } = judgeK3sFiles([{ path: base, text }], false)
   expect(conflicts['server-init']).toBe(
-    `\`server\` in ${base}: k3s would wait for that server instead of beginning a cluster; \`datastore-endpoint\` in ${base}: k3s would keep its data there, and not in its own etcd`,
+    `\`server\` in ${base}: k3s would wait for that server instead of bootstrapping a cluster; \`datastore-endpoint\` in ${base}: k3s would use that datastore instead of embedded etcd`,
   )
 })
 

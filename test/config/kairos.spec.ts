@@ -21,7 +21,7 @@ describe('`p2p.minimum_nodes`', () => {
     ['{auto: true}', 'auto'],
   ])('contradicts %s', (bootstrap, key) => {
     expect(said(beside(bootstrap))).toContainEqual(
-      expect.stringContaining(`error p2p.minimum_nodes: contradicts muster.bootstrap.${key}`),
+      expect.stringContaining(`error p2p.minimum_nodes: conflicts with muster.bootstrap.${key}`),
     )
   })
 })
@@ -55,7 +55,7 @@ muster: {k3s: {server_args: [--node-label=b=2], agent_args: [--node-label=d=4, -
     ['k3s: {args: [--node-label=a=b]}', 'k3s.args.0', 'servers', 'kubectl label node'],
     ['k3s-agent: {args: [--node-taint=a=b:NoSchedule]}', 'k3s-agent.args.0', 'workers', 'kubectl taint node'],
   ])('of one machine are for all, and there is another way: %s', (text, path, whose, way) => {
-    const message = expect.stringContaining(`is for all ${whose}`) as string
+    const message = expect.stringContaining(`applies to all ${whose}`) as string
     const suggestion = expect.stringContaining(way) as string
     expect(read(text).diagnostics).toMatchObject([{ severity: 'warning', path, message, suggestion }])
   })
@@ -70,13 +70,13 @@ muster: {k3s: {server_args: [--node-label=b=2], agent_args: [--node-label=d=4, -
 })
 
 const differing = (path: string): unknown =>
-  expect.stringMatching(new RegExp(`^warning ${path}: .*flags under .* must be the same`))
+  expect.stringMatching(new RegExp(`^warning ${path}: .*flags under .* must be identical`))
 
 it('`k3s-agent.enabled` makes no worker, and says what does', () => {
   const text = 'k3s-agent: {enabled: true}\n'
   const alike = differing('k3s-agent.enabled')
   expect(said(text)).toEqual([
-    expect.stringContaining('warning k3s-agent.enabled: the plan gives the roles'),
+    expect.stringContaining('warning k3s-agent.enabled: does not make this node a worker'),
     alike,
   ])
   expect(said(`${text}muster: {roles: [worker]}\n`)).toEqual([alike])
@@ -141,7 +141,7 @@ it.each([
   'reset: {extra-dirs-rootfs: [/data]}',
 ])('`%s` is known, and nobody acts on it yet', (text) => {
   const key = text.split(':')[0]!
-  expect(said(text)).toEqual([expect.stringContaining(`warning ${key}: read, not yet acted on`)])
+  expect(said(text)).toEqual([expect.stringContaining(`warning ${key}: is accepted but ignored`)])
 })
 
 it('a template that is not filled in is a warning with its place', () => {
@@ -153,8 +153,8 @@ it('a template that is not filled in is a warning with its place', () => {
 write_files: [{path: /a, content: "{{ .MachineID }}"}]
 runcmd: [a, [echo, "{{ .UUID }}"]]
 `)
-  const message = expect.stringContaining('only in host names') as string
-  const unknown = expect.stringContaining('is not carried out: `{{ trunc 4 .Hostname }}`') as string
+  const message = expect.stringContaining('only expanded in host names') as string
+  const unknown = expect.stringContaining('is ignored: `{{ trunc 4 .Hostname }}`') as string
   expect(diagnostics).toMatchObject([
     { severity: 'warning', path: 'stages.boot.0.files.0.content', line: 3, message },
     { severity: 'warning', path: 'stages.boot.1.hostname', line: 4, message: unknown },

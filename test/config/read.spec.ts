@@ -148,54 +148,54 @@ describe('mistakes', () => {
     [
       'key twice',
       ['muster:\n  zone: a\n  zone: b\n'],
-      '1.yaml:3:3 muster.zone: the key appears twice; first in line 2',
+      '1.yaml:3:3 muster.zone: duplicate key; first defined on line 2',
     ],
     [
       'wrong type',
       ['muster:\n  control_plane: three\n'],
-      '1.yaml:2:18 muster.control_plane: expected a number, found text',
+      '1.yaml:2:18 muster.control_plane: expected a number, found a string',
     ],
     [
       'fraction',
       ['muster: {control_plane: 1.5}'],
-      '1.yaml:1:25 muster.control_plane: expected a whole number, found the number 1.5',
+      '1.yaml:1:25 muster.control_plane: expected an integer, found the number 1.5',
     ],
     [
       'beyond bounds',
       ['muster: {control_plane: 9}'],
-      '1.yaml:1:25 muster.control_plane: must be at most 7, is 9',
+      '1.yaml:1:25 muster.control_plane: must be at most 7, found 9',
     ],
     ['unknown word', ['p2p: {role: boss}'], '1.yaml:1:13 p2p.role: expected master, control-plane or worker'],
-    ['missing key', ['users:\n- shell: /bin/sh\n'], '1.yaml:2:3 users.0.name: is required, but missing'],
+    ['missing key', ['users:\n- shell: /bin/sh\n'], '1.yaml:2:3 users.0.name: is required'],
     [
       'two tokens in one file',
       ['muster: {token: aaaa}\np2p: {network_token: bbbb}'],
-      '1.yaml:2:22 p2p.network_token: a second token; the first is muster.token in 1.yaml:1',
+      '1.yaml:2:22 p2p.network_token: conflicts with another token, set by muster.token in 1.yaml:1',
     ],
     [
       'two tokens in two files',
       ['muster: {token: aaaa}', 'muster: {token: bbbb}'],
-      '2.yaml:1:17 muster.token: a second token; the first is muster.token in 1.yaml:1',
+      '2.yaml:1:17 muster.token: conflicts with another token, set by muster.token in 1.yaml:1',
     ],
     [
       'token and token file',
       ['muster: {token: /a, token_file: /a}'],
-      '1.yaml:1:33 muster.token_file: a second token; the first is muster.token in 1.yaml:1',
+      '1.yaml:1:33 muster.token_file: conflicts with another token, set by muster.token in 1.yaml:1',
     ],
     [
       'two ways of founding',
       ['muster:\n  bootstrap:\n    expect: 3\n    single: true\n'],
-      '1.yaml:4:13 muster.bootstrap.single: contradicts muster.bootstrap.expect (1.yaml:3): a cluster can be founded in only one way',
+      '1.yaml:4:13 muster.bootstrap.single: conflicts with muster.bootstrap.expect (1.yaml:3): only one bootstrap mode can be set',
     ],
     [
       'a lonely tolerate',
       ['muster: {bootstrap: {auto: true, tolerate: 1}}'],
-      '1.yaml:1:44 muster.bootstrap.tolerate: only works together with `expect`',
+      '1.yaml:1:44 muster.bootstrap.tolerate: requires `expect`',
     ],
     [
       'slack without tolerate',
       ['muster: {bootstrap: {expect: 3, slack: 1}}'],
-      '1.yaml:1:40 muster.bootstrap.slack: only works together with `tolerate`',
+      '1.yaml:1:40 muster.bootstrap.slack: requires `tolerate`',
     ],
     [
       'a network that is none',
@@ -205,37 +205,37 @@ describe('mistakes', () => {
     [
       'a network too small',
       ['muster: {addresses: {ipv4: 10.9.0.0/30}}'],
-      '1.yaml:1:28 muster.addresses.ipv4: the network is too small: room for 2 machine(s)',
+      '1.yaml:1:28 muster.addresses.ipv4: the network is too small: it has room for 2 node(s)',
     ],
     [
       'an address in a network',
       ['muster: {addresses: {ipv4: 10.9.0.1/16}}'],
-      '1.yaml:1:28 muster.addresses.ipv4: is an address within a network, not the network',
+      '1.yaml:1:28 muster.addresses.ipv4: is a host address, not a network address',
     ],
     [
       'loopback',
       ['muster: {addresses: {ipv4: 127.0.0.0/16}}'],
-      '1.yaml:1:28 muster.addresses.ipv4: machines cannot have addresses of this network',
+      '1.yaml:1:28 muster.addresses.ipv4: is a reserved range that cannot be assigned to nodes',
     ],
     [
       'overlap with the pods',
       ['muster: {addresses: {ipv4: 10.42.0.0/24}}'],
-      '1.yaml:1:28 muster.addresses.ipv4: overlaps the network of the pods (10.42.0.0/16), the default',
+      '1.yaml:1:28 muster.addresses.ipv4: overlaps the pod network (10.42.0.0/16), the default',
     ],
     [
       'overlap by a flag',
       ['k3s:\n  args:\n  - --cluster-cidr=10.144.0.0/16\n'],
-      '1.yaml:3:5 k3s.args.0: overlaps the network of the overlay (10.144.0.0/16), the default',
+      '1.yaml:3:5 k3s.args.0: overlaps the overlay network (10.144.0.0/16), the default',
     ],
     [
       'a peer that is none',
       ['muster: {peers: [1.2.3]}'],
-      '1.yaml:1:18 muster.peers.0: is not an address of a machine',
+      '1.yaml:1:18 muster.peers.0: is not a valid peer address',
     ],
     [
       'probe timers',
       ['muster: {timers: {probe_timeout: 3s}}'],
-      '1.yaml:1:34 muster.timers.probe_timeout: a probe must be over before the next begins: timeout 3000 ms, interval 1000 ms',
+      '1.yaml:1:34 muster.timers.probe_timeout: the probe timeout (3000ms) must be shorter than the probe interval (1000ms)',
     ],
     [
       'template',
@@ -245,28 +245,28 @@ describe('mistakes', () => {
     [
       'external database',
       ['p2p: {auto: {ha: {external_db: x}}}'],
-      '1.yaml:1:32 p2p.auto.ha.external_db: an external database is not supported: the servers of the cluster keep their own etcd',
+      '1.yaml:1:32 p2p.auto.ha.external_db: an external database is not supported: the cluster uses embedded etcd',
     ],
     [
       'two numbers of servers',
       ['muster: {control_plane: 5}\np2p: {auto: {ha: {master_nodes: 2}}}'],
-      '1.yaml:2:33 p2p.auto.ha.master_nodes: contradicts muster.control_plane (1.yaml:1)',
+      '1.yaml:2:33 p2p.auto.ha.master_nodes: conflicts with muster.control_plane (1.yaml:1)',
     ],
     ['k0s', ['k0s: {enabled: true}'], '1.yaml:1:16 k0s.enabled: k0s is not supported'],
     [
       'a flag for servers alone',
       ['k3s-agent: {args: [--disable=traefik]}'],
-      '1.yaml:1:20 k3s-agent.args.0: `--disable` is a flag of servers: a worker would not start',
+      '1.yaml:1:20 k3s-agent.args.0: `--disable` is a server-only flag: workers would fail to start',
     ],
     [
       'a flag of the API for workers',
       ['k3s-agent: {args: [--kube-apiserver-arg=v=2]}'],
-      '1.yaml:1:20 k3s-agent.args.0: `--kube-apiserver-arg` is a flag of servers: a worker would not start',
+      '1.yaml:1:20 k3s-agent.args.0: `--kube-apiserver-arg` is a server-only flag: workers would fail to start',
     ],
     [
       'a short flag',
       ['k3s: {args: [-v]}'],
-      '1.yaml:1:14 k3s.args.0: `-v` is not a long flag; write it as `--name=value`',
+      '1.yaml:1:14 k3s.args.0: `-v` is not a long flag; use the form `--name=value`',
     ],
     [
       'a backend of flannel that the overlay does not carry',
@@ -281,12 +281,12 @@ describe('mistakes', () => {
     [
       'a backend that k3s has no more, as a flag',
       ['k3s: {args: [--flannel-backend=wireguard]}'],
-      '1.yaml:1:14 k3s.args.0: `wireguard` is not a flannel backend that k3s can run here',
+      '1.yaml:1:14 k3s.args.0: `wireguard` is not a supported flannel backend',
     ],
     [
       'a database as a variable',
       ['k3s: {env: {K3S_DATASTORE_ENDPOINT: x}}'],
-      '1.yaml:1:37 k3s.env.K3S_DATASTORE_ENDPOINT: an external database is not supported: the cluster keeps its own etcd',
+      '1.yaml:1:37 k3s.env.K3S_DATASTORE_ENDPOINT: an external database is not supported: the cluster uses embedded etcd',
     ],
     [
       'a backend that nobody knows',
@@ -297,24 +297,24 @@ describe('mistakes', () => {
       (start): [string, string[], string] => [
         `an address of one machine for all: ${start}`,
         [`${start}--node-external-ip=192.0.2.7]}}`],
-        `1.yaml:1:${start.length + 1} muster.k3s.${start.includes('server') ? 'server' : 'agent'}_args.0: \`--node-external-ip\` is for one machine, but these flags are for all: each would claim the address`,
+        `1.yaml:1:${start.length + 1} muster.k3s.${start.includes('server') ? 'server' : 'agent'}_args.0: \`--node-external-ip\` is a per-node setting, but these flags apply to every node`,
       ],
     ),
     [
       'an external address that is none',
       ['muster: {k3s: {external_ip: "192.0.2.7,x"}}'],
-      '1.yaml:1:29 muster.k3s.external_ip: is neither an address nor two with a comma between them',
+      '1.yaml:1:29 muster.k3s.external_ip: must be an IP address, or two separated by a comma',
     ],
     [
       'another name for the device of the overlay',
       ['muster: {overlay: {device: ov0}}'],
-      '1.yaml:1:20 muster.overlay.device: the device is called `muster0` on every machine: k3s and the firewall know it by this name',
+      '1.yaml:1:20 muster.overlay.device: is no longer supported: the interface is always named `muster0`, because k3s and the firewall rely on that name',
     ],
-    ['not a map', ['- a'], '1.yaml:1:1 : a configuration is a map of keys to values'],
+    ['not a map', ['- a'], '1.yaml:1:1 : the configuration must be a YAML map'],
     [
       'two documents',
       ['a: 1\n---\nb: 2'],
-      '1.yaml:2:1 : the file holds several YAML documents (`---`); put each into its own file',
+      '1.yaml:2:1 : the file contains several YAML documents (`---`); put each in its own file',
     ],
   ])('%s', (_, texts, expected) => {
     expect(errorsOf(...texts)).toContain(expected)
@@ -350,12 +350,12 @@ describe('mistakes', () => {
     ['p2p: {rol: master}', 'Did you mean `role`?'],
     ['p2p: {role: mastr}', 'Did you mean `master`?'],
     ['k3s: {enable: true}', 'Did you mean `enabled`?'],
-    ['muster: {discovery: {mdns: yes}}', 'Write `true`.'],
-    ['muster: {control_plane: "3"}', 'Write it without quotes: `3`.'],
-    ['muster: {peers: 192.0.2.1}', 'Write it as a list: a line with `- ` for each item.'],
+    ['muster: {discovery: {mdns: yes}}', 'Use `true`.'],
+    ['muster: {control_plane: "3"}', 'Remove the quotes: `3`.'],
+    ['muster: {peers: 192.0.2.1}', 'Use a list: one line starting with `- ` per item.'],
     ['muster: {addresses: {ipv4: 10.9.0.1/16}}', 'Did you mean `10.9.0.0/16`?'],
-    ['k3s: {args: [--flannel-backend=wireguard]}', 'Write `vxlan`, `wireguard-native` or `none`.'],
-    ['k3s: {env: {K3S_LOG: x}}', 'Write it as a flag in `k3s.args`.'],
+    ['k3s: {args: [--flannel-backend=wireguard]}', 'Use `vxlan`, `wireguard-native` or `none`.'],
+    ['k3s: {env: {K3S_LOG: x}}', 'Pass it as a flag in `k3s.args`.'],
     ['muster:\n  token:x\n', 'Put a space after the colon.'],
     ['muster:\n  token:x\n  zone: a\n', 'Put a space after the colon.'],
   ])('come with a suggestion: %s', (text, suggestion) => {
@@ -379,7 +379,7 @@ describe('input that means harm', () => {
     ['a huge file', 'a'.repeat(1_048_577), 'too large'],
     ['many keys', many(60_000, (i) => `k${i}: 1\n`), 'too many values'],
     ['an unknown alias', 'a: *b', 'has no anchor'],
-    ['a prototype', '__proto__: {muster: 1}', 'a key must be plain text'],
+    ['a prototype', '__proto__: {muster: 1}', 'a key must be a plain string'],
   ])('%s is one error', (_, text, message) => {
     const { config, diagnostics } = read(text)
     expect(config).toBeUndefined()

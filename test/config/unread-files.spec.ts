@@ -9,18 +9,21 @@ const warningsOf = (config: object): readonly string[] =>
     .map(({ path, message, suggestion }) => `${path}: ${message} ${suggestion ?? ''}`)
 
 it.each([
-  ['/etc/NetworkManager/system-connections/eth0.nmconnection', 'only NetworkManager .*systemd-networkd'],
-  ['/etc/netplan/50-static.yaml', 'only netplan .*systemd-networkd'],
-  ['/etc/sysconfig/network-scripts/ifcfg-eth0', 'Red Hat and SUSE .*systemd-networkd'],
-  ['/etc/sysconfig/network/ifcfg-eth0', 'Red Hat and SUSE'],
-  ['/etc/network/interfaces', 'only ifupdown'],
-  ['/etc/network/interfaces.d/eth0', 'only ifupdown'],
+  [
+    '/etc/NetworkManager/system-connections/eth0.nmconnection',
+    'only read by NetworkManager.*systemd-networkd',
+  ],
+  ['/etc/netplan/50-static.yaml', 'only read by netplan.*systemd-networkd'],
+  ['/etc/sysconfig/network-scripts/ifcfg-eth0', 'Red Hat or SUSE .*systemd-networkd'],
+  ['/etc/sysconfig/network/ifcfg-eth0', 'Red Hat or SUSE'],
+  ['/etc/network/interfaces', 'only read by ifupdown'],
+  ['/etc/network/interfaces.d/eth0', 'only read by ifupdown'],
   ['/etc/chrony/chrony.conf', 'timesyncd'],
   ['/etc/cron.d/backup', 'reconcile'],
   ['/etc/rc.local', 'runcmd'],
   ['/etc/default/grub', 'kernel-arguments'],
-  ['/etc/systemd/network/static.conf', 'only names that end in'],
-  ['/etc/systemd/network/übergang.network', "image's own file"],
+  ['/etc/systemd/network/static.conf', 'only reads files that end in'],
+  ['/etc/systemd/network/übergang.network', "image's default network file"],
 ])('nobody reads %s', (path, expected) => {
   const file = { path, content: 'x' }
   const found = [

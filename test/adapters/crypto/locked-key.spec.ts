@@ -52,7 +52,7 @@ describe('an operator key with a passphrase', () => {
     expect(await open('Grüße an alle'.normalize('NFD'))).toEqual(key)
     await expect(open('Grüsse an alle')).rejects.toMatchObject({
       code: 'ERR_PASSPHRASE',
-      message: `The passphrase for ${path} cannot be used: it is another one.`,
+      message: `The passphrase for ${path} cannot be used: it is incorrect.`,
     })
   })
 
@@ -63,7 +63,7 @@ describe('an operator key with a passphrase', () => {
       await expect(readOperatorKey(path)).rejects.toMatchObject({ code: 'ERR_OPERATOR_KEY' })
     }
     writeFileSync(path, line.slice(0, -3))
-    await expect(readOperatorKey(path)).rejects.toThrow('it is cut')
+    await expect(readOperatorKey(path)).rejects.toThrow('it is truncated')
   })
 
   it('cannot name another public key, or a cost that exhausts the machine, even with a right checksum', async () => {
@@ -82,7 +82,7 @@ describe('an operator key with a passphrase', () => {
       [2, 0],
     ] as const) {
       write(sealed.with(at, value))
-      await expect(readOperatorKey(path)).rejects.toThrow('made for a newer version')
+      await expect(readOperatorKey(path)).rejects.toThrow('require a newer version')
     }
     write(sealed)
     expect(readFileSync(path, 'utf8')).toBe(text.trim())

@@ -377,7 +377,7 @@ describe.skipIf(!can)(`the k3s driver${can ? '' : ` (NOT RUN: ${missingTools} mi
     const authority = await node('n1').driver.run({ kind: 'make-authority', grant: 99 })
     expect(authority).toMatchObject({
       kind: 'failed',
-      detail: expect.stringContaining('another grant') as unknown,
+      detail: expect.stringContaining('an earlier bootstrap attempt') as unknown,
     })
   })
 })

@@ -59,7 +59,7 @@ it.each<readonly [string, Partial<KubeNodeView>, string]>([
   [
     'with a kubelet that can no longer run',
     { lease: leaseOf('2026-08-03T09:58:50.000000Z') },
-    'its kubelet no longer reports',
+    'its kubelet has stopped reporting',
   ],
 ])('is not heard %s', (_, change, blocker) => {
   expect(judgeNode({ ...view, ...change })).toMatchObject({ isReporting: false, isReady: false, blocker })
@@ -67,7 +67,7 @@ it.each<readonly [string, Partial<KubeNodeView>, string]>([
 
 it('is heard again before Kubernetes has noticed that its kubelet is back', () => {
   const node = nodeOf('Unknown', 'NodeStatusUnknown', 'Kubelet stopped posting node status.')
-  const blocker = 'nothing is known of its Node: Kubelet stopped posting node status.'
+  const blocker = 'its Node status is Unknown: Kubelet stopped posting node status.'
   expect(judgeNode({ ...view, node })).toEqual({ isReporting: true, isReady: false, blocker })
 })
 

@@ -44,7 +44,7 @@ it('asks for the node by the name that the servers certified, and before that fo
   asked = []
   expect(await observeAt(1)).toMatchObject({
     isReady: false,
-    blocker: 'no server has accepted this machine yet',
+    blocker: 'no server has accepted this node yet',
   })
   expect(asked).toEqual([])
 })
@@ -55,7 +55,7 @@ it.each([undefined, { status: 503, body: undefined }])(
     await observeAt(0)
     answer = outage
     expect((await observeAt(29)).isReady).toBe(true)
-    expect(await observeAt(30)).toMatchObject({ isReady: false, blocker: 'no API server answers' })
+    expect(await observeAt(30)).toMatchObject({ isReady: false, blocker: 'no API server is responding' })
     answer = { status: 200, body: ready }
     expect((await observeAt(31)).isReady).toBe(true)
   },
@@ -71,12 +71,12 @@ it('what the API says counts at once', async () => {
   answer = { status: 404, body: {} }
   expect(await observeAt(0)).toMatchObject({ isReady: false, blocker: 'its Node is not registered' })
   answer = { status: 401, body: {} }
-  expect((await observeAt(2)).blocker).toContain('refuses its certificate (401)')
+  expect((await observeAt(2)).blocker).toContain('rejects its certificate (401)')
 })
 
 it('says how a machine comes back whose Node was deleted under a running kubelet', async () => {
   await observeAt(0)
   answer = { status: 404, body: {} }
-  expect((await observeAt(1)).blocker).toContain('was deleted, and a restart of k3s')
+  expect((await observeAt(1)).blocker).toContain('was deleted; restart k3s')
   expect((await observeAt(2, 101)).blocker).toBe('its Node is not registered')
 })

@@ -98,7 +98,7 @@ describe.skipIf(!canNetns)(`the overlay over bad networks${skipReason}`, () => {
         await stream(b.address4, 3 * megabyte)
         await stream(b.address6, 3 * megabyte)
         const { detail } = (await b.report()).state
-        expect(detail).toMatch(/one by one/)
+        expect(detail).toMatch(/offload is unavailable/)
       }
       await b.process.kill()
       await b.start()

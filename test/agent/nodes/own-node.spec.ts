@@ -174,7 +174,7 @@ it('nobody waits for a drain that has no sense: no other node takes pods, or no 
   await pass(own, 2_000)
   expect(own.restart(limitMs)).toMatchObject({
     isOver: true,
-    message: expect.stringMatching(/no other node takes pods/),
+    message: expect.stringMatching(/no other node is schedulable/),
   })
   expect(kube.nodes.get(name)?.takesPods).toBe(true)
 
@@ -186,6 +186,6 @@ it('nobody waits for a drain that has no sense: no other node takes pods, or no 
   await pass(deaf, 15_000)
   expect(deaf.restart(limitMs)).toMatchObject({
     isOver: true,
-    message: expect.stringMatching(/does not answer/),
+    message: expect.stringMatching(/is not responding/),
   })
 })

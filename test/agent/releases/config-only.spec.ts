@@ -72,8 +72,8 @@ it('starts again with it, and keeps it when the machine is as well as before', a
 })
 
 it.each<readonly [string, ConfigHealth, string]>([
-  ['nobody of before is connected', { peers: ['c'], k3sReady: true }, 'none of 2 machines'],
-  ['k3s does not work', { peers: ['a'], k3sReady: false }, 'k3s was ready before'],
+  ['nobody of before is connected', { peers: ['c'], k3sReady: true }, 'none of the 2 known peers'],
+  ['k3s does not work', { peers: ['a'], k3sReady: false }, 'k3s is no longer ready'],
 ])('goes back if %s', async (_, look, reason) => {
   await order(await start())
   const second = await start()

@@ -48,11 +48,11 @@ describe('a release', () => {
     await rig.time.pass(120_000)
     expect(rig.last).toMatchObject({
       state: 'getting',
-      detail: 'of 2 connected machines, none sends the next part',
+      detail: 'none of the 2 connected nodes is sending the next chunk',
     })
     rig.want({ sources: [] })
     await rig.time.pass(3_600_000)
-    expect(rig.last).toMatchObject({ state: 'getting', detail: 'no machine that has it is connected' })
+    expect(rig.last).toMatchObject({ state: 'getting', detail: 'no connected node has it' })
     rig.sites = { m3: 20 }
     rig.want({ sources: ['m3'] })
     await rig.time.pass(10_000)
