@@ -115,7 +115,7 @@ export class LocalK3s {
 function describeStep(step: K3sStep): string {
   switch (step.kind) {
     case 'make-authority':
-      return `creating the cluster's certificate authority (attempt ${step.grant})`
+      return `creating the cluster's certificate authority (bootstrap attempt ${step.grant})`
     case 'start':
       return `starting k3s as ${step.role}`
     case 'stop':

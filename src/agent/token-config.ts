@@ -108,9 +108,9 @@ function chosenAddresses({ addresses4 }: NetworkToken): string | undefined {
 /** Reports a key that differs from the token. `path` is that key; undefined if the configuration does not set it. */
 function differs<T>(path: string | undefined, here: T, inToken: T | undefined): RuleViolation | undefined {
   if (path === undefined || inToken === undefined || here === inToken) return undefined
-  const verb = path.startsWith('p2p.') ? 'means' : 'is'
+  const verb = path.startsWith('p2p.') ? 'means' : 'is set to'
   return {
     path,
-    message: `${verb} ${here}, but the token has ${inToken}: remove this key, or create a new token`,
+    message: `${verb} \`${here}\`, but the token has \`${inToken}\`: remove this key, or create a new token`,
   }
 }

@@ -28,7 +28,7 @@ export function renderTemplate(template: string, values: TemplateValues): Templa
     }
     return match[1] === undefined ? value : truncate(value, Number(match[1]))
   })
-  if (problem === undefined && /\{\{|\}\}/.test(text)) problem = 'has an unmatched `{{` or `}}`'
+  if (problem === undefined && /\{\{|\}\}/.test(text)) problem = 'unmatched `{{` or `}}`'
   return problem === undefined ? { kind: 'text', text } : { kind: 'error', message: problem }
 }
 
@@ -38,7 +38,7 @@ export function faultOfHostname(template: string): string | undefined {
   if (sample.kind === 'error') return sample.message
   return /^(?=.{1,253}$)[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$/.test(sample.text)
     ? undefined
-    : 'is not a valid host name: use only letters, digits, `-` and `.`'
+    : 'invalid host name: use only letters, digits, `-` and `.`'
 }
 
 function lookUp(values: TemplateValues, name: string): string | undefined {

@@ -75,7 +75,7 @@ it('a machine leaves when its pods are gone, and says which budget keeps one', a
   expect(kube.on(name)).toEqual(['db'])
   expect(kube.nodes.get(name)).toMatchObject({ takesPods: false, drainedFor: 'leaving' })
   expect((await own.leave(limitMs)).message).toBe(
-    `Draining ${name}: 1 pod of ${name} still runs: default/db (the budget db needs 1 healthy pod).`,
+    `Draining ${name}: 1 pod still running: default/db (the budget db needs 1 healthy pod).`,
   )
   expect(cluster.view(worker).own.left).toBe(false)
 
