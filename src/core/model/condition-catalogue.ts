@@ -555,7 +555,7 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['Waiting'],
-        cause: 'Too few nodes are here, or they are still voting.',
+        cause: 'Too few nodes are here, they are still voting, or the cluster has not admitted this machine.',
         action: 'Run `muster why` to see which nodes are missing.',
       },
       {

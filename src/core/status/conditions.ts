@@ -216,6 +216,9 @@ function chartered(input: StatusInput): ConditionDraft {
   }
   const lockout = lockoutOf(input)
   if (lockout !== undefined) return { ...lockout, type: 'Chartered' }
+  // A cluster has answered, so nothing that would block a bootstrap matters here.
+  if (input.door.isTurnedAway)
+    return draft('Chartered', 'false', 'Waiting', 'A cluster exists, and has not admitted this machine yet.')
   const crowd = tooMany(input)
   if (crowd !== undefined) return crowd
   if (input.clusterObstacle !== undefined) {

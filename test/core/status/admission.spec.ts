@@ -78,3 +78,10 @@ it('a new node says that the voters answer without a join ticket from its key', 
   const [wait] = statusOf(inputOf(running(), { door, following, plan: undefined })).waiting
   expect(wait?.message).toContain('edge-7 answered, but without a join ticket')
 })
+
+it('a machine that a cluster has not admitted does not report that there are too many for a bootstrap', () => {
+  const door = { ...closed, isTurnedAway: true }
+  const bootstrap = { mode: 'expect', expect: 1 } as const
+  const input = inputOf(running(), { door, bootstrap, identitiesSeen: 3, plan: undefined })
+  expect(why(statusOf(input), input.now)).toEqual([expect.stringContaining('muster admit')])
+})
