@@ -166,7 +166,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       stored.values.peers === undefined ? [] : decodeTree(rememberedCodec, stored.values.peers).peers
     logger.info(
       { reason: 'Identity', nodeId: self, boot: boot.counter },
-      `${opened.created ? 'a new identity' : 'the identity of before'}: ${shortId(self)}`,
+      `${opened.created ? 'created a new identity' : 'loaded identity'}: ${shortId(self)}`,
     )
     const secrets = secretsAtStart(
       stored.values.secrets,

@@ -63,7 +63,7 @@ async function healthBefore(root: string, socketPath: string): Promise<HealthBas
     const baseline = await healthBaseline(root, socketPath)
     if (baseline['agent'] === true) return baseline
   }
-  throw new MusterError('ERR_RELEASE_NOT_READY', { detail: 'how healthy it is could not be found out' })
+  throw new MusterError('ERR_RELEASE_NOT_READY', { detail: 'its health could not be determined' })
 }
 
 async function runningOn(root: string, installer: InstallerComponents): Promise<ShownSystem> {

@@ -11,11 +11,11 @@ export async function rebuildPodNetwork(
   services: Pick<ServiceManager, 'state'>,
   logger: Pick<Logger, 'warn' | 'error'>,
 ): Promise<void> {
-  const why = 'the network of its pods went with the device of the overlay'
+  const why = 'the pod network was lost when the overlay device was recreated'
   try {
-    if (await restartRunning(services)) logger.warn({ reason: 'K3sRestarted' }, `k3s restarts: ${why}`)
+    if (await restartRunning(services)) logger.warn({ reason: 'K3sRestarted' }, `restarting k3s: ${why}`)
   } catch (error) {
-    const command = '`systemctl restart k3s`, on a worker `k3s-agent`'
+    const command = '`systemctl restart k3s`, or `k3s-agent` on a worker'
     logger.error({ reason: 'K3sOutdated' }, `restart k3s (${command}): ${why}; ${errorText(error)}`)
   }
 }

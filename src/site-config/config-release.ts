@@ -45,7 +45,7 @@ export async function receiveConfig(
   release: Release,
   { fetch, onProgress }: Pick<PrepareWork, 'fetch' | 'onProgress'>,
 ): Promise<void> {
-  if (release.bytes > configBytesMax) throw unusable(`it has more than ${configBytesMax} bytes`)
+  if (release.bytes > configBytesMax) throw unusable(`it is larger than ${configBytesMax} bytes`)
   const { id } = onlyPiece(await fetch(release.pieces))
   await site.prepare(release, await fetch(id))
   onProgress(1)
@@ -70,7 +70,7 @@ function onlyPiece(list: Uint8Array): { readonly id: Hash } {
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
   }
-  throw unusable('it is not one file')
+  throw unusable('it is not a single file')
 }
 
 function unusable(detail: string): MusterError {

@@ -130,11 +130,11 @@ export class SiteConfig {
    */
   async prepare({ id, version }: Pick<Release, 'id' | 'version'>, bytes: Uint8Array): Promise<void> {
     const text = Buffer.from(bytes).toString('utf8')
-    if (digestOf(text) !== id) throw refused('it is not the one that was ordered')
+    if (digestOf(text) !== id) throw refused('it does not match the hash in the rollout')
     const { candidate } = await this.records()
     if (candidate !== null && candidate.trial !== null) {
       if (candidate.id === id) return
-      const detail = 'another configuration is on trial there until its health is checked'
+      const detail = 'another configuration is on trial until its health check finishes'
       throw new MusterError('ERR_RELEASE_NOT_READY', { detail })
     }
     const isSame = await this.#check(text)
@@ -225,7 +225,7 @@ export class SiteConfig {
     const [lost] = machineKeysChanged(own?.text ?? '', text)
     if (own !== undefined && lost !== undefined)
       throw refused(
-        `it changes ${lost}, which is of one machine alone: move that key from ${basename(own.path)} to another file there`,
+        `it changes ${lost}, which is a per-node setting: move that key from ${basename(own.path)} to another file on the node`,
       )
     const next = readConfig(withSiteFile(sources, { path: own?.path ?? path, text }), reader)
     if (next.config === undefined) throw refused(placesOfErrors(next.diagnostics))
@@ -233,13 +233,13 @@ export class SiteConfig {
     if (before === undefined) return false
     const { token, tokenFile, stateDirectory } = next.config
     if (stateDirectory !== before.stateDirectory)
-      throw refused('with another muster.state_directory, this machine would lose its identity')
+      throw refused('changing muster.state_directory would lose the identity of this node')
     if (token === undefined && tokenFile === undefined) throw refused('it has no token')
     if (tokenFile !== undefined && tokenFile !== before.tokenFile)
-      throw refused('this machine has no such muster.token_file')
+      throw refused('it changes muster.token_file to a file that this node does not use')
     const [present, later] = [before.token, token].map((each) => each && networkOf(each))
     if (present !== undefined && later !== undefined && present !== later)
-      throw refused('its token is of another network')
+      throw refused('its token belongs to another network')
     return isSameForMember(before, next.config, reader)
   }
 }
@@ -248,8 +248,8 @@ export class SiteConfig {
 export function placesOfErrors(diagnostics: readonly Diagnostic[]): string {
   const places = diagnostics
     .filter(({ severity }) => severity === 'error')
-    .map(({ path, line, file }) => `${path === '' ? 'the text' : path} in line ${line} of ${basename(file)}`)
-  return `with the files of this machine, there are errors: ${[...new Set(places)].slice(0, 3).join(', ')}`
+    .map(({ path, line, file }) => `${path === '' ? 'the file' : path} at line ${line} of ${basename(file)}`)
+  return `it has errors when merged with the files of this node: ${[...new Set(places)].slice(0, 3).join(', ')}`
 }
 
 /** The id of a configuration: the digest of its text in the form in which it travels. */

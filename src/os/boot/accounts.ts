@@ -83,7 +83,7 @@ export function planAccounts(
   const sound = users.filter((user) => {
     const fault = faultOf(user)
     if (fault !== undefined)
-      problems.push({ user: user.name, message: `is not created: ${fault}`, severity: 'error' })
+      problems.push({ user: user.name, message: `was not created: ${fault}`, severity: 'error' })
     return fault === undefined
   })
   const wanted = oneOfEachName(sound)
@@ -143,10 +143,10 @@ function addUser(
   const given = owner === undefined ? wantedUid : undefined
   const uid = held?.[2] ?? String(given ?? freeId(tables.passwd, user.system === true, reserved))
   if (held !== undefined && wantedUid !== undefined && Number(uid) !== wantedUid)
-    tell(`keeps the number ${uid}, which the image gave it`)
+    tell(`keeps uid ${uid}, which is set by the image`)
   else if (owner !== undefined && owner !== name)
     // Two names with one number are one user: whoever may do something as the one may do it as the other.
-    tell(`gets the number ${uid}, because ${wantedUid} belongs to ${owner}`)
+    tell(`gets uid ${uid}, because ${wantedUid} belongs to ${owner}`)
   const ownGroup = user.no_user_group === true ? 'users' : name
   const primary = user.primary_group ?? (held === undefined ? ownGroup : undefined)
   const gid =
@@ -157,13 +157,13 @@ function addUser(
   const usual = held?.[6] ?? (user.system === true ? '/usr/sbin/nologin' : defaultShell)
   // sshd refuses a user whose shell is missing.
   const lacksShell = user.shell !== undefined && !hasProgram(user.shell)
-  if (lacksShell) tell(`gets the shell ${defaultShell}: the machine has no ${user.shell}`, 'warning')
+  if (lacksShell) tell(`gets the shell ${defaultShell}: ${user.shell} is not installed`, 'warning')
   const shell = lacksShell ? defaultShell : (user.shell ?? usual)
   tables.passwd.set(name, [name, 'x', uid, gid, user.gecos ?? held?.[4] ?? '', home, shell])
   tables.shadow.set(name, shadowLine(tables.shadow.get(name), user, hash))
   for (const wanted of listOf(user.groups)) {
     const group = nameOfGroup(tables, wanted)
-    if (group === undefined) tell(`is not in the group ${wanted}: none has this number`)
+    if (group === undefined) tell(`was not added to group ${wanted}: no group has this gid`)
     if (group === undefined || group === primary) continue
     groupId(tables, group, undefined, true)
     const line = tables.group.get(group)!
@@ -222,18 +222,18 @@ function faultOf(user: WantedUser): string | undefined {
   ]
   const bad = names.find((name) => !/^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,31}\$?$/.test(name))
   if (bad !== undefined) {
-    const hint = /\w\s+\w/.test(bad) ? '; write a comma between two names' : ''
-    return `${JSON.stringify(bad)} is no name of a user or group${hint}`
+    const hint = /\w\s+\w/.test(bad) ? '; separate names with commas' : ''
+    return `${JSON.stringify(bad)} is not a valid user or group name${hint}`
   }
   const fields = { gecos: user.gecos, homedir: user.homedir, shell: user.shell, passwd: user.passwd }
   for (const [key, value] of Object.entries(fields)) {
-    if (value !== undefined && /[\n\0]/.test(value)) return `${key} has a line break`
-    if (value !== undefined && key !== 'passwd' && value.includes(':')) return `${key} has a colon`
+    if (value !== undefined && /[\n\0]/.test(value)) return `${key} contains a line break`
+    if (value !== undefined && key !== 'passwd' && value.includes(':')) return `${key} contains a colon`
   }
   if (user.passwd !== undefined && isHashed(user.passwd) && user.passwd.includes(':'))
-    return 'passwd has a colon'
+    return 'passwd contains a colon'
   if (user.uid !== undefined && user.uid !== '' && !/^\d{1,10}$/.test(String(user.uid)))
-    return 'uid is no number'
+    return 'uid is not a number'
   return undefined
 }
 

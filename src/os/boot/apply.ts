@@ -95,7 +95,9 @@ export async function applyStage(machine: Machine, stage: string): Promise<Stage
           stage,
           done: 0,
           durationMs: 0,
-          problems: [{ where: 'configuration', message: 'there is none that is valid', severity: 'error' }],
+          problems: [
+            { where: 'configuration', message: 'no valid configuration was found', severity: 'error' },
+          ],
         }
       : await new StageRunner(machine, wishesOf(config)).stage(stage)
   noteResult(machine.root, result)

@@ -157,7 +157,7 @@ async function runTold(
   const last = result.stderr.trim().split('\n').at(-1) ?? ''
   // Everybody can read the report, and a command may contain a password. Its place in the configuration identifies it.
   const shown = argv[0] === '/bin/sh' ? 'the command' : `\`${argv[0]}\``
-  throw new Error(`${shown} ended with ${result.exitCode}${last === '' ? '' : `: ${last}`}`)
+  throw new Error(`${shown} exited with code ${result.exitCode}${last === '' ? '' : `: ${last}`}`)
 }
 
 /** Search path for programs. That of a unit may lack some of these directories. */
@@ -171,11 +171,11 @@ export function idsOf(root: string, owner: Owner | undefined): Ids | undefined {
   if (owner === undefined) return undefined
   const users = parse(readIfThere(root, '/etc/passwd') ?? '')
   const user = owner.user === undefined ? 0 : (numberOf(owner.user) ?? field(users, owner.user, 2))
-  if (user === undefined) throw new Error(`there is no user ${String(owner.user)}`)
+  if (user === undefined) throw new Error(`no such user: ${String(owner.user)}`)
   if (owner.group !== undefined) {
     const groups = parse(readIfThere(root, '/etc/group') ?? '')
     const group = numberOf(owner.group) ?? field(groups, owner.group, 2)
-    if (group === undefined) throw new Error(`there is no group ${owner.group}`)
+    if (group === undefined) throw new Error(`no such group: ${owner.group}`)
     return { uid: user, gid: group }
   }
   const line = [...users.values()].find((fields) => Number(fields[2]) === user)

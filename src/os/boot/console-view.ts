@@ -60,12 +60,15 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
   if (facts.mode === 'installed' || facts.mode === 'none') lines.push('', ...agentLines(agent))
   else if (install === undefined && facts.mode === 'live') lines.push('', ...field('install', 'not started'))
   else if (facts.mode === 'recovery')
-    lines.push('', ...field('to repair', 'muster upgrade --source dir:DIRECTORY installs an image'))
+    lines.push('', ...field('to repair', 'muster upgrade --source dir:DIRECTORY reinstalls an image'))
   if (view.errors.length > 0) {
-    lines.push('', ...field('errors', `${view.errors.length} in the configuration: muster machine status`))
+    lines.push(
+      '',
+      ...field('errors', `${view.errors.length} in the configuration; see muster machine status`),
+    )
     for (const error of view.errors.slice(0, 3)) lines.push(...field('', error).slice(0, 2))
   }
-  const foot = [rule, 'Log in on Alt+F2, by SSH, or on the serial line.  muster status  muster why']
+  const foot = [rule, 'Log in: Alt+F2, SSH or serial console. Then run: muster status, muster why']
   const room = rows - 1 - foot.length
   const shown = lines.length <= room ? lines : [...lines.slice(0, room - 1), '...']
   return [...shown, ...Array.from({ length: room - shown.length }, () => ''), ...foot].map((line) =>
@@ -77,9 +80,9 @@ function systemLine({ facts, partition }: ConsoleView): string {
   const image = [facts.imageVersion, facts.imageId.slice(0, 12)].filter(Boolean).join(' ')
   const mode = {
     installed: `installed${partition === '' ? '' : `, from ${partition}`}`,
-    live: 'live, from its medium: no changes are kept',
-    recovery: 'recovery: no image of this machine starts',
-    none: 'not from an image of muster',
+    live: 'live, from install media: changes are lost on reboot',
+    recovery: 'recovery: no installed image boots',
+    none: 'not a muster image',
   }[facts.mode]
   return image === '' ? mode : `${mode}, image ${image}`
 }
@@ -94,7 +97,7 @@ function machineLine({ facts, fingerprint, agent }: ConsoleView): string {
 }
 
 function installLines(install: InstallProgress): readonly string[] {
-  if (install.error !== undefined) return field('install', `failed: ${install.error}. It is tried again.`)
+  if (install.error !== undefined) return field('install', `failed: ${install.error}. Retrying.`)
   if (install.result !== undefined) return field('install', install.result)
   const width = 30
   const done = Math.round((width * Math.max(install.number - 1, 0)) / Math.max(install.of, 1))
@@ -109,7 +112,7 @@ function installLines(install: InstallProgress): readonly string[] {
 }
 
 function agentLines(agent: StatusResource | undefined): readonly string[] {
-  if (agent === undefined) return field('agent', 'does not answer: systemctl status muster')
+  if (agent === undefined) return field('agent', 'not responding; see systemctl status muster')
   const { assignment, plan, members, waiting, rollout } = agent
   const role =
     assignment === null ? 'none yet' : `${assignment.role} ${assignment.name}, ${assignment.address4}`
@@ -120,8 +123,8 @@ function agentLines(agent: StatusResource | undefined): readonly string[] {
     ...field('node', agent.nodeId),
     ...field('phase', `${agent.phase}${agent.note === '' ? '' : `: ${agent.note}`}`),
     ...field('role', role),
-    ...field('cluster', `${cluster}; ${members.alive} of ${members.known} machines alive`),
-    ...(isBehind(rollout) ? field('roll-out', ownRolloutText(rollout)) : []),
+    ...field('cluster', `${cluster}; ${members.alive} of ${members.known} nodes online`),
+    ...(isBehind(rollout) ? field('rollout', ownRolloutText(rollout)) : []),
     ...field(
       'waits for',
       wait === undefined ? 'nothing' : `${wait.for} ${wait.have}/${wait.need}: ${wait.message}`,
@@ -194,7 +197,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
       'plan',
       agent?.plan === null || agent === undefined ? '' : `${agent.plan.generation} ${agent.plan.phase}`,
     ],
-    ['roll-out', isBehind(agent?.rollout) ? ownRolloutText(agent.rollout) : ''],
+    ['rollout', isBehind(agent?.rollout) ? ownRolloutText(agent.rollout) : ''],
     ['waits for', wait === undefined ? '' : `${wait.for} ${wait.have}/${wait.need}`],
     [
       'ready',

@@ -39,13 +39,15 @@ export function changeEntity(
   try {
     entity = parseYaml(text)
   } catch (error) {
-    return { problem: `is no YAML: ${error instanceof Error ? error.message : String(error)}` }
+    return { problem: `is not valid YAML: ${error instanceof Error ? error.message : String(error)}` }
   }
-  if (typeof entity !== 'object' || entity === null) return { problem: 'is no map of fields' }
+  if (typeof entity !== 'object' || entity === null) return { problem: 'must be a map of fields' }
   const values = entity as Readonly<Record<string, unknown>>
   const kind = kinds[String(values['kind'])]
   if (kind === undefined)
-    return { problem: `kind ${JSON.stringify(values['kind'])} is none of ${Object.keys(kinds).join(', ')}` }
+    return {
+      problem: `kind ${JSON.stringify(values['kind'])} must be one of ${Object.keys(kinds).join(', ')}`,
+    }
   const name = textOf(values[kind.fields[0]!])
   if (name === '') return { problem: `${kind.fields[0]} is missing` }
   const table = parse(files[kind.file])
@@ -55,7 +57,8 @@ export function changeEntity(
     const line = kind.fields.map((field, index) =>
       values[field] === undefined ? (held?.[index] ?? defaults[field] ?? '') : textOf(values[field]),
     )
-    if (line.some((field) => /[:\n\0]/.test(field))) return { problem: 'a field has a colon or a line break' }
+    if (line.some((field) => /[:\n\0]/.test(field)))
+      return { problem: 'a field contains a colon or a line break' }
     table.set(name, line)
   }
   return { files: { ...files, [kind.file]: format(table) } }

@@ -73,7 +73,7 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
   const kept = hasDisk(mode) ? readGood(machine.root) : undefined
   const reading = kept === undefined ? undefined : readConfig(kept, 'machine')
   if (kept !== undefined && reading?.config !== undefined) {
-    const note = 'the configuration has errors: the one of the last good boot counts instead'
+    const note = 'the configuration has errors: using the one from the last good boot'
     return {
       sources: kept,
       config: reading.config,
@@ -101,9 +101,9 @@ async function gatherTrial({ root }: Machine): Promise<Gathered> {
     if (config !== undefined) return { ...found, notes: [...notes, ...found.notes], config, diagnostics }
     const reason = placesOfErrors(diagnostics)
     await site.refuse(reason)
-    return { ...nothing, notes: [`the former configuration counts again: ${reason}`] }
+    return { ...nothing, notes: [`reverted to the previous configuration: ${reason}`] }
   } catch (error) {
-    return { ...nothing, notes: [`the configuration that was ordered is not tried: ${errorText(error)}`] }
+    return { ...nothing, notes: [`cannot try the configuration from the rollout: ${errorText(error)}`] }
   }
 }
 
@@ -122,7 +122,7 @@ function withoutBroken({ sources, notes, leftOut }: Found, diagnostics: readonly
     const rest = left.filter(({ path }) => !broken.has(path))
     if (rest.length === left.length) break
     dropped.push(
-      ...left.filter(({ path }) => broken.has(path)).map(({ path }) => `${path} has errors and is left out`),
+      ...left.filter(({ path }) => broken.has(path)).map(({ path }) => `${path} has errors and was skipped`),
     )
     left = rest
     const next = readConfig(left, 'machine')
@@ -200,14 +200,14 @@ function commandLineSource(root: string): Found {
   const value = words.findLast((word) => word.startsWith(key))?.slice(key.length)
   if (value === undefined || value === '') return nothingFound
   if (!/^[A-Za-z0-9+/_-]+={0,2}$/.test(value)) {
-    const why = `${kernelParameters.config} on the command line is no base64 and is left out`
+    const why = `${kernelParameters.config} on the kernel command line is not valid base64 and was skipped`
     return { ...nothingFound, leftOut: [why] }
   }
   const saved = savedText(Buffer.from(value, 'base64'))
   const path = `/proc/cmdline (${kernelParameters.config})`
   const exposure = {
     readers: 'every user of this machine',
-    remedy: 'Put it on the medium, or into /config/cloud-config.',
+    remedy: 'Put it on the install media or in /config/cloud-config.',
   }
   return { ...nothingFound, sources: [{ name: commandLineName, path, ...saved, exposure }] }
 }
@@ -237,9 +237,7 @@ async function cidataSources(machine: Machine): Promise<Found> {
       const names = namesIn(root, seedMount)
       const saved = savedIfThere(root, `${seedMount}/user-data`)
       const ignored = names.filter((name) => ['meta-data', 'vendor-data', 'network-config'].includes(name))
-      const notes = ignored.map(
-        (name) => `${name} of the volume ${label} is not read: user-data alone counts`,
-      )
+      const notes = ignored.map((name) => `${name} on the volume ${label} is ignored: only user-data is read`)
       if (saved === undefined)
         return { ...nothingFound, notes: [...notes, `the volume ${label} has no user-data`] }
       return {
@@ -308,7 +306,7 @@ function keepGood(root: string, sources: readonly GatheredSource[]): string | un
       writeWhole(root, goodPath, text, { mode: 0o600, durable: true })
     return undefined
   } catch (error) {
-    return `it cannot be kept for later boots: ${errorText(error)}`
+    return `cannot save it as the last good configuration: ${errorText(error)}`
   }
 }
 

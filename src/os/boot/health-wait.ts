@@ -48,7 +48,7 @@ export async function waitForHealth(wait: HealthWait): Promise<HealthOutcome> {
     if (goodSince !== undefined && now - goodSince >= holdMs) return { ...verdict, end: 'good' }
     const line =
       verdict.verdict === 'good'
-        ? 'all is well; looking whether it stays so'
+        ? 'healthy; checking that it stays healthy'
         : `waiting for ${verdict.awaited}`
     if (line !== said) wait.say(line)
     said = line

@@ -67,6 +67,6 @@ async function makeKey(machine: Machine): Promise<HostKey> {
   const key = keyAt(root, path)
   rmSync(under(root, directory), { recursive: true, force: true })
   if (result.exitCode !== 0 || key === undefined)
-    throw new Error(`the SSH host key cannot be made: ${result.stderr.trim()}`)
+    throw new Error(`cannot generate the SSH host key: ${result.stderr.trim()}`)
   return key
 }

@@ -8,7 +8,7 @@ const noteEveryMs = 1_000
 /** Writes the progress of an installation to a file, for the console. */
 export class InstallProgressFile {
   readonly #root: string
-  #last: InstallProgress = { title: 'beginning', number: 1, of: 1 }
+  #last: InstallProgress = { title: 'starting', number: 1, of: 1 }
   #notedAt = -noteEveryMs
 
   constructor(root: string) {

@@ -37,15 +37,19 @@ export async function fetchKeys(
       const { text } = savedText(await machine.fetch(url, fetchTimeoutMs))
       const keys = text.slice(0, keysCharactersMax).split('\n').filter(isKey)
       // A page without a key is that of a proxy or a portal. An empty answer means that the user has removed all keys.
-      if (keys.length === 0 && text.trim() !== '') throw new Error('the answer has no key')
+      if (keys.length === 0 && text.trim() !== '') throw new Error('the response contains no key')
       if (keys.length === 0) problems.push({ where: form, message: 'has no keys', severity: 'warning' })
       const content = keys.map((key) => `${key}\n`).join('')
       if (keptKeys(machine.root, form) !== content) {
         writeWhole(machine.root, pathOf(machine.root, form), content, { mode: 0o644, durable: true })
       }
     } catch (error) {
-      const kept = keptKeys(machine.root, form) === undefined ? '' : '; those fetched earlier count'
-      problems.push({ where: form, message: `no keys: ${errorText(error)}${kept}`, severity: 'warning' })
+      const kept = keptKeys(machine.root, form) === undefined ? '' : '; using the keys fetched earlier'
+      problems.push({
+        where: form,
+        message: `cannot fetch keys: ${errorText(error)}${kept}`,
+        severity: 'warning',
+      })
     }
   }
   return problems

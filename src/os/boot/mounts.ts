@@ -72,7 +72,7 @@ function moveAbsent(from: string, to: string): void {
 /** Throws for a path through a link: the owner of a directory above it could choose where it leads. */
 function refuseLink(root: string, path: string): void {
   const found = realpathSync(under(root, path)).slice(root === '' ? 0 : realpathSync(root).length)
-  if (found !== path) throw new Error(`a link leads from there to ${found}`)
+  if (found !== path) throw new Error(`the path resolves through a symlink to ${found}`)
 }
 
 async function mountTmpfs(machine: Machine, path: string): Promise<void> {
@@ -91,5 +91,5 @@ async function mountTmpfs(machine: Machine, path: string): Promise<void> {
 
 async function told(machine: Machine, argv: readonly string[]): Promise<void> {
   const { exitCode, stderr } = await machine.run(argv, { timeoutMs: 120_000 })
-  if (exitCode !== 0) throw new Error(`\`${argv.join(' ')}\` ended with ${exitCode}: ${stderr.trim()}`)
+  if (exitCode !== 0) throw new Error(`\`${argv.join(' ')}\` exited with code ${exitCode}: ${stderr.trim()}`)
 }

@@ -29,7 +29,7 @@ export function decodeContent(content: string, encoding: string | undefined): Ui
     case 'gzip+base64':
       return gunzipSync(fromBase64(content), { maxOutputLength: contentBytesMax })
     default:
-      throw new Error(`the encoding ${JSON.stringify(encoding)} is not known`)
+      throw new Error(`unknown encoding ${JSON.stringify(encoding)}`)
   }
 }
 
@@ -119,7 +119,7 @@ export function planDownloads(step: StageStep, where: string): readonly Action[]
     if (mode === undefined) return noMode(reason, download.permissions)
     const url = URL.parse(download.url)
     if (url === null || !/^https?:$/.test(url.protocol))
-      return problem(reason, `${download.url} is no address of a web server`)
+      return problem(reason, `${download.url} is not an http or https URL`)
     if (!download.path.startsWith('/')) return notAbsolute(reason, download.path)
     const name = url.pathname.split('/').at(-1) ?? ''
     const path = download.path.endsWith('/') ? `${download.path}${name}` : download.path
@@ -189,7 +189,7 @@ export function ownerIn(file: Pick<StepFile, 'owner' | 'group' | 'owner_string' 
 }
 
 function noMode(reason: string, permissions: string | number | undefined): Action {
-  return problem(reason, `${JSON.stringify(permissions)} are no permissions; write them as "0644"`)
+  return problem(reason, `${JSON.stringify(permissions)} is not a valid file mode; use the form "0644"`)
 }
 
 function notAbsolute(reason: string, path: string): Action {
@@ -201,6 +201,6 @@ function isBase64(text: string): boolean {
 }
 
 function fromBase64(text: string): Buffer {
-  if (!isBase64(text) && text.trim() !== '') throw new Error('it is no base64')
+  if (!isBase64(text) && text.trim() !== '') throw new Error('it is not valid base64')
   return Buffer.from(text.replaceAll(/\s/g, ''), 'base64')
 }

@@ -56,7 +56,7 @@ export function planKeys(
   const byUser = new Map<string, string[]>()
   for (const { user, keys } of wanted) byUser.set(user, [...(byUser.get(user) ?? []), ...keys])
   return [...byUser].flatMap(([user, keys]): Action[] => {
-    if (!situation.hasUser(user)) return [problem(where, `keys for ${user}: there is no such user`)]
+    if (!situation.hasUser(user)) return [problem(where, `keys for ${user}: no such user`)]
     const problems: Action[] = []
     const lines = keys.flatMap((key) => {
       if (urlOf(key) === undefined) {
@@ -69,7 +69,7 @@ export function planKeys(
         problems.push(
           warning(
             where,
-            `keys of ${user}: ${key.trim()} was not fetched yet; it needs the internet. Until then the other keys count`,
+            `keys of ${user}: ${key.trim()} has not been fetched yet, which needs internet access. Only the other keys work until then`,
           ),
         )
       }

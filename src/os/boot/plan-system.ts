@@ -19,7 +19,7 @@ export function planHostname(
     return [
       problem(
         reason,
-        `${JSON.stringify(name)} is no host name of at most 64 letters, digits, \`-\` and \`.\``,
+        `${JSON.stringify(name)} is not a valid hostname: use at most 64 letters, digits, \`-\` and \`.\``,
       ),
     ]
   }
@@ -40,7 +40,7 @@ export function planTimeZone(zone: string | undefined, exists: (path: string) =>
   if (zone === undefined) return []
   const reason = 'timezone'
   const target = `/usr/share/zoneinfo/${zone}`
-  if (!exists(target)) return [problem(reason, `there is no time zone ${zone}`)]
+  if (!exists(target)) return [problem(reason, `unknown time zone ${zone}`)]
   return [
     { kind: 'link', reason, path: '/etc/localtime', target },
     { kind: 'file', reason, path: '/etc/timezone', content: `${zone}\n`, mode: 0o644 },
@@ -58,7 +58,7 @@ export function planLocale(locale: string | undefined, exists: (path: string) =>
   const isThere =
     plainLocales.test(locale) || [data, 'locale-archive'].some((name) => exists(`/usr/lib/locale/${name}`))
   const language = isThere ? locale : 'C.UTF-8'
-  const missing = `the image has no data for ${locale}, and C.UTF-8 takes its place: build it with \`--packages locales-all\``
+  const missing = `the image has no data for ${locale}, so C.UTF-8 is used: build the image with \`--packages locales-all\``
   return [
     ...(isThere ? [] : [warning(reason, missing)]),
     { kind: 'file', reason, path: '/etc/default/locale', content: `LANG=${language}\n`, mode: 0o644 },
@@ -71,7 +71,7 @@ export function planSysctl(step: StageStep, where: string): readonly Action[] {
   if (entries.length === 0) return []
   const reason = `${where}.sysctl`
   const bad = entries.find(([name]) => !/^[A-Za-z0-9_.*/-]+$/.test(name) || name.includes('..'))
-  if (bad !== undefined) return [problem(reason, `${JSON.stringify(bad[0])} is no parameter of the kernel`)]
+  if (bad !== undefined) return [problem(reason, `${JSON.stringify(bad[0])} is not a valid kernel parameter`)]
   const text = entries.map(([name, value]) => `${name} = ${String(value)}\n`).join('')
   return [
     {
@@ -101,7 +101,7 @@ export function planDns(step: StageStep, where: string): readonly Action[] {
   // As on Kairos, no file is written: it would have no name server at all.
   if ((dns.nameservers ?? []).length === 0) {
     const isSaid = (dns.search ?? dns.options ?? []).length > 0
-    return isSaid ? [warning(`${where}.dns`, 'does nothing without `nameservers`')] : []
+    return isSaid ? [warning(`${where}.dns`, 'has no effect without `nameservers`')] : []
   }
   const lines = [
     ...(dns.search === undefined || dns.search.length === 0 ? [] : [`search ${dns.search.join(' ')}`]),
@@ -141,7 +141,8 @@ export function planEnvironment(
   const path = step.environment_file ?? '/etc/environment'
   const reason = `${where}.environment`
   const bad = entries.find(([name, value]) => !/^[A-Za-z_]\w*$/.test(name) || /[\n\0]/.test(String(value)))
-  if (bad !== undefined) return [problem(reason, `${JSON.stringify(bad[0])} cannot be a line of ${path}`)]
+  if (bad !== undefined)
+    return [problem(reason, `${JSON.stringify(bad[0])} is not a valid variable for ${path}`)]
   const names = new Set(entries.map(([name]) => name))
   const others = read(path)
     .split('\n')
@@ -164,7 +165,7 @@ export function planUnits(units: StepUnits | undefined, where: string): readonly
     const name =
       override.name?.endsWith('.conf') === true ? override.name : `${override.name ?? 'override'}.conf`
     if (/[/\0]/.test(override.service) || name.includes('/')) {
-      return problem(`${reason}.overrides.${index}`, 'names of units and drop-ins have no `/`')
+      return problem(`${reason}.overrides.${index}`, 'unit and drop-in names must not contain `/`')
     }
     const path = `/etc/systemd/system/${unitName(override.service)}.d/${name}`
     return {
@@ -192,7 +193,7 @@ export function planUnitStarts(units: StepUnits | undefined, where: string): rea
 function verbCall(units: readonly string[] | undefined, argv: readonly string[], reason: string): Action[] {
   if (units === undefined || units.length === 0) return []
   const bad = units.find((unit) => unit.startsWith('-'))
-  if (bad !== undefined) return [problem(reason, `${JSON.stringify(bad)} is no unit`)]
+  if (bad !== undefined) return [problem(reason, `${JSON.stringify(bad)} is not a valid unit name`)]
   return [{ kind: 'program', reason, argv: [...argv, ...units.map(unitName)] }]
 }
 

@@ -40,7 +40,7 @@ export function planUsers(
     ...clear.map(({ name }) =>
       warning(
         where,
-        `the password of ${name} stands in clear text in the configuration: write its hash (\`openssl passwd -6\`)`,
+        `the password of ${name} is in clear text in the configuration: use a hash instead (\`openssl passwd -6\`)`,
       ),
     ),
     ...writeAccounts(situation.files, plan.files, where),
@@ -112,7 +112,7 @@ function planSudo(users: readonly User[], where: string): readonly Action[] {
   ]
   return [
     ...bad.map(({ name, rule, index }) =>
-      problem(`${where}.${index}`, `user ${name}: ${JSON.stringify(rule)} is no rule of sudo`),
+      problem(`${where}.${index}`, `user ${name}: ${JSON.stringify(rule)} is not a valid sudo rule`),
     ),
     ...(lines.length === 0
       ? []

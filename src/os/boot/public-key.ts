@@ -32,19 +32,19 @@ export interface KeyFault {
   readonly suggestion: string
 }
 
-const wholeLine =
-  'Write the whole line of a `.pub` file, `github:NAME`, `gitlab:NAME`, or an address with https://.'
+const wholeLine = 'Use the whole line from a `.pub` file, `github:NAME`, `gitlab:NAME`, or an https:// URL.'
 
 /** Judges a text with one key, or with a whole file of them. */
 export function faultOfKeys(text: string): KeyFault | undefined {
   if (/PRIVATE KEY/.test(text))
     return {
-      message: 'is a private key, which belongs on no machine',
-      suggestion: 'Use the `.pub` file beside it.',
+      message: 'is a private key, which must never be put on a machine',
+      suggestion: 'Use the matching `.pub` file.',
     }
   if (/BEGIN SSH2 PUBLIC KEY/.test(text)) {
-    const suggestion = 'Write what `ssh-keygen -i -f FILE` prints, or PuTTYgen in its upper field.'
-    return { message: 'is a key in the form of PuTTY, which sshd does not read', suggestion }
+    const suggestion =
+      'Convert it with `ssh-keygen -i -f FILE`, or copy the key from the top field of PuTTYgen.'
+    return { message: 'is in the PuTTY format, which sshd cannot read', suggestion }
   }
   const lines = keyLines(text).filter((line) => !line.startsWith('#'))
   if (lines.length === 0) return { message: 'is not a public key', suggestion: wholeLine }
@@ -57,11 +57,14 @@ function faultOfLine(line: string): KeyFault | undefined {
   if (fields !== 'cut' && (fields[0] !== type || type === ''))
     return { message: 'is not a public key', suggestion: wholeLine }
   if (fields === 'cut' || fields.length < countOf(type))
-    return { message: 'is cut or wrapped: sshd ignores it', suggestion: 'Write the whole key in one line.' }
+    return {
+      message: 'is truncated or wrapped: sshd ignores it',
+      suggestion: 'Put the whole key on one line.',
+    }
   return type === 'ssh-dss'
     ? {
         message: 'is a DSA key, which sshd does not accept',
-        suggestion: 'Make a new one: `ssh-keygen -t ed25519`.',
+        suggestion: 'Generate a new key: `ssh-keygen -t ed25519`.',
       }
     : undefined
 }

@@ -142,7 +142,7 @@ export class StageRunner {
     for (const { where, step } of steps) {
       const facts = this.#facts()
       const reason = passedOver(step, { facts, exists: (path) => exists(this.#machine.root, path) })
-      if (reason !== undefined) this.#machine.say(`${where}: passed over: ${reason}`)
+      if (reason !== undefined) this.#machine.say(`${where}: skipped: ${reason}`)
       else if (await this.#holds(step, where)) await this.#runStep(step, where)
     }
   }
@@ -151,7 +151,7 @@ export class StageRunner {
     if (step.if === undefined) return true
     try {
       const exitCode = await judgeCondition(this.#machine, step.if)
-      if (exitCode !== 0) this.#machine.say(`${where}: passed over: \`if\` ended with ${exitCode}`)
+      if (exitCode !== 0) this.#machine.say(`${where}: skipped: \`if\` exited with code ${exitCode}`)
       return exitCode === 0
     } catch (error) {
       this.#note(`${where}.if`, errorText(error))
@@ -253,7 +253,7 @@ export class StageRunner {
         continue
       }
       if (action.kind === 'file' && action.path === '/etc/fstab' && this.#isGuest) {
-        this.#machine.say(`${action.reason}: /etc/fstab is left alone in a ${this.#facts().mode} system`)
+        this.#machine.say(`${action.reason}: /etc/fstab is not written in a ${this.#facts().mode} system`)
         continue
       }
       try {
@@ -274,7 +274,7 @@ export class StageRunner {
     const due = followUps.filter(({ below }) => written.some((path) => path.startsWith(below)))
     for (const argv of new Set(due.map((each) => each.argv))) {
       const changed = due.filter((each) => each.argv === argv).map(({ below }) => below)
-      const reason = `changes of ${changed.join(', ')}`
+      const reason = `changes to ${changed.join(', ')}`
       await this.#do(reason, () => [{ kind: 'program', reason, argv }])
     }
   }

@@ -55,14 +55,18 @@ export function readSharedReport(count: number, stderr: string, exitCode: number
     if (verb === 'begin') [running, isLate, said] = [Number(place), false, '']
     if (verb !== 'end') continue
     running = undefined
-    if (isLate) failures.push({ index: Number(place), message: 'the command took too long and was ended' })
+    if (isLate) failures.push({ index: Number(place), message: 'the command timed out and was killed' })
     else if (status !== '0')
-      failures.push({ index: Number(place), message: `the command ended with ${status}${said}` })
+      failures.push({ index: Number(place), message: `the command exited with code ${status}${said}` })
   }
   if (running !== undefined) {
-    const rest = running + 1 < count ? '; those after it did not run, since all share one shell' : ''
+    const rest =
+      running + 1 < count ? '; the remaining commands did not run, because they all share one shell' : ''
     if (exitCode !== 0 || rest !== '')
-      failures.push({ index: running, message: `the command ended the shell with ${exitCode}${said}${rest}` })
+      failures.push({
+        index: running,
+        message: `the command exited the shell with code ${exitCode}${said}${rest}`,
+      })
   }
   return { output: output.join('\n'), failures }
 }

@@ -44,7 +44,7 @@ function orderSteps(steps: readonly PlacedStep[]): StepOrder {
     for (const name of wanted.filter((each) => !names.has(each))) {
       problems.push({
         where: placed.where,
-        message: `comes after ${JSON.stringify(name)}, and no step of this stage has that name`,
+        message: `runs after ${JSON.stringify(name)}, but no step in this stage has that name`,
       })
     }
     // If a step names itself, it means a step in another file with the same name. The order of the files applies.
@@ -102,15 +102,15 @@ export function passedOver(step: StageStep, { facts, exists }: ConditionSituatio
   for (const [key, pattern, values] of patterns) {
     if (pattern === undefined) continue
     const matches = matchesPattern(pattern, values)
-    if (matches === undefined) return `${key}: ${JSON.stringify(pattern)} is no regular expression`
-    if (!matches) return `${key} is ${JSON.stringify(pattern)}, this is ${values.join(', ')}`
+    if (matches === undefined) return `${key}: ${JSON.stringify(pattern)} is not a valid regular expression`
+    if (!matches) return `${key} is ${JSON.stringify(pattern)}, but this machine has ${values.join(', ')}`
   }
   const { any, all, none } = step.if_files ?? {}
-  if (any !== undefined && !any.some(exists)) return `none of ${any.join(', ')} is there`
+  if (any !== undefined && !any.some(exists)) return `none of ${any.join(', ')} exists`
   const missing = all?.find((path) => !exists(path))
-  if (missing !== undefined) return `${missing} is not there`
+  if (missing !== undefined) return `${missing} does not exist`
   const unwanted = none?.find(exists)
-  return unwanted === undefined ? undefined : `${unwanted} is there`
+  return unwanted === undefined ? undefined : `${unwanted} exists`
 }
 
 /** Undefined for an invalid pattern. Patterns are those of Go, where `(?i)` at the beginning ignores case. */

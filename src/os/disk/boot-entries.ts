@@ -21,7 +21,7 @@ export function createBootEntries(
   const written = new Set<string>()
   const path = (name: string): string => {
     if (name.includes('/') || name === '' || name.startsWith('.'))
-      throw new TypeError(`no name of an entry: ${name}`)
+      throw new TypeError(`invalid boot entry name: ${name}`)
     return join(directory, name)
   }
   return {
@@ -62,7 +62,7 @@ export function createBootEntries(
       }),
     rename: (from, to) =>
       guarded(directory, async () => {
-        if (await exists(path(to))) throw new Error(`${to} is there already`)
+        if (await exists(path(to))) throw new Error(`${to} already exists`)
         await rename(path(from), path(to))
         written.delete(from)
         // On FAT, the new name points to the data only after the file itself is synced.

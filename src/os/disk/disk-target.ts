@@ -93,7 +93,7 @@ class FileDiskTarget implements DiskTarget {
 
   write(offset: number, bytes: Uint8Array): Promise<void> {
     return guarded(this.path, async () => {
-      if (offset + bytes.byteLength > this.sizeBytes) throw new Error('a write reaches beyond its end')
+      if (offset + bytes.byteLength > this.sizeBytes) throw new Error('write beyond the end of the disk')
       let at = 0
       while (at < bytes.byteLength) {
         const { bytesWritten } = await this.#file.write(bytes, at, bytes.byteLength - at, offset + at)

@@ -27,7 +27,7 @@ export async function readImageKeys(paths: readonly string[]): Promise<VerifySig
     }
   }
   if (keys.length === 0)
-    throw new MusterError('ERR_IMAGE_KEYS', { detail: `there is none in ${paths.join(', ')}` })
+    throw new MusterError('ERR_IMAGE_KEYS', { detail: `there are no keys in ${paths.join(', ')}` })
   return verifyWith(keys)
 }
 

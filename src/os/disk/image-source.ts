@@ -55,7 +55,7 @@ async function openTar(reference: string, path: string): Promise<ImageSource> {
   })
   const stream = (file: string, part?: DiskRegion): AsyncIterable<Uint8Array> => {
     const entry = entries.get(file)
-    if (entry === undefined) throw unreadable(reference, `there is no ${file} in it`)
+    if (entry === undefined) throw unreadable(reference, `it does not contain ${file}`)
     const { offset, bytes } = part ?? { offset: 0, bytes: entry.bytes }
     return readPart(reference, path, { offset: entry.offset + offset, bytes })
   }
@@ -84,13 +84,13 @@ async function readTar(path: string): Promise<ReadonlyMap<string, TarEntry>> {
   for (let at = 0; at + recordBytes <= size;) {
     await file.read(header, 0, recordBytes, at)
     if (header.every((byte) => byte === 0)) break
-    if (!hasChecksum(header)) throw new Error(`it is no tar archive at byte ${at}`)
+    if (!hasChecksum(header)) throw new Error(`invalid tar header at byte ${at}`)
     const bytes = statedBytes ?? tarNumber(header.subarray(124, 136))
     statedBytes = undefined
     const kind = String.fromCharCode(header[156]!)
     const name = header.subarray(0, 100).toString().replace(/\0.*$/s, '')
     const offset = at + recordBytes
-    if (offset + bytes > size) throw new Error(`it is cut within ${name}`)
+    if (offset + bytes > size) throw new Error(`it is truncated in ${name}`)
     if (kind === 'x') {
       const said = Buffer.alloc(Math.min(bytes, extendedBytesMax))
       await file.read(said, 0, said.length, offset)

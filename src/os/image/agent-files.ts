@@ -60,7 +60,9 @@ async function compiledFiles(node: string, bundle: string, work: string): Promis
     .filter(({ path }) => statSync(path).size >= compiledBytesMin)
   const [found] = kept
   if (found === undefined || kept.length > 1)
-    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `V8 kept ${kept.length} programs instead of one` })
+    throw new MusterError('ERR_IMAGE_CONTENT', {
+      detail: `the V8 code cache has ${kept.length} programs instead of one`,
+    })
   // The folder is named after Node's version, V8's, and the user who compiled; in the image that is root.
   const folder = found.folder.replace(/-\d+$/, '-0')
   const place = `${systemPaths.compiled.slice(1)}/${folder}/${basename(found.path)}`

@@ -160,7 +160,7 @@ function refuseForeign(image: string): void {
   const names: readonly string[] = Object.values(imageFiles)
   const foreign = existsSync(image) ? readdirSync(image).find((name) => !names.includes(name)) : undefined
   if (foreign === undefined) return
-  const detail = `${image} would be replaced, but holds ${foreign}, which is no part of an image: choose another --out`
+  const detail = `${image} would be replaced, but holds ${foreign}, which is not part of an image: choose another --out`
   throw new MusterError('ERR_USAGE', { detail })
 }
 

@@ -22,6 +22,5 @@ export const loginRule: Rule = ({ machine }) => {
     : []
 }
 
-const nobody =
-  'no user has a key or a password: nobody can log in to a machine that is installed with this file alone'
-const onConsole = 'no user has an SSH key: people can log in on the console of the machine alone'
+const nobody = 'no user has a key or a password: nobody can log in to a machine installed with only this file'
+const onConsole = 'no user has an SSH key: logins work only on the console of the machine'

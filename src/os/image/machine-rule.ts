@@ -96,7 +96,7 @@ class Rehearsal {
 
   #judgeOwner(path: Path, kind: string, name: string | number | undefined, file: string): void {
     if (name === undefined || /^\d+$/.test(String(name)) || parse(file).has(String(name))) return
-    const message = `is left out: neither the configuration nor the image has the ${kind} ${name}`
+    const message = `will be skipped: neither the configuration nor the image has the ${kind} ${name}`
     this.#tell(path, message, 'warning')
   }
 
@@ -126,7 +126,7 @@ class Rehearsal {
       const path = ['stages', name, String(index)]
       const pattern = badPattern(step)
       if (pattern !== undefined)
-        this.#tell([...path, pattern], 'is no regular expression: the step never runs', 'error')
+        this.#tell([...path, pattern], 'is not a valid regular expression: the step never runs', 'error')
       // Steps for other systems, and what only a machine knows.
       const { only_os, only_os_version, only_service_manager } = step
       const known = { only_os, only_os_version, only_service_manager }
@@ -167,12 +167,12 @@ class Rehearsal {
 
   #judgeCommand(path: Path, command: string): void {
     if (installsPackages(command)) {
-      const message = 'installs packages, and the image of a machine cannot be changed'
-      this.#tell(path, message, 'warning', 'Put them into the image: `npm run image -- --packages NAME`.')
+      const message = 'installs packages, but the OS image is immutable'
+      this.#tell(path, message, 'warning', 'Add them to the image: `npm run image -- --packages NAME`.')
     }
     for (const { program, package: name } of missingPrograms(command)) {
       if ([...this.#written].some((file) => file.endsWith(`/${program}`))) continue
-      const suggestion = `Build it with \`npm run image -- --packages ${name}\`, if you have not.`
+      const suggestion = `Build it with \`npm run image -- --packages ${name}\`, unless you already did.`
       this.#tell(path, `the image has no \`${program}\``, 'warning', suggestion)
     }
   }

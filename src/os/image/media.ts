@@ -25,7 +25,7 @@ function openIso(path: string): InstallMedia {
   const found = withFile(path, (descriptor) =>
     readIsoFiles((offset, bytes) => readAt(descriptor, offset, bytes)),
   )
-  if (found === undefined) throw unknown(path, 'it has no ISO 9660 file system that can be read')
+  if (found === undefined) throw unknown(path, 'it has no readable ISO 9660 file system')
   const prefix = `${imageFiles.directory}/`
   const files = new Map(
     found
@@ -39,7 +39,7 @@ function openIso(path: string): InstallMedia {
     read: (name, most = Number.MAX_SAFE_INTEGER) => {
       const { offset, bytes } = fileOf(medium, name)
       const content = withFile(path, (descriptor) => readAt(descriptor, offset, Math.min(bytes, most)))
-      if (content === undefined) throw unknown(path, `${name} is cut`)
+      if (content === undefined) throw unknown(path, `${name} is truncated`)
       return content
     },
   }

@@ -20,13 +20,13 @@ export function openSecrets(
     ...(inLine.length === 0
       ? []
       : [
-          `--kernel-arguments: ${kernelParameters.config} has ${inLine.join(', ')}, and every user of a machine can read it, and whoever gets an upgrade: use --config`,
+          `--kernel-arguments: ${kernelParameters.config} has ${inLine.join(', ')}, readable by every user on a machine and by anyone who has the image: use --config`,
         ]),
     ...trees.flatMap((entry) => {
       const secret = secretOf(entry)
       return secret === undefined
         ? []
-        : [`--tree: ${entry.path} has ${secret}, and whoever gets an upgrade can read it: use --config`]
+        : [`--tree: ${entry.path} has ${secret}, readable by anyone who has the image: use --config`]
     }),
   ]
 }

@@ -9,7 +9,8 @@ export async function withBeat<T>(
   everyMs: number = beatMs,
 ): Promise<T> {
   const begin = performance.now()
-  const tell = (): void => say(`  ${name} goes on, ${((performance.now() - begin) / 1_000).toFixed(0)} s`)
+  const tell = (): void =>
+    say(`  ${name} still running, ${((performance.now() - begin) / 1_000).toFixed(0)} s`)
   const beat = setInterval(tell, everyMs)
   try {
     return await work()

@@ -12,7 +12,7 @@ export function removeTree(directory: string): void {
   if (mounts.length > 0) {
     throw new MusterError('ERR_IMAGE_COMMAND', {
       command: `remove ${directory}`,
-      detail: `a build that runs, or was killed, has ${mounts.join(', ')} mounted; unmount them first`,
+      detail: `a running or killed build has ${mounts.join(', ')} mounted; unmount them first`,
     })
   }
   rmSync(directory, { recursive: true, force: true })

@@ -39,14 +39,14 @@ export async function* readTar(source: Readable): AsyncGenerator<TarEntry> {
   let extended: { raw: Buffer[]; path?: string; target?: string } = { raw: [] }
   for (;;) {
     const header = await input.take(blockBytes)
-    if (header === undefined) throw new Error('the tar stream is cut')
+    if (header === undefined) throw new Error('the tar stream is truncated')
     // Only zeroes follow. They are read because the program that writes them does not end before.
     if (header.every((byte) => byte === 0)) return await input.drain()
     const size = numberAt(header, 124, 12)
     const type = String.fromCharCode(header[156] ?? 0).replace('\0', '0')
     const padded = Math.ceil(size / blockBytes) * blockBytes
     const body = padded === 0 ? Buffer.alloc(0) : await input.take(padded)
-    if (body === undefined) throw new Error('the tar stream is cut')
+    if (body === undefined) throw new Error('the tar stream is truncated')
     const content = body.subarray(0, size)
     if (type === 'x' || type === 'L' || type === 'K') {
       extended.raw.push(header, body)

@@ -52,14 +52,17 @@ export async function provideTools(say: (line: string) => void): Promise<void> {
   const missing = missingTools()
   if (missing.length === 0) return
   const packages = [...new Set(missing.map((each) => each.package))].toSorted()
-  say(`getting ${packages.join(', ')} from Debian's packages`)
+  say(`installing Debian packages: ${packages.join(', ')}`)
   const refused = await installDebianPackages(packages, say)
   const still = missingTools()
   if (refused === '' && still.length === 0) return
   throw new MusterError('ERR_IMAGE_TOOLS', {
     names: missing.map(({ name }) => name).join(', '),
     packages: packages.join(' '),
-    detail: refused === '' ? `${still.map(({ name }) => name).join(', ')} not found afterwards` : refused,
+    detail:
+      refused === ''
+        ? `${still.map(({ name }) => name).join(', ')} still not found after installing`
+        : refused,
   })
 }
 

@@ -32,7 +32,7 @@ export async function recordBoot(components: RecordComponents, boot: BootFacts):
   const { records: before, recordsLost } = await readRecords(components)
   const conclusion = concludeBoot(boot, entries, before)
   const notes = [
-    ...(recordsLost ? ['the image records were damaged: every image proves itself again'] : []),
+    ...(recordsLost ? ['the image records were corrupt: every image must pass the health check again'] : []),
     ...conclusion.notes,
   ]
   if (recordsLost || conclusion.records !== before)
@@ -135,9 +135,9 @@ export async function rollback(
     boot.mode === 'installed' ? boot.imageId : nextEntry(entries.filter(isInstalledEntry))?.uki?.imageId
   const own = away === undefined ? [] : entriesOf(entries, away)
   const version = own[0]?.uki?.version
-  if (away === undefined || version === undefined) throw none('no entry of the running image is known')
+  if (away === undefined || version === undefined) throw none('the running image has no boot entry')
   const target = nextEntry(entries.filter((entry) => isGood(entry, records) && entry.uki?.imageId !== away))
-  if (target === undefined) throw none('the other slot holds no image that is known to be good')
+  if (target === undefined) throw none('the other slot has no image that is marked good')
   await components.records.save(encodeRecords(withRejection(records, { imageId: away, version, reason })))
   const names = new Set(entries.map(({ name }) => name))
   for (const { name } of own) {

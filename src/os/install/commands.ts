@@ -116,8 +116,8 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   const { device } = options
   if (await isPlainFile(device)) {
     if ((await holdsData(device)) && options.wipe !== 'foreign' && options.reinstall !== 'wipe')
-      throw new MusterError('ERR_DISK_NONE', { detail: `the file ${device} holds data` })
-    const reason = `the file ${device} becomes the image of an installed disk`
+      throw new MusterError('ERR_DISK_NONE', { detail: `the file ${device} contains data` })
+    const reason = `the file ${device} will contain an installed disk image`
     say(reason)
     if (request.dryRun) return { kind: 'dry-run', disk: device, reason, afterwards: 'nothing' }
     // From now on the file contains the token.
@@ -338,7 +338,9 @@ export async function checkReset(
 ): Promise<void> {
   const running = await readRunningSystem(root)
   if (running?.boot.mode !== 'installed') {
-    throw new MusterError('ERR_NOT_INSTALLED', { detail: 'a reset is asked for on the running system' })
+    throw new MusterError('ERR_NOT_INSTALLED', {
+      detail: 'a reset must be requested from the installed system',
+    })
   }
   if (level === 'reinstall' && !force) await requireMedia(installer)
 }

@@ -42,7 +42,7 @@ export class ConfigPart implements ReleasePart {
   start: ReleasePart['start'] = async () => {
     const { site, nextImage, look } = this.#init
     const imageId = await nextImage()
-    const detail = 'no image would start next'
+    const detail = 'there is no image to boot next'
     if (imageId === '') throw new MusterError('ERR_RELEASE_NOT_READY', { detail })
     await site.tryNext(imageId, await look())
   }

@@ -49,7 +49,7 @@ export async function inspectMachine(
   const places = table === undefined ? undefined : placesOf(table, components.disk)
   if (places === undefined) {
     throw new MusterError('ERR_NOT_INSTALLED', {
-      detail: `${components.disk.path} has no partition table of muster`,
+      detail: `${components.disk.path} has no muster partition table`,
     })
   }
   const { records, recordsLost } = await readRecords(components)

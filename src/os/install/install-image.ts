@@ -76,7 +76,7 @@ export async function installImage(
   const { manifest } = components.image
   if (manifest.architecture !== init.architecture) {
     throw new MusterError('ERR_IMAGE_ARCHITECTURE', {
-      detail: `it is for ${manifest.architecture}, this machine is ${init.architecture}`,
+      detail: `it is for ${manifest.architecture}, but this machine is ${init.architecture}`,
     })
   }
   const installation = new Installation(components, init)
@@ -142,14 +142,14 @@ class Installation {
   steps(moved: (bytes: number) => void): readonly Step[] {
     const { disk } = this.#components
     return [
-      { name: 'erase', title: 'erase both partition tables', run: () => this.#erase() },
-      { name: 'boot', title: 'write the boot partition', run: () => this.#writeBoot(moved) },
-      { name: 'slots', title: 'write slot a and the recovery', run: () => this.#writeSlots(moved) },
-      { name: 'config', title: 'write the configuration', run: () => this.#writeConfig(moved) },
-      { name: 'data', title: 'make the data partitions', run: () => this.#makeData() },
-      { name: 'flush', title: 'wait for the disk', run: () => disk.flush() },
-      { name: 'verify', title: 'read back and verify', run: () => this.#verify(moved) },
-      { name: 'table', title: 'write the partition table', run: () => this.#writeTable() },
+      { name: 'erase', title: 'erasing the partition tables', run: () => this.#erase() },
+      { name: 'boot', title: 'writing the boot partition', run: () => this.#writeBoot(moved) },
+      { name: 'slots', title: 'writing slot a and the recovery slot', run: () => this.#writeSlots(moved) },
+      { name: 'config', title: 'writing the configuration', run: () => this.#writeConfig(moved) },
+      { name: 'data', title: 'formatting the data partitions', run: () => this.#makeData() },
+      { name: 'flush', title: 'flushing the disk', run: () => disk.flush() },
+      { name: 'verify', title: 'verifying the written data', run: () => this.#verify(moved) },
+      { name: 'table', title: 'writing the partition table', run: () => this.#writeTable() },
     ]
   }
 
@@ -246,7 +246,7 @@ class Installation {
         if (!Buffer.from(read).equals(bytes)) {
           throw new MusterError('ERR_IMAGE_DAMAGED', {
             file: `partition ${partition.name}`,
-            detail: `at byte ${offset} it reads otherwise than it was written`,
+            detail: `read-back verification failed at byte ${offset}`,
           })
         }
         moved(bytes.byteLength)
@@ -275,7 +275,7 @@ class Installation {
     if (decodeGpt(headerBytes, entriesBytes, 1) === undefined) {
       throw new MusterError('ERR_DISK', {
         disk: disk.path,
-        detail: 'the partition table reads otherwise than it was written',
+        detail: 'the partition table failed read-back verification',
       })
     }
   }

@@ -94,7 +94,8 @@ export async function installMachine(
     const receipt = await installOn(installer, choice.disk.path, image, init)
     await installer.firmware.noteInstalled(true)
     const registered = await registerLoaders(installer.firmware, choice.disk.path)
-    if (!registered) say('the firmware keeps no boot entry: it starts the disk by its fallback path')
+    if (!registered)
+      say('the firmware did not store a boot entry: it will boot the disk through the fallback path')
     await init.runStage('after-install')
     return { kind: 'installed', disk: choice.disk.path, receipt, registered }
   } finally {
@@ -226,7 +227,7 @@ async function bootInstalled(
   const start = async (): Promise<boolean> =>
     (await registerLoaders(firmware, disk.path)) && (await firmware.startNext(loaderLabel))
   if (await makeWhole(installer, disk.path)) {
-    say(`the partition table of ${disk.path} was not whole: it was written anew from its copy`)
+    say(`the partition table of ${disk.path} was incomplete and has been restored from its backup`)
     // Now the firmware finds the disk even without being told. No count is needed: nothing is repaired twice.
     await start()
     return { kind: 'boot-installed', disk: disk.path }
@@ -234,11 +235,14 @@ async function bootInstalled(
   const handovers = await firmware.readCounter()
   const stay = (detail: string): MusterError =>
     new MusterError('ERR_ALREADY_INSTALLED', { disk: disk.path, detail })
-  if (handovers === undefined) throw stay('the firmware cannot be told to start the disk')
-  if (handovers >= handoversMax) throw stay(`it was given back ${handovers} times and came again each time`)
-  if (!(await start())) throw stay('the firmware cannot be told to start the disk')
+  if (handovers === undefined) throw stay('the firmware cannot be set to boot from the disk')
+  if (handovers >= handoversMax)
+    throw stay(
+      `the installer handed over to the disk ${handovers} times, but the machine booted the install media again each time`,
+    )
+  if (!(await start())) throw stay('the firmware cannot be set to boot from the disk')
   await firmware.writeCounter(handovers + 1).catch((error: unknown) => {
-    throw stay(`the firmware does not count how often it is given back: ${errorText(error)}`)
+    throw stay(`the firmware cannot store the count of handovers to the disk: ${errorText(error)}`)
   })
   return { kind: 'boot-installed', disk: disk.path }
 }

@@ -65,7 +65,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
     if (!known.has(key) && !elsewhere.has(key) && !isEmpty(value))
       no(key, `is not supported${insteadOf(value)}`)
   }
-  if (install['no-format'] === true) no('no-format', 'is not supported: every partition is made anew')
+  if (install['no-format'] === true) no('no-format', 'is not supported: every partition is recreated')
   if (![undefined, 'efi'].includes(textOf(install['firmware']))) no('firmware', 'must be `efi`')
   if (![undefined, 'gpt'].includes(textOf(install['part-table']))) no('part-table', 'must be `gpt`')
   if (textOf(install['device'])?.startsWith('script://')) no('device', 'cannot be a script')
@@ -73,7 +73,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   const system = readImage('system', install['system'], no)
   const recovery = readImage('recovery-system', install['recovery-system'], no)
   if (recovery.source !== undefined)
-    no('recovery-system.source', 'is not supported: the recovery is the same image')
+    no('recovery-system.source', 'is not supported: the recovery slot gets the same image')
   const wishes = readSizes(install['partitions'], no)
   const stated = (['source', 'image'] as const).find((key) => textOf(install[key]) !== undefined)
   const source = stated === undefined ? system.source : textOf(install[stated])
@@ -118,9 +118,8 @@ function withoutFileSystem(partitions: unknown): readonly RuleViolation[] {
       return [
         {
           path: `install.extra-partitions.${index}`,
-          message: 'gets no file system, since it has neither `fs` nor `label`',
-          suggestion:
-            'Write `fs: ext4`; or `fs: none`, if a program takes the whole partition, as Rook does.',
+          message: 'gets no file system because it has neither `fs` nor `label`',
+          suggestion: 'Set `fs: ext4`, or `fs: none` if a program such as Rook uses the raw partition.',
           severity: 'warning',
         },
       ]
@@ -137,7 +136,7 @@ function afterwardsOf(install: Readonly<Record<string, unknown>>): InstallOption
 function insteadOf(value: unknown): string {
   const isKernels = isObject(value) && Object.keys(value).some((key) => key.endsWith('_cmdline'))
   return isKernels
-    ? ': arguments of the kernel are put into the image, by `muster image build --kernel-arguments`'
+    ? ': kernel arguments are built into the image with `muster image build --kernel-arguments`'
     : ''
 }
 
@@ -194,13 +193,13 @@ function readExtra(value: unknown, no: Refuse): readonly ExtraPartition[] {
       if (!['name', 'label', 'fs', 'size'].includes(other)) no(`${key}.${other}`, 'is not supported')
     }
     if (name === undefined || name.startsWith('muster-') || name.length > 36) {
-      no(`${key}.name`, 'must be there, of at most 36 characters, and not begin with `muster-`')
+      no(`${key}.name`, 'is required, must have at most 36 characters, and must not begin with `muster-`')
     }
     // Partitions are found by name when their file systems are made.
     const same = name === undefined ? -1 : names.indexOf(name)
     names.push(name)
-    if (same >= 0) no(`${key}.name`, `is that of extra-partitions.${same}: each needs a name of its own`)
-    if (bytes === undefined) no(`${key}.size`, 'must be there: what is left belongs to muster-persistent')
+    if (same >= 0) no(`${key}.name`, `is already used by extra-partitions.${same}: names must be unique`)
+    if (bytes === undefined) no(`${key}.size`, 'is required: the remaining space goes to muster-persistent')
     // A label belongs to a file system. Kairos makes ext2 of every partition without `fs`.
     const wanted = fs ?? (label === undefined ? 'none' : 'ext2')
     const fileSystem = fileSystems.find((each) => each === wanted)
@@ -225,9 +224,9 @@ const extLabelBytesMax = 16
 
 /** Reports labels and sizes that mkfs would refuse or cut later, when the disk is already erased. */
 function checkFileSystem(key: string, { fileSystem, label, bytes }: ExtraPartition, no: Refuse): void {
-  const otherwise = '(where there is none, the name is the label)'
+  const otherwise = '(the label defaults to the name)'
   if (fileSystem === 'vfat' && !vfatLabel.test(label)) {
-    no(`${key}.label`, `must have at most 11 characters that a label on vfat may have ${otherwise}`)
+    no(`${key}.label`, `must be a valid vfat label of at most 11 characters ${otherwise}`)
   }
   if (fileSystem === 'vfat' && bytes >= vfatBytesMax) no(`${key}.size`, 'must be below 2 TiB for vfat')
   if (fileSystem?.startsWith('ext') === true && Buffer.byteLength(label) > extLabelBytesMax) {

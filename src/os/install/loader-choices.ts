@@ -33,11 +33,11 @@ export async function forgetLoaderChoices(
     const notes: string[] = []
     for (const { setting, effect } of loaderChoices(names, settings, once)) {
       await loader.forget(setting)
-      notes.push(`the boot loader ${effect} (${setting}): taken back`)
+      notes.push(`the boot loader ${effect} (${setting}): override cleared`)
     }
     return notes
   } catch (error) {
-    return [`what was chosen in the boot loader still counts: ${errorText(error)}`]
+    return [`cannot clear the boot loader overrides: ${errorText(error)}`]
   }
 }
 
@@ -50,6 +50,6 @@ export async function tellMenu(installer: InstallerComponents, root: string): Pr
   if (seconds === undefined || isWanted) return []
   return [
     `the boot loader waited in its menu for ${seconds} s: ` +
-      'somebody pressed a key, or something on the serial line sent one',
+      'a key was pressed, or input arrived on the serial console',
   ]
 }

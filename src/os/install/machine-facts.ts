@@ -70,7 +70,7 @@ export async function openInstalled(
   const running = await readRunningSystem(root)
   if (running === undefined || running.boot.mode === 'live') {
     const detail =
-      running === undefined ? 'it was not started from an image of muster' : 'it runs from a medium'
+      running === undefined ? 'it did not boot from a muster image' : 'it is running from install media'
     throw new MusterError('ERR_NOT_INSTALLED', { detail })
   }
   await requireMounted(root, systemPaths.esp, systemPaths.config)

@@ -18,7 +18,7 @@ export async function readMount(root: string, path: MountPoint): Promise<MountSt
       : mountState(mountinfo ?? '', path)
   // A later mount by hand does not help: the data of k3s is bound from it, and only the initrd does that.
   const failed = path === systemPaths.persistent && (await exists(join(root, systemPaths.persistFailed)))
-  return failed ? { ...state, fault: 'it could not be mounted when this boot began' } : state
+  return failed ? { ...state, fault: 'mounting it failed at boot' } : state
 }
 
 /** Throws ERR_NOT_MOUNTED for the first of these paths whose partition is not mounted. */
@@ -38,7 +38,7 @@ export async function requireMounted(root: string, ...paths: readonly MountPoint
 export async function requireWritable(root: string, ...paths: readonly MountPoint[]): Promise<void> {
   for (const path of paths) {
     const { readOnly } = await readMount(root, path)
-    if (readOnly) throw new MusterError('ERR_DISK', { disk: path, detail: 'it can only be read' })
+    if (readOnly) throw new MusterError('ERR_DISK', { disk: path, detail: 'it is read-only' })
   }
 }
 

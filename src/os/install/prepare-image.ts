@@ -90,9 +90,6 @@ export async function stepsToPrepare(
     const prepared = { imageId, version, file: writer.file, sha256: files[imageFiles.installed].sha256 }
     await components.records.save(encodeRecords({ ...records, prepared }))
   }
-  const steps = [
-    ...writer.steps(moved),
-    { name: 'note', title: 'remember that the image is ready', run: note },
-  ]
+  const steps = [...writer.steps(moved), { name: 'note', title: 'marking the image as ready', run: note }]
   return { verdict, steps }
 }

@@ -82,6 +82,6 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
       }
     }
     if (!isStarting)
-      throw new MusterError('ERR_RELEASE_NOT_READY', { detail: 'its place was given to something else' })
+      throw new MusterError('ERR_RELEASE_NOT_READY', { detail: 'the prepared release has been replaced' })
   }
 }

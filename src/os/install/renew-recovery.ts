@@ -45,7 +45,7 @@ export async function renewRecovery(
     ...writer.steps(runner.moved),
     {
       name: 'commit',
-      title: 'put the boot entry in place',
+      title: 'activating the boot entry',
       run: () => putInPlace(components.entries, writer.file, target.entry),
     },
   ]

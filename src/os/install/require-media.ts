@@ -21,18 +21,18 @@ export async function requireMedia(
     faults.push(`${path} ${fault}`)
   }
   throw new MusterError('ERR_RESET_NO_MEDIUM', {
-    detail: faults.length === 0 ? 'there is none at all' : faults.join('; '),
+    detail: faults.length === 0 ? 'none is attached' : faults.join('; '),
   })
 }
 
 /** Why a medium would not install this machine; undefined if it would. The medium itself checks the signature. */
 function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefined): string | undefined {
   const manifestBytes = read(imageFiles.manifest, manifestBytesMax)
-  if (manifestBytes === undefined) return 'carries no image of muster'
+  if (manifestBytes === undefined) return 'has no muster image'
   const parsed = parseManifest(manifestBytes)
-  if (!parsed.ok) return `carries an image whose manifest cannot be read: ${parsed.detail}`
+  if (!parsed.ok) return `has an image whose manifest cannot be read: ${parsed.detail}`
   const { architecture } = parsed.manifest
-  if (architecture !== architectureOfMachine()) return `carries an image for ${architecture}`
+  if (architecture !== architectureOfMachine()) return `has an image for ${architecture}`
   // Padded with line feeds to its fixed size.
   const text = new TextDecoder().decode(read(imageFiles.config, mediaConfigBytes)).trimEnd()
   if (text === '') return 'has no configuration'
@@ -41,7 +41,7 @@ function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefine
   const { options, faults } = readInstallOptions(config.machine.install)
   if (faults.length > 0) {
     const named = faults.map(({ path, message }) => `${path} ${message}`).join(', ')
-    return `has a configuration that cannot be carried out: ${named}`
+    return `has a configuration that the installer does not support: ${named}`
   }
-  return options.auto ? undefined : 'has a configuration that does not say `install.auto: true`'
+  return options.auto ? undefined : 'has a configuration without `install.auto: true`'
 }

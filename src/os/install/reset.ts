@@ -87,13 +87,13 @@ export async function carryOutReset(
   if (text === undefined) return { restart: false, notes: [] }
   const order = parseOrder(text)
   const notes: string[] = []
-  if (order === undefined) notes.push('a reset was asked for that cannot be read: nothing is reset')
-  else if (order.level === 'erase') notes.push('this image did not erase the disk: nothing is reset')
+  if (order === undefined) notes.push('the reset request is unreadable: nothing was reset')
+  else if (order.level === 'erase') notes.push('this image did not erase the disk: nothing was reset')
   else if (order.level === 'reinstall') {
     await eraseInstallation(installer, disk)
     return {
       restart: true,
-      notes: ['the partition tables are erased: the medium installs this machine anew'],
+      notes: ['the partition tables are erased: the install media will reinstall this machine'],
     }
   } else {
     if (order.level === 'data' || order.level === 'factory') {
@@ -146,7 +146,7 @@ async function removeData(
     await rename(etcd, backup)
     await syncDirectory(dirname(backup))
     await syncDirectory(dirname(etcd))
-    notes.push(`etcd's data are kept at ${backup.slice(root.length)}`)
+    notes.push(`the etcd data was backed up to ${backup.slice(root.length)}`)
     onChange()
   }
   const kept = level === 'data' ? [persistentNames.backup, persistentNames.binds] : [persistentNames.backup]

@@ -48,7 +48,7 @@ export async function beginBoot(
   // A failed reset is tried again at the next boot. It must not keep the boot entries from being checked now.
   const reset = await carryOutReset(installer, root, running.disk).catch((error: unknown) => ({
     restart: false,
-    notes: [`the reset was not carried out: ${errorText(error)}`],
+    notes: [`the reset failed: ${errorText(error)}`],
   }))
   const notes = [...firmware, ...reset.notes]
   if (reset.restart) {
@@ -56,7 +56,9 @@ export async function beginBoot(
     await countRunning(root, installer, false)
       .then(() => forgetBaseline(recordsOfMachine(installer, root)))
       .then(() => siteConfigOfMachine(root).withdraw())
-      .catch((error: unknown) => notes.push(`the image's try is lost: ${errorText(error)}`))
+      .catch((error: unknown) =>
+        notes.push(`cannot restore the boot counter of the image: ${errorText(error)}`),
+      )
     return { restart: true, notes }
   }
   const report = await recordIfMounted(root, installer, running.boot)
@@ -72,14 +74,14 @@ async function beginRecovery(
   if (faults.some(({ fault }) => fault !== '')) return { restart: false, notes }
   const records = recordsOfMachine(installer, root)
   if (await giveLastChance(records)) {
-    const why = 'no image had the time to prove itself: each gets one more try'
+    const why = 'no image ran long enough to pass the health check: each gets one more try'
     return { restart: true, notes: [...notes, why] }
   }
   const next = nextEntry(await readEntries(records.entries))
   if (next?.uki?.mode !== 'installed') return { restart: false, notes }
   const why =
-    `the recovery runs although ${next.name} has not failed: somebody chose it in the boot loader, ` +
-    'or the loader could not read that file. A restart tries it again'
+    `the recovery system is running although ${next.name} has not failed: it was selected in the boot menu, ` +
+    'or the loader could not read that file. Reboot to retry it'
   return { restart: false, notes: [...notes, why] }
 }
 
@@ -89,7 +91,7 @@ async function forgetHandovers({ firmware }: InstallerComponents): Promise<reado
     if (((await firmware.readCounter()) ?? 0) > 0) await firmware.writeCounter(0)
     return []
   } catch (error) {
-    return [`the firmware still counts how often a medium gave this machine back: ${errorText(error)}`]
+    return [`cannot reset the firmware's count of handovers from the install media: ${errorText(error)}`]
   }
 }
 
@@ -101,7 +103,7 @@ async function recordIfMounted(
 ): Promise<BootBeginning> {
   const { fault } = await readMount(root, systemPaths.esp)
   if (fault === '') return recordBoot(recordsOfMachine(installer, root), boot)
-  return { restart: false, notes: [`the boot entries are not looked at: ${systemPaths.esp}: ${fault}`] }
+  return { restart: false, notes: [`the boot entries were not checked: ${systemPaths.esp}: ${fault}`] }
 }
 
 /**

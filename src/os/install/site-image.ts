@@ -44,7 +44,7 @@ function untrusted(source: string, error: unknown): unknown {
   if (!(error instanceof MusterError)) return error
   const detail = {
     ERR_IMAGE_UNSIGNED: 'it is not signed',
-    ERR_IMAGE_SIGNATURE: 'no key that they trust has signed it, or its manifest was changed',
+    ERR_IMAGE_SIGNATURE: 'it is not signed by a key that they trust, or its manifest was modified',
   }[error.code as string]
   return detail === undefined ? error : new MusterError('ERR_SITE_SIGNATURE', { source, detail })
 }

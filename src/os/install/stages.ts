@@ -19,12 +19,13 @@ export function checkDigest(file: string, expected: FileDigest): ByteStage {
     for await (const chunk of source) {
       bytes += chunk.byteLength
       if (bytes > expected.bytes)
-        throw damaged(file, `it is longer than the ${expected.bytes} bytes that are signed`)
+        throw damaged(file, `it is longer than the ${expected.bytes} bytes in the signed manifest`)
       hash.update(chunk)
       yield chunk
     }
-    if (bytes < expected.bytes) throw damaged(file, `it is cut: ${bytes} of ${expected.bytes} bytes`)
-    if (hash.digest('hex') !== expected.sha256) throw damaged(file, 'its hash is not the one that is signed')
+    if (bytes < expected.bytes) throw damaged(file, `it is truncated: ${bytes} of ${expected.bytes} bytes`)
+    if (hash.digest('hex') !== expected.sha256)
+      throw damaged(file, 'its hash does not match the signed manifest')
   }
 }
 
@@ -36,10 +37,7 @@ export function equalTo(other: AsyncIterable<Uint8Array>, file: string): ByteSta
     for await (const chunk of source) {
       const { value } = (await others.next()) as { readonly value: Uint8Array | undefined }
       if (value === undefined || Buffer.compare(chunk, value) !== 0)
-        throw damaged(
-          file,
-          `within ${chunk.byteLength} bytes from byte ${at} it reads otherwise than its copy`,
-        )
+        throw damaged(file, `it differs from its copy within ${chunk.byteLength} bytes of offset ${at}`)
       at += chunk.byteLength
       yield chunk
     }

@@ -31,11 +31,10 @@ export async function startImage(
   const { state } = await inspectMachine(components, init.boot)
   if (startsNext(state, imageId)) return
   const prepared = preparedImage(state)
-  if (prepared?.imageId !== imageId) throw notReady('it does not lie in its slot any more')
+  if (prepared?.imageId !== imageId) throw notReady('the image is no longer in its slot')
   const choice = chooseSlot(state, imageId)
   if (!choice.ok) throw new MusterError('ERR_SLOT_BUSY', { detail: choice.reason })
-  if (!(await isWhole(components, prepared)))
-    throw notReady('its boot entry reads otherwise than it was written')
+  if (!(await isWhole(components, prepared))) throw notReady('the boot entry of the image is corrupt')
   for (const step of stepsToStart(components, init, null)) await step.run()
 }
 
@@ -61,13 +60,13 @@ export function stepsToStart(
     await putInPlace(components.entries, file, freshEntryName(version))
   }
   return [
-    { name: 'record', title: 'remember how things stand', run: record },
-    { name: 'commit', title: 'put the boot entry in place', run: commit },
+    { name: 'record', title: 'recording the health baseline', run: record },
+    { name: 'commit', title: 'activating the boot entry', run: commit },
   ]
 }
 
 function preparedOf({ prepared }: ImageRecords): PreparedImage {
-  if (!prepared) throw notReady('nothing is recorded as ready')
+  if (!prepared) throw notReady('no image is marked as ready')
   return prepared
 }
 

@@ -68,7 +68,7 @@ export async function writeApart(
       unknown,
     ]
     signal.throwIfAborted()
-    if (end === undefined) throw new Error(`what wrote the image ended early (${killedBy ?? code})`)
+    if (end === undefined) throw new Error(`the image writer exited early (${killedBy ?? code})`)
   } finally {
     signal.removeEventListener('abort', kill)
   }
@@ -82,7 +82,7 @@ export async function serveWriter(
   write: (release: Release, work: PrepareWork) => Promise<void>,
 ): Promise<void> {
   if (agent.send === undefined)
-    throw new MusterError('ERR_USAGE', { detail: 'the agent starts this command by itself' })
+    throw new MusterError('ERR_USAGE', { detail: 'this command is only run by the agent' })
   const tellAgent = (message: FromWriter): void => void agent.send?.(message)
   const wanted = new Map<Hash, PromiseWithResolvers<Uint8Array>>()
   agent.once('disconnect', () => agent.exit(1))

@@ -53,7 +53,7 @@ export class ImageWriter {
     this.#components = components
     this.#machine = machine
     this.#target = target
-    this.#name = target.place === 'recovery' ? 'the recovery' : `slot ${target.place}`
+    this.#name = target.place === 'recovery' ? 'the recovery slot' : `slot ${target.place}`
     this.#chunkBytes = chunkBytes
     const names = new Set(machine.state.entries.map(({ name }) => name))
     this.file = freeName(`${target.entry}${unfinishedEnding}`, names)
@@ -63,11 +63,15 @@ export class ImageWriter {
   steps(moved: (bytes: number) => void): readonly Step[] {
     const name = this.#name
     return [
-      { name: 'discard', title: `forget what ${name} held`, run: () => this.#discardEntries() },
-      { name: 'write-slot', title: `write ${name}`, run: () => this.#writeSlot(moved) },
-      { name: 'verify-slot', title: `read back and verify ${name}`, run: () => this.#verifySlot(moved) },
-      { name: 'write-entry', title: 'write the boot entry', run: () => this.#writeEntry(moved) },
-      { name: 'verify-entry', title: 'read back and verify the boot entry', run: () => this.#verifyEntry() },
+      {
+        name: 'discard',
+        title: `removing the old boot entries of ${name}`,
+        run: () => this.#discardEntries(),
+      },
+      { name: 'write-slot', title: `writing ${name}`, run: () => this.#writeSlot(moved) },
+      { name: 'verify-slot', title: `verifying ${name}`, run: () => this.#verifySlot(moved) },
+      { name: 'write-entry', title: 'writing the boot entry', run: () => this.#writeEntry(moved) },
+      { name: 'verify-entry', title: 'verifying the boot entry', run: () => this.#verifyEntry() },
     ]
   }
 
@@ -112,7 +116,7 @@ export class ImageWriter {
     if (!Buffer.from(await disk.read(offset, first.byteLength)).equals(first)) {
       throw new MusterError('ERR_IMAGE_DAMAGED', {
         file: this.#name,
-        detail: 'its first block reads otherwise',
+        detail: 'its first block failed read-back verification',
       })
     }
   }
@@ -130,7 +134,7 @@ export class ImageWriter {
     if ((await digestOfEntry(entries, this.file)) !== expected.sha256) {
       throw new MusterError('ERR_IMAGE_DAMAGED', {
         file: this.file,
-        detail: 'it reads otherwise than it was written',
+        detail: 'read-back verification failed',
       })
     }
   }

@@ -34,7 +34,7 @@ export async function writeRelease(
     if (imageId !== release.id)
       throw new MusterError('ERR_IMAGE_DAMAGED', {
         file: imageFiles.manifest,
-        detail: `it describes the image ${imageId}, and ${release.id} was ordered`,
+        detail: `it describes image ${imageId}, but the rollout is for ${release.id}`,
       })
     // The slot is written and read back.
     const total = 2 * files[imageFiles.root].bytes + files[imageFiles.installed].bytes
@@ -62,6 +62,6 @@ async function requireNext(
 ): Promise<void> {
   const { state } = await inspectMachine(components, boot)
   if (boot?.imageId === imageId || startsNext(state, imageId)) return
-  const detail = `version ${version} is in the other slot, and the loader would start a newer one`
+  const detail = `version ${version} is in the other slot, but the boot loader would boot a newer one`
   throw new MusterError('ERR_IMAGE_NOT_NEWER', { detail })
 }

@@ -53,7 +53,7 @@ export function concludeBoot(
     if (wanted === undefined || names.has(wanted.name)) continue
     names.add(wanted.name)
     renames.push({ from: entry.name, to: wanted.name })
-    notes.push(`${entry.name} becomes ${wanted.name}: ${wanted.reason}`)
+    notes.push(`renaming ${entry.name} to ${wanted.name}: ${wanted.reason}`)
   }
   const isRejected = records.rejected.some(({ imageId }) => imageId === boot.imageId)
   const next = nextEntry(entries.map((entry) => renamed(entry, renames)))
@@ -62,7 +62,7 @@ export function concludeBoot(
     isRejected &&
     next?.uki !== undefined &&
     !records.rejected.some(({ imageId }) => imageId === next.uki?.imageId)
-  if (restart) notes.push(`this image was rejected; ${next.name} is started instead`)
+  if (restart) notes.push(`this image was rejected; booting ${next.name} instead`)
   return { records, renames, restart, notes }
 }
 
@@ -90,12 +90,12 @@ function endTrial(
   if (trial === null || (boot.mode === 'installed' && trial.imageId === boot.imageId)) return records
   const own = entries.filter((entry) => isInstalledEntry(entry) && entry.uki?.imageId === trial.imageId)
   if (own.length === 0) {
-    notes.push(`version ${trial.version} was never put in place: its installation was cut short`)
+    notes.push(`version ${trial.version} was never activated: its installation was interrupted`)
     return { ...records, trial: null, baseline: null }
   }
   if (own.some(({ name }) => parseEntryName(name)?.tries?.left !== 0)) return records
-  const reason = `no boot of it was healthy${trial.failure === '' ? '' : `: ${trial.failure}`}`
-  notes.push(`fell back from version ${trial.version}: ${reason}`)
+  const reason = `it never passed the boot health check${trial.failure === '' ? '' : `: ${trial.failure}`}`
+  notes.push(`rolled back from version ${trial.version}: ${reason}`)
   return withRejection(records, { imageId: trial.imageId, version: trial.version, reason })
 }
 
@@ -113,7 +113,7 @@ function endTrust(
     if (tries === undefined || !isDistrusted(tries) || imageId === boot.imageId) continue
     if (!records.blessed.includes(imageId)) continue
     records = withoutBlessing(records, imageId)
-    notes.push(`fell back from version ${version}, which was good before and no longer starts`)
+    notes.push(`rolled back from version ${version}, which was marked good but no longer boots`)
   }
   return records
 }
@@ -130,11 +130,9 @@ function wantedName(
     return tries?.left === 0 ? undefined : { name: spentEntryName(version, taken), reason: 'it was rejected' }
   }
   if (records.blessed.includes(imageId)) {
-    return tries === undefined ? undefined : { name: entryName(version), reason: 'it is known to be good' }
+    return tries === undefined ? undefined : { name: entryName(version), reason: 'it is marked good' }
   }
-  return tries === undefined
-    ? { name: freshEntryName(version), reason: 'it is not known to be good' }
-    : undefined
+  return tries === undefined ? { name: freshEntryName(version), reason: 'it is not marked good' } : undefined
 }
 
 function renamed(entry: EntryFacts, renames: readonly Rename[]): EntryFacts {

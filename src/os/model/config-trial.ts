@@ -136,13 +136,13 @@ export function beginConfigStart(
   if (own === candidate.text)
     return { records: withConfigProven(records, candidate.id), tried: undefined, note: '' }
   if (trial.imageId !== imageId) {
-    const note = `the configuration of ${version} waits: it came with another image`
+    const note = `the configuration of ${version} is not applied yet: it was rolled out with a different image`
     return { records: withoutConfigTrial(records), tried: undefined, note }
   }
   const fault = faultOf(trial)
   if (fault !== '') {
     const after = withConfigRefused(records, fault)
-    return { records: after, tried: undefined, note: `the former configuration counts again: ${fault}` }
+    return { records: after, tried: undefined, note: `reverted to the previous configuration: ${fault}` }
   }
   const tried = { ...candidate, trial: { ...trial, starts: trial.starts + 1, isUp: false } }
   const note = `the configuration of ${version} is on trial`
@@ -151,8 +151,10 @@ export function beginConfigStart(
 
 function faultOf({ fault, starts, isUp }: ConfigTrial): string {
   if (fault !== '') return fault
-  if (starts > 0 && !isUp) return 'a start with it ended before its health could be checked'
-  return starts >= startsMax ? `${startsMax} starts with it ended before they were judged` : ''
+  if (starts > 0 && !isUp) return 'a boot with the new configuration ended before the health check'
+  return starts >= startsMax
+    ? `${startsMax} boots with the new configuration ended before the health check finished`
+    : ''
 }
 
 /** The present start has come as far as its health check. */

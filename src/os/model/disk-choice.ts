@@ -94,9 +94,9 @@ const transportRank: readonly (readonly string[])[] = [
   [''],
 ]
 
-const dataOnly = 'every disk that would do holds data of something else'
+const dataOnly = 'every suitable disk contains other data'
 const ownDiskMissing =
-  'this machine was installed before, and its disk is missing: to erase another one, run `muster install --force`'
+  'this machine was installed before, but its disk is missing: to erase a different disk, run `muster install --force`'
 
 /** Ranks the disks and chooses one, or none. */
 export function chooseDisk(disks: readonly DiskFacts[], wishes: DiskWishes): DiskChoice {
@@ -107,8 +107,8 @@ export function chooseDisk(disks: readonly DiskFacts[], wishes: DiskWishes): Dis
   const best = table.find(({ eligible }) => eligible)
   const alike = table.filter(({ eligible, content }) => eligible && content === best?.content)
   if (best !== undefined && best.content !== 'empty' && alike.length > 1) {
-    const what = best.content === 'muster' ? 'carry an installation' : 'hold data'
-    const reason = `${alike.length} disks ${what} and may be wiped: name the one that is meant`
+    const what = best.content === 'muster' ? 'have a muster installation' : 'contain data'
+    const reason = `${alike.length} disks ${what} and may be wiped: select one with install.device`
     return { kind: 'none', cause: 'ambiguous', table, reason }
   }
   if (best !== undefined) return { kind: 'install', disk: best.disk, table, reason: best.reason }
@@ -120,7 +120,7 @@ export function chooseDisk(disks: readonly DiskFacts[], wishes: DiskWishes): Dis
         table,
         reason: wishes.wasInstalled && wishes.wipe === 'foreign' ? ownDiskMissing : dataOnly,
       }
-    : { kind: 'none', cause: 'no-disk', table, reason: 'no disk of this machine will do' }
+    : { kind: 'none', cause: 'no-disk', table, reason: 'this machine has no suitable disk' }
 }
 
 /** Every disk with its verdict, the best first. */
@@ -133,14 +133,14 @@ function rankDisks(disks: readonly DiskFacts[], wishes: DiskWishes): readonly Ra
         disk,
         content,
         eligible: refusal === undefined,
-        reason: refusal ?? `${contentText(content)}, fits`,
+        reason: refusal ?? `${contentText(content)}, large enough`,
       }
     })
     .toSorted(compareRanked)
 }
 
 /** How to get a second installation. */
-const nameAnother = 'to install on another disk, name it as in /dev/disk/by-id'
+const nameAnother = 'to install on another disk, give its /dev/disk/by-id path'
 
 function chooseNamed(table: readonly RankedDisk[], wishes: DiskWishes): DiskChoice {
   const found = table.filter(({ disk }) => isNamed(disk, wishes))
@@ -150,9 +150,9 @@ function chooseNamed(table: readonly RankedDisk[], wishes: DiskWishes): DiskChoi
     table,
     reason,
   })
-  if (found.length > 1) return no('ambiguous', `${wishes.device} names ${found.length} disks`)
+  if (found.length > 1) return no('ambiguous', `${wishes.device} matches ${found.length} disks`)
   const named = found[0]
-  if (named === undefined) return no('no-disk', `${wishes.device} is no disk of this machine`)
+  if (named === undefined) return no('no-disk', `${wishes.device} is not a disk on this machine`)
   const { disk, content, eligible, reason } = named
   if (staysInstalled(named, wishes)) return bootInstalled(table, disk, wishes)
   if (!isNamedForGood(disk, wishes) && wishes.medium !== undefined) {
@@ -164,8 +164,8 @@ function chooseNamed(table: readonly RankedDisk[], wishes: DiskWishes): DiskChoi
     }
     const holdData = table.filter((row) => row.content === 'foreign' && row.eligible)
     if (content === 'foreign' && eligible && holdData.length > 1) {
-      const which = `${holdData.length} disks hold data and may be wiped, and ${wishes.device} may be another one at each start`
-      return no('ambiguous', `${which}: name the one that is meant as in /dev/disk/by-id`)
+      const which = `${holdData.length} disks contain data and may be wiped, and ${wishes.device} can be a different disk at each boot`
+      return no('ambiguous', `${which}: select one by its /dev/disk/by-id path`)
     }
   }
   if (eligible) return { kind: 'install', disk, table, reason: `${wishes.device} is configured; ${reason}` }
@@ -187,8 +187,8 @@ function isDone({ receipt }: DiskFacts, { medium }: DiskWishes): boolean {
 function bootInstalled(table: readonly RankedDisk[], disk: DiskFacts, wishes: DiskWishes): DiskChoice {
   const reason =
     wishes.reinstall === 'wipe'
-      ? `${nameOf(disk)} was installed by this medium, with this configuration: it is not replaced again`
-      : `${nameOf(disk)} carries an installation`
+      ? `${nameOf(disk)} was already installed from this install media with this configuration: not reinstalling`
+      : `${nameOf(disk)} has a muster installation`
   return { kind: 'boot-installed', disk, table, reason }
 }
 
@@ -207,33 +207,33 @@ function refusalOf(disk: DiskFacts, content: RankedDisk['content'], wishes: Disk
   if (disk.sizeBytes < wishes.minimumBytes) {
     return `has ${gibibytes(disk.sizeBytes)}, needs ${gibibytes(wishes.minimumBytes)}`
   }
-  if (content === 'muster' && wishes.reinstall === 'never') return 'carries an installation of muster'
-  if (content === 'muster' && isDone(disk, wishes)) return 'carries what this medium has installed'
+  if (content === 'muster' && wishes.reinstall === 'never') return 'has a muster installation'
+  if (content === 'muster' && isDone(disk, wishes)) return 'was already installed from this install media'
   if (content !== 'foreign') return undefined
   const found = [...disk.signatures, ...(disk.table === '' ? [] : [`a ${disk.table} table`])].join(', ')
-  if (wishes.wipe !== 'foreign') return `holds ${found}`
+  if (wishes.wipe !== 'foreign') return `contains ${found}`
   if (wishes.wasInstalled && !isNamedForGood(disk, wishes))
-    return `holds ${found}, and is not the disk on which this machine was installed`
+    return `contains ${found}, and is not the disk on which this machine was installed`
   // It is unclear which of the two is in use, so replacing both must be allowed.
   return disk.hasInstallation && wishes.reinstall === 'never'
-    ? `holds ${found}, and an installation of muster that may not be replaced`
+    ? `contains ${found}, and a muster installation that must not be replaced`
     : undefined
 }
 
 /** What forbids a disk, even if it may be wiped. */
 function isUnusable(disk: DiskFacts, wishes: DiskWishes): string | undefined {
   if (disk.type !== 'disk') return `is of type ${disk.type}`
-  if (disk.isBootMedium) return 'carries the medium that this system was started from'
+  if (disk.isBootMedium) return 'is the install media that this system booted from'
   // Some controllers report this of every disk.
   if (disk.removable && !isNamedForGood(disk, wishes)) return `is removable: ${unlessNamed}`
   if (disk.readOnly) return 'is read-only'
-  if (disk.sizeBytes === 0) return 'has no medium'
+  if (disk.sizeBytes === 0) return 'has no media inserted'
   if (disk.mounts.length > 0) return `is in use at ${disk.mounts.join(', ')}`
   if (disk.holders.length > 0) return `is held by ${disk.holders.join(', ')}`
-  if (disk.lateDriver !== '') return `needs the driver ${disk.lateDriver}, without which the image starts`
+  if (disk.lateDriver !== '') return `needs the driver ${disk.lateDriver}, which is not in the initrd`
   // Such a disk often holds a backup, and may be unplugged at the next boot.
   if ((disk.hotplug || disk.transport === 'usb') && !isNamedForGood(disk, wishes))
-    return `${disk.transport === 'usb' ? 'is attached by usb' : 'is hot-pluggable'}: ${unlessNamed}`
+    return `${disk.transport === 'usb' ? 'is a USB disk' : 'is hot-pluggable'}: ${unlessNamed}`
   return undefined
 }
 
@@ -241,7 +241,7 @@ function isNamed(disk: DiskFacts, { device }: DiskWishes): boolean {
   return disk.path === device || disk.aliases.includes(device)
 }
 
-const unlessNamed = 'it is taken only where install.device names it as in /dev/disk/by-id'
+const unlessNamed = 'it is used only if install.device gives its /dev/disk/by-id path'
 
 /** Whether a permanent name was configured: `/dev/sda` can be another disk on the next machine. */
 function isNamedForGood(disk: DiskFacts, { device }: DiskWishes): boolean {
@@ -276,7 +276,7 @@ function nameOf(disk: DiskFacts): string {
 function contentText(content: RankedDisk['content']): string {
   return {
     empty: 'is empty',
-    muster: 'carries an installation that may be replaced',
+    muster: 'has a muster installation that may be replaced',
     foreign: 'may be wiped',
   }[content]
 }

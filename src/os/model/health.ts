@@ -154,33 +154,33 @@ export function judgeHealth(observation: HealthObservation, baseline: HealthBase
 function judgeMachine(observation: HealthObservation, baseline: HealthBaseline | null): TierVerdict {
   const reasons: string[] = []
   const [fullBefore, lostBefore] = [listOf(baseline, 'full'), listOf(baseline, 'lost')]
-  const notes = observation.wallClock < clockUnsetBefore ? ['the clock is not set, which is no failure'] : []
+  const notes = observation.wallClock < clockUnsetBefore ? ['the clock is not set (not a failure)'] : []
   for (const mount of observation.mounts) {
     if (isLost(mount) && lostBefore.includes(mount.path)) {
-      notes.push(`${mount.path} was lost before the upgrade`)
+      notes.push(`${mount.path} was already unavailable before the upgrade`)
       continue
     }
     // Such a directory is in memory, and its content lost at the next boot.
     if (mount.fault !== '')
-      reasons.push(`${mount.path} is not mounted: ${mount.fault}; \`journalctl -k -g muster\` says why`)
-    else if (!mount.writable) reasons.push(`${mount.path} cannot be written to`)
+      reasons.push(`${mount.path} is not mounted: ${mount.fault}; see \`journalctl -k -g muster\``)
+    else if (!mount.writable) reasons.push(`${mount.path} is not writable`)
     else if (isFull(mount) && !fullBefore.includes(mount.path)) reasons.push(`${mount.path} is full`)
   }
   if (baseline?.['sshd'] === true && observation.sshd === false)
-    reasons.push('sshd does not run, and did before: nobody could log in')
+    reasons.push('sshd was running before and is down now: SSH logins are impossible')
   if (reasons.length > 0) return { tier: 'machine', state: 'waiting', reasons }
   if (observation.agent === undefined) {
     // What the previous image could read, this one must be able to read.
     if (!observation.configured && baseline?.['agent'] !== true) {
-      const reason = 'there is no valid configuration, and no agent without one'
+      const reason = 'there is no valid configuration, so the agent cannot run'
       return { tier: 'machine', state: 'enough', reasons: [reason, ...notes] }
     }
-    return { tier: 'machine', state: 'waiting', reasons: ['the agent does not answer'] }
+    return { tier: 'machine', state: 'waiting', reasons: ['the agent is not responding'] }
   }
   return {
     tier: 'machine',
     state: 'good',
-    reasons: ['its disk can be written to, its agent answers', ...notes],
+    reasons: ['the disk is writable and the agent responds', ...notes],
   }
 }
 
@@ -188,12 +188,12 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
   const { agent, links } = observation
   const known = listOf(baseline, 'peers')
   if (baseline === null) {
-    return { tier: 'network', state: 'good', reasons: ['nobody is known to have been there before'] }
+    return { tier: 'network', state: 'good', reasons: ['no known peers to compare with'] }
   }
   if (known.length === 0) return judgeLonely(observation, baseline)
   const seen = known.filter((id) => agent?.connected.includes(id))
   if (seen.length > 0) {
-    const reason = `${seen.length} of ${known.length} machines known before are connected`
+    const reason = `${seen.length} of ${known.length} known peers are connected`
     return { tier: 'network', state: 'good', reasons: [reason] }
   }
   if (isUnplugged(observation, baseline)) return { tier: 'network', state: 'excused', reasons: [unplugged] }
@@ -202,17 +202,17 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
   // A baseline of an older version does not say what the links had.
   const isSound = 'addressed' in baseline && missing <= 0 && lostLinks(observation, baseline).length === 0
   if (agent !== undefined && answering.length === 0 && isSound) {
-    const reason = `none of ${known.length} machines known before answers, and the links have what they had`
+    const reason = `none of the ${known.length} known peers is reachable, but the local network interfaces are unchanged`
     // Any connection proves that the network works.
     const state = agent.connected.length > 0 ? 'enough' : baseline['config'] === true ? 'waiting' : 'excused'
     return { tier: 'network', state, reasons: [reason] }
   }
   if (answering.length === 0 && isWayUnplugged(observation, baseline))
     return { tier: 'network', state: 'excused', reasons: [wayUnplugged] }
-  const reason = `none of ${known.length} machines known before is connected`
+  const reason = `none of the ${known.length} known peers is connected`
   const more = [
-    ...(answering.length > 0 ? [`${answering.length} of them can be reached`] : []),
-    ...(missing > 0 ? [`${missing} of ${numberOf(baseline, 'links')} links are missing`] : []),
+    ...(answering.length > 0 ? [`${answering.length} of them reachable`] : []),
+    ...(missing > 0 ? [`${missing} of ${numberOf(baseline, 'links')} network interfaces are missing`] : []),
   ]
   return { tier: 'network', state: 'waiting', reasons: [reason, ...more] }
 }
@@ -221,7 +221,7 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
 function judgeLonely(observation: HealthObservation, baseline: HealthBaseline): TierVerdict {
   const lost = lostLinks(observation, baseline)
   if (lost.length === 0) {
-    const reason = 'it was alone before, and its links have what they had'
+    const reason = 'the node had no peers before, and its network interfaces are unchanged'
     return { tier: 'network', state: 'good', reasons: [reason] }
   }
   if (isUnplugged(observation, baseline)) return { tier: 'network', state: 'excused', reasons: [unplugged] }
@@ -237,10 +237,10 @@ function lostLinks(observation: HealthObservation, baseline: HealthBaseline): re
   // A baseline of an older version has no carriers, addresses and routes, so none are required.
   const upBefore = numberOf(baseline, 'linksUp')
   const lost: string[] = []
-  if (linksBefore > 0 && links === 0) lost.push(`all ${linksBefore} links are missing`)
-  else if (upBefore > 0 && linksUp === 0) lost.push(`no link has a carrier, and ${upBefore} had one`)
-  if (baseline['addressed'] === true && !addressed) lost.push('no link has an address, and there was one')
-  if (baseline['routed'] === true && !routed) lost.push('there is no default route, and there was one')
+  if (linksBefore > 0 && links === 0) lost.push(`all ${linksBefore} network interfaces are missing`)
+  else if (upBefore > 0 && linksUp === 0) lost.push(`no interface has a carrier; ${upBefore} had one before`)
+  if (baseline['addressed'] === true && !addressed) lost.push('no interface has an address any more')
+  if (baseline['routed'] === true && !routed) lost.push('the default route is gone')
   return lost
 }
 
@@ -248,23 +248,27 @@ function judgeK3s(observation: HealthObservation, baseline: HealthBaseline | nul
   const { agent } = observation
   if (agent?.k3sReady === true) return { tier: 'k3s', state: 'good', reasons: ['k3s is ready'] }
   if (baseline?.['k3sReady'] !== true) {
-    const reason = 'k3s is not ready, and is not known to have been so before'
+    const reason = 'k3s is not ready, and was not known to be ready before'
     return { tier: 'k3s', state: 'good', reasons: [reason] }
   }
   // A machine that never had a cable was ready without one.
   if (baseline['linksUp'] !== 0 && isUnplugged(observation, baseline)) {
-    return { tier: 'k3s', state: 'excused', reasons: ['k3s needs the network, and no link has a carrier'] }
+    return {
+      tier: 'k3s',
+      state: 'excused',
+      reasons: ['k3s needs the network, but no interface has a carrier'],
+    }
   }
   if (agent !== undefined && agent.servers > 0 && agent.serversAlive * 2 <= agent.servers) {
-    const reason = `only ${agent.serversAlive} of ${agent.servers} servers are there, and k3s needs more than half`
+    const reason = `only ${agent.serversAlive} of ${agent.servers} servers are online, so etcd has no quorum`
     return { tier: 'k3s', state: 'excused', reasons: [reason] }
   }
   const awaited = agent === undefined || agent.waiting === '' ? '' : `: ${agent.waiting}`
-  return { tier: 'k3s', state: 'waiting', reasons: [`k3s was ready before and is not yet${awaited}`] }
+  return { tier: 'k3s', state: 'waiting', reasons: [`k3s was ready before but is not ready yet${awaited}`] }
 }
 
-const unplugged = 'no link has a carrier: the cable or the switch is out'
-const wayUnplugged = 'the links that led out have no carrier: a cable or a switch is out'
+const unplugged = 'no interface has a carrier: check the cable and the switch'
+const wayUnplugged = 'the interfaces with the default route have no carrier: check the cable and the switch'
 
 /** The links are there and switched on, but have no carrier: another image would not help. */
 function isUnplugged(

@@ -58,7 +58,7 @@ export function loaderChoices(
     .filter(({ pattern }) => isBuiltIn(pattern) || names.some((name) => couldMatch(pattern, name)))
     .map(({ setting, pattern }): LoaderChoice => ({
       setting,
-      effect: isOnce(setting) ? `starts ${pattern} once` : `always starts ${pattern}`,
+      effect: isOnce(setting) ? `boots ${pattern} once` : `always boots ${pattern}`,
     }))
   const menus = [
     ['LoaderConfigTimeoutOneShot', variables.LoaderConfigTimeoutOneShot],
@@ -67,10 +67,10 @@ export function loaderChoices(
   ] as const
   const shown = menus.flatMap(([setting, timeout]): LoaderChoice[] => {
     if (timeout === undefined || timeout === '' || timeout === '0' || timeout === 'menu-hidden') return []
-    const when = isOnce(setting) ? 'at the next start' : 'at each start'
+    const when = isOnce(setting) ? 'at the next boot' : 'at every boot'
     const effect = /^\d+$/.test(timeout)
       ? `shows its menu for ${timeout} s ${when}`
-      : `waits ${when} until somebody chooses in its menu`
+      : `waits for a menu selection ${when}`
     return [{ setting, effect }]
   })
   return [...starts, ...shown].filter(({ setting }) => once || !isOnce(setting))

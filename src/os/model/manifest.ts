@@ -87,7 +87,7 @@ export function openManifest(
     return { ok: false, cause: 'unsigned', detail: 'it has no signature' }
   }
   if (signature.byteLength !== signatureBytes || !verify(bytes, signature)) {
-    return { ok: false, cause: 'signature', detail: 'no key of this system made its signature' }
+    return { ok: false, cause: 'signature', detail: 'it is not signed by a trusted key' }
   }
   const parsed = parseManifest(bytes)
   return parsed.ok ? parsed : { ...parsed, cause: 'malformed' }
@@ -95,8 +95,8 @@ export function openManifest(
 
 function findFault(value: unknown): string | undefined {
   const keys = ['architecture', 'blocks', 'epoch', 'files', 'format', 'imageId', 'salt', 'version']
-  if (!hasKeys(value, keys)) return 'its keys are not those of a manifest'
-  if (value['format'] !== 1) return 'its format is not known here'
+  if (!hasKeys(value, keys)) return 'it has missing or unknown keys'
+  if (value['format'] !== 1) return 'its format is not supported'
   if (typeof value['version'] !== 'string' || !versionPattern.test(value['version'])) return 'bad `version`'
   if (!isWhole(value['epoch'], 0)) return 'bad `epoch`'
   if (value['architecture'] !== 'x86_64' && value['architecture'] !== 'aarch64') return 'bad `architecture`'
@@ -104,11 +104,11 @@ function findFault(value: unknown): string | undefined {
   if (!isWhole(value['blocks'], 1)) return 'bad `blocks`'
   if (!isHash(value['salt'])) return 'bad `salt`'
   const files = value['files']
-  if (!hasKeys(files, manifestFiles)) return '`files` does not list what an image has'
+  if (!hasKeys(files, manifestFiles)) return '`files` does not list the files of an image'
   for (const name of manifestFiles) {
     const file = files[name]
     if (!hasKeys(file, ['bytes', 'sha256']) || !isWhole(file['bytes'], 1) || !isHash(file['sha256'])) {
-      return `bad entry of ${name}`
+      return `bad entry for ${name}`
     }
   }
   const root = files[imageFiles.root] as FileDigest

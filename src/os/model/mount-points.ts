@@ -32,5 +32,5 @@ export function mountState(mountinfo: string, path: MountPoint): MountState {
   const [own = '', device = ''] = line.split(' - ')
   const [found = '', , options = ''] = device.split(' ')
   const readOnly = [own.split(' ')[5] ?? '', options].some((list) => list.split(',').includes('ro'))
-  return { fault: found === type ? '' : `a file system ${found} is mounted there, not ${type}`, readOnly }
+  return { fault: found === type ? '' : `the file system mounted there is ${found}, not ${type}`, readOnly }
 }

@@ -34,15 +34,15 @@ export function judgeRecovery(facts: RecoveryFacts): RecoveryVerdict {
   const isRunning = boot?.mode === 'installed' && boot.imageId === manifest.imageId
   const isProven = entries.some((entry) => entry.uki?.imageId === manifest.imageId && isGood(entry, records))
   if (!isRunning || !isProven) {
-    const why = isRunning ? 'is still on trial' : 'does not run here'
+    const why = isRunning ? 'is still on trial' : 'is not the running image'
     return { kind: 'refused', cause: 'unproven', reason: `version ${manifest.version} ${why}` }
   }
   const present = entries.find(({ name }) => name === recoveryEntryName)
   if (held.recovery === manifest.imageId && present?.uki?.imageId === manifest.imageId)
-    return { kind: 'present', reason: `version ${manifest.version} is the recovery` }
+    return { kind: 'present', reason: `version ${manifest.version} is already the recovery image` }
   const rootBytes = manifest.files[imageFiles.root].bytes
   if (slotBytes < rootBytes) {
-    const reason = `it has ${rootBytes} bytes, the recovery has ${slotBytes}`
+    const reason = `it needs ${rootBytes} bytes, but the recovery slot has ${slotBytes}`
     return { kind: 'refused', cause: 'slot-too-small', reason }
   }
   const discarded = entries.filter(
@@ -52,12 +52,12 @@ export function judgeRecovery(facts: RecoveryFacts): RecoveryVerdict {
   const reclaimed = discarded.reduce((sum, { name, bytes }) => sum + (twins.has(name) ? 0 : bytes), 0)
   const needed = manifest.files[imageFiles.recovery].bytes + espSlackBytes
   if (espFreeBytes + reclaimed < needed) {
-    const reason = `it needs ${needed} bytes, ${espFreeBytes + reclaimed} are free or can be`
+    const reason = `it needs ${needed} bytes, but only ${espFreeBytes + reclaimed} can be made available`
     return { kind: 'refused', cause: 'esp-full', reason }
   }
   return {
     kind: 'install',
     discard: discarded.map(({ name }) => name),
-    reason: `version ${manifest.version} runs here and is good`,
+    reason: `version ${manifest.version} is running and marked good`,
   }
 }

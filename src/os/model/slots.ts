@@ -167,7 +167,7 @@ export type SlotChoice =
  * takes the one that holds this very image: of two copies, the initrd would start the first, even if damaged.
  */
 export function chooseSlot(state: SlotsState, imageId: string): SlotChoice {
-  if (isOnTrial(state)) return { ok: false, reason: 'the running image is not known to be good yet' }
+  if (isOnTrial(state)) return { ok: false, reason: 'the running image is not marked good yet' }
   const running = state.boot?.place
   const good = lastGood(state)
   const free = (['a', 'b'] as const).filter((slot) => slot !== running && slot !== good)
@@ -176,9 +176,9 @@ export function chooseSlot(state: SlotsState, imageId: string): SlotChoice {
     free.find((each) => state.held[each] === undefined) ??
     free[0]
   if (slot === undefined) {
-    return { ok: false, reason: `slot ${running} runs, and slot ${good} holds the last good image` }
+    return { ok: false, reason: `slot ${running} is running, and slot ${good} holds the last good image` }
   }
-  return { ok: true, slot, reason: `slot ${slot} neither runs nor holds the last good image` }
+  return { ok: true, slot, reason: `slot ${slot} is not running and does not hold the last good image` }
 }
 
 /** Whether the running image must still prove itself. One that was rejected no longer can. */

@@ -17,9 +17,9 @@ export function unmarkedData(head: Uint8Array): string | undefined {
   if (new TextDecoder('latin1').decode(head.subarray(0, 8)) === 'SPDKBLOB') return 'an SPDK blobstore'
   if (new TextDecoder('latin1').decode(head.subarray(257, 262)) === 'ustar') return 'a tar archive'
   if (bcachefsMagic.bytes.every((byte, index) => head[bcachefsMagic.offset + index] === byte))
-    return 'a file system bcachefs'
+    return 'a bcachefs file system'
   // dm-crypt without a header, VeraCrypt, LUKS with its header elsewhere: all look random from the first byte on.
-  return entropyOf(head.subarray(0, sampleBytes)) >= randomBitsMin ? 'what looks encrypted' : undefined
+  return entropyOf(head.subarray(0, sampleBytes)) >= randomBitsMin ? 'data that looks encrypted' : undefined
 }
 
 /** Shannon entropy in bits per byte. */

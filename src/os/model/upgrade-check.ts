@@ -49,11 +49,11 @@ export function judgeUpgrade(facts: UpgradeFacts): UpgradeVerdict {
   const { manifest, state } = facts
   const no = (cause: UpgradeRefusal, reason: string): UpgradeVerdict => ({ kind: 'refused', cause, reason })
   if (manifest.architecture !== facts.architecture) {
-    return no('architecture', `it is for ${manifest.architecture}, this machine is ${facts.architecture}`)
+    return no('architecture', `it is for ${manifest.architecture}, but this machine is ${facts.architecture}`)
   }
   const epoch = Math.max(state.records.highestEpoch, facts.runningEpoch)
   if (manifest.epoch < epoch)
-    return no('epoch', `its epoch is ${manifest.epoch}, this machine has seen ${epoch}`)
+    return no('epoch', `its epoch is ${manifest.epoch}, but this machine requires at least ${epoch}`)
   const rejected = state.records.rejected.find(({ imageId }) => imageId === manifest.imageId)
   if (rejected !== undefined && !facts.force) return no('rejected', rejected.reason)
   if (state.boot?.mode === 'installed' && state.boot.imageId === manifest.imageId) {
@@ -73,21 +73,27 @@ export function judgeUpgrade(facts: UpgradeFacts): UpgradeVerdict {
   const remaining = state.entries.filter((entry) => isStarted(entry) && !discard.includes(entry.name))
   const newer = remaining.find(({ uki }) => compareVersions(uki!.version, manifest.version) >= 0)
   if (newer !== undefined) {
-    return no('not-newer', `the loader would start version ${newer.uki!.version} and not ${manifest.version}`)
+    return no(
+      'not-newer',
+      `the boot loader would boot version ${newer.uki!.version} instead of ${manifest.version}`,
+    )
   }
   const prepared = preparedImage(state)
   if (prepared?.imageId === manifest.imageId && prepared.slot === slot)
-    return { kind: 'prepared', slot, reason: `version ${manifest.version} lies ready in slot ${slot}` }
+    return { kind: 'prepared', slot, reason: `version ${manifest.version} is ready in slot ${slot}` }
   const rootBytes = manifest.files[imageFiles.root].bytes
   if (facts.slotBytes[slot] < rootBytes) {
-    return no('slot-too-small', `it has ${rootBytes} bytes, slot ${slot} has ${facts.slotBytes[slot]}`)
+    return no('slot-too-small', `it needs ${rootBytes} bytes, but slot ${slot} has ${facts.slotBytes[slot]}`)
   }
   const reclaimed = state.entries
     .filter(({ name }) => discard.includes(name) && !facts.twins.has(name))
     .reduce((sum, { bytes }) => sum + bytes, 0)
   const needed = manifest.files[imageFiles.installed].bytes + espSlackBytes
   if (facts.espFreeBytes + reclaimed < needed) {
-    return no('esp-full', `it needs ${needed} bytes, ${facts.espFreeBytes + reclaimed} are free or can be`)
+    return no(
+      'esp-full',
+      `it needs ${needed} bytes, but only ${facts.espFreeBytes + reclaimed} can be made available`,
+    )
   }
   return { kind: 'install', slot, discard, reason: choice.reason }
 }

@@ -31,16 +31,19 @@ export interface MountsPlan {
 const refused: readonly { readonly path: string; readonly reason: string }[] = [
   ...['/etc/systemd', '/usr/lib/systemd', '/lib/systemd', '/usr/local/lib/systemd'].map((path) => ({
     path,
-    reason: 'units belong to the image: stale ones would outlive an upgrade',
+    reason: 'units belong to the image: stale copies would survive an upgrade',
   })),
   ...['/run', '/proc', '/sys', '/dev'].map((path) => ({ path, reason: 'it belongs to the running system' })),
   ...[systemPaths.config, systemPaths.persistent, systemPaths.esp].map((path) => ({
     path,
     reason: 'it is a partition of the machine',
   })),
-  { path: '/var/lib/muster', reason: 'it holds identity and votes, which lie on their own partition' },
-  { path: '/etc/muster', reason: 'it is made anew from the configuration at each boot' },
-  { path: '/etc/rancher', reason: 'the agent writes it at each start of k3s, as the plan says' },
+  {
+    path: '/var/lib/muster',
+    reason: 'it holds the identity and votes of the node, which have their own partition',
+  },
+  { path: '/etc/muster', reason: 'it is regenerated from the configuration at each boot' },
+  { path: '/etc/rancher', reason: 'the agent rewrites it whenever k3s starts' },
   // A copy would hide what an upgrade brings.
   ...['/bin', '/sbin', '/lib', '/usr/bin', '/usr/sbin', '/usr/lib', '/usr/local/bin', '/usr/local/sbin'].map(
     (path) => ({ path, reason: 'it belongs to the image' }),
@@ -74,14 +77,14 @@ export function planMounts(install: Readonly<Record<string, unknown>> | undefine
     }
     const against = refused.find((each) => isBelow(path, each.path) || isBelow(each.path, path))
     const hidden = persistentPaths.find((each) => each !== path && isBelow(each, path))
-    if (against !== undefined) refuse(`is not mounted over: ${against.path}: ${against.reason}`)
+    if (against !== undefined) refuse(`cannot be mounted over: ${against.path}: ${against.reason}`)
     else if (hidden !== undefined)
       refuse(
-        `is not mounted over: it would hide ${hidden}, which persists anyway. Name what lies beside that`,
+        `cannot be mounted over: it would hide ${hidden}, which is already persistent. List the other directories individually`,
       )
     else if (kind === 'bind' && persistentPaths.some((each) => isBelow(path, each)))
-      refuse('persists anyway', 'warning')
-    else if (mounts.some((each) => each.path === path && each.kind !== kind)) refuse('is named in both lists')
+      refuse('is already persistent', 'warning')
+    else if (mounts.some((each) => each.path === path && each.kind !== kind)) refuse('is in both lists')
     // Lists of several files are joined.
     else if (!mounts.some((each) => each.path === path)) mounts.push({ kind, path })
   }

@@ -45,14 +45,14 @@ const rows: Codec<readonly Chunk[]> = {
       const at = index * rowBytes
       const size = view.readUInt32BE(at + hashBytes)
       if (size < 1 || size > chunkBytesMax)
-        throw new CodecError(path, `pieces of 1 to ${chunkBytesMax} bytes`)
+        throw new CodecError(path, `chunks of 1 to ${chunkBytesMax} bytes`)
       return { id: view.toString('hex', at, at + hashBytes), bytes: size }
     })
   },
 }
 
 const codec = struct({
-  format: pattern(/^muster pieces 1$/, 'a list of pieces that is known here'),
+  format: pattern(/^muster pieces 1$/, 'a supported chunk list format'),
   files: list(
     struct({ name: pattern(/^[a-z0-9][a-z0-9.-]{0,63}$/, 'the name of a file'), pieces: rows }),
     filesMax,

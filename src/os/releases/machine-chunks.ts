@@ -61,7 +61,7 @@ class MachinePieces implements ChunkStore {
       },
       open(wanted, part) {
         const file = fileOf(wanted)
-        if (file === undefined) throw unreadable(`there is no ${wanted} in it`)
+        if (file === undefined) throw unreadable(`it does not contain ${wanted}`)
         return stream(file, part)
       },
       close: async () => {},
@@ -97,7 +97,7 @@ class MachinePieces implements ChunkStore {
     if (own !== undefined) return own
     const fetched = await work.fetch(id)
     if (idOf(fetched) === id) return fetched
-    throw new MusterError('ERR_IMAGE_DAMAGED', { file: `The piece ${id}`, detail: 'its digest differs' })
+    throw new MusterError('ERR_IMAGE_DAMAGED', { file: `Chunk ${id}`, detail: 'its hash does not match' })
   }
 }
 

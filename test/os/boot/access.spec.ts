@@ -69,7 +69,7 @@ stages: {boot: [{if: check hunter22, commands: [exit 1]}]}
   expect(seen).toHaveLength(3)
   expect(seen.join()).not.toContain('hunter22')
   const report = machine.read('/run/muster/stages.json')
-  expect(report).toContain('https://…@example.org/keys?… was not fetched yet')
+  expect(report).toContain('https://…@example.org/keys?… has not been fetched yet')
   expect(report).not.toContain('hunter22')
 })
 

@@ -27,8 +27,8 @@ it('no two have one number: the later one could do what the other may', () => {
   const numbers = made.passwd.split('\n').map((line) => line.split(':').slice(0, 3).join(':'))
   expect(numbers).toEqual(['root:x:0', 'admin:x:1001', 'backup:x:1000', 'second:x:1002', 'toor:x:1003', ''])
   expect(problems.map(({ user, message }) => `${user} ${message}`)).toEqual([
-    'second gets the number 1002, because 1000 belongs to backup',
-    'toor gets the number 1003, because 0 belongs to root',
+    'second gets uid 1002, because 1000 belongs to backup',
+    'toor gets uid 1003, because 0 belongs to root',
   ])
 })
 

@@ -69,7 +69,7 @@ describe('where the configuration comes from', () => {
     expect(machine.mode('/etc/muster/20_medium.yaml')).toBe(0o600)
     expect(machine.ran.map(([program]) => program)).toContain('umount')
     expect(warnings()).toEqual([
-      'configuration: meta-data of the volume cidata is not read: user-data alone counts',
+      'configuration: meta-data on the volume cidata is ignored: only user-data is read',
     ])
   })
 
@@ -123,7 +123,7 @@ describe('where the configuration comes from', () => {
     configure('hostname: [\n', '90_bad.yaml')
     await applyEarly(machine)
     expect(machine.read('/etc/hostname')).toBe('good\n')
-    expect(warnings()).toContain('configuration: /config/cloud-config/90_bad.yaml has errors and is left out')
+    expect(warnings()).toContain('configuration: /config/cloud-config/90_bad.yaml has errors and was skipped')
   })
 
   it('nothing valid at all: the boot goes on, and says so', async () => {
@@ -179,7 +179,7 @@ ssh_pwauth: false
     async () => {
       configure(site)
       await applyEarly(machine)
-      expect(warnings().join()).toContain('github:somebody was not fetched yet')
+      expect(warnings().join()).toContain('github:somebody has not been fetched yet')
       await applyStage(machine, 'network')
       expect(warnings().join()).toContain('there is no network')
       machine.web.set('https://github.com/somebody.keys', `${key('web')}\nnonsense\n`)
@@ -231,7 +231,7 @@ stages:
     await applyEarly(machine)
     expect(machine.read('/etc/ssh/authorized_keys.d/a')).toBe(`${key('1')}\n${key('2')}\n`)
     expect(machine.read('/etc/ssh/authorized_keys.d/b')).toBe(`${key('3')}\n`)
-    expect(errors()).toEqual(['stages.boot.2.authorized_keys: keys for nobody-here: there is no such user'])
+    expect(errors()).toEqual(['stages.boot.2.authorized_keys: keys for nobody-here: no such user'])
   })
 
   it('with names and fields that would break the files are refused', async () => {
@@ -347,8 +347,8 @@ describe('stages', () => {
     // Without the commands themselves, which may hold what is secret.
     expect(result.problems.map(({ where, message }) => `${where}: ${message}`)).toEqual([
       'stages.boot.0.modules: there is no modprobe',
-      'stages.boot.0.commands.0: the command ended with 3: no such thing',
-      'runcmd.0: the command ended with 6',
+      'stages.boot.0.commands.0: the command exited with code 3: no such thing',
+      'runcmd.0: the command exited with code 6',
     ])
   })
 
@@ -457,8 +457,8 @@ runcmd: [last]
     expect(machine.read('/etc/later')).toBe('x')
     expect(commands()).toEqual(['last'])
     expect(errors()).toEqual([
-      'users.0: user admin is not in the group 4711: none has this number',
-      'stages.boot.0.downloads.0: https://mirror:port/x is no address of a web server',
+      'users.0: user admin was not added to group 4711: no group has this gid',
+      'stages.boot.0.downloads.0: https://mirror:port/x is not an http or https URL',
     ])
   })
 
@@ -468,7 +468,7 @@ runcmd: [last]
     machine.file('/config/cloud-config.good.json/x', '')
     await applyEarly(machine)
     expect(machine.read('/etc/hostname')).toBe('here\n')
-    expect(warnings().join()).toContain('it cannot be kept for later boots')
+    expect(warnings().join()).toContain('cannot save it as the last good configuration')
   })
 })
 

@@ -55,8 +55,8 @@ async function boot(): Promise<readonly string[]> {
 }
 
 it.each([
-  ['breaks the network', false, true, /^network: none of 2 machines known before [^|]*$/],
-  ['stops k3s', true, false, /^k3s: k3s was ready before and is not yet: it is starting$/],
+  ['breaks the network', false, true, /^network: none of the 2 known peers [^|]*$/],
+  ['stops k3s', true, false, /^k3s: k3s was ready before but is not ready yet: it is starting$/],
 ] as const)('goes back from one that %s', async (_, isConnected, isReady, reason) => {
   const site = siteConfigOfMachine(machine.root)
   const release = { id: digestOf(textOf('new')), version: 'today' }

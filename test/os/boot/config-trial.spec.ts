@@ -139,7 +139,7 @@ describe('a configuration on trial', () => {
     const two = `muster: {token: ${newNetwork({ name: 'other' }).token}}\n`
     await expect(config.prepare(releaseOf(two), Buffer.from(two))).rejects.toMatchObject({
       code: 'ERR_CONFIG_RELEASE',
-      details: { detail: 'its token is of another network' },
+      details: { detail: 'its token belongs to another network' },
     })
     const release = await order(site('new'))
     // Written after the check.
@@ -152,9 +152,12 @@ describe('a configuration on trial', () => {
   })
 
   it.each([
-    ['hostname: alpha', 'it changes hostname, which is of one machine alone'],
+    ['hostname: alpha', 'it changes hostname, which is a per-node setting'],
     ['muster: {zone: hall}', 'it changes muster.zone'],
-    ['muster: {token: null, token_file: /other}', 'this machine has no such muster.token_file'],
+    [
+      'muster: {token: null, token_file: /other}',
+      'it changes muster.token_file to a file that this node does not use',
+    ],
     ['muster: {token: null}', 'it has no token'],
   ])('that would take the machine out of its cluster is refused: %s', async (line, reason) => {
     const text = line.startsWith('muster')

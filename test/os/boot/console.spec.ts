@@ -103,12 +103,12 @@ describe('the screen', () => {
     expect(consoleScreen(view).join('\n')).not.toContain('fingerprint')
   })
 
-  it('says where to look when the agent does not answer', () => {
+  it('says where to look when the agent is not responding', () => {
     expect(consoleScreen({ ...view, agent: undefined }).join('\n')).toContain('systemctl status muster')
   })
 
   it('says which partition is not there, and the log does', () => {
-    const missing = ['/persist is not mounted: it could not be mounted when this boot began']
+    const missing = ['/persist is not mounted: mounting it failed at boot']
     expect(consoleScreen({ ...view, missing }).join('\n')).toMatch(/disk +\/persist is not mounted/)
     expect(consoleMarkers(view, { ...view, missing })).toEqual([`muster: disk: ${missing[0]}`])
   })

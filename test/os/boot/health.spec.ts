@@ -56,8 +56,8 @@ describe('the wait for a good boot', () => {
     const outcome = await wait((second) => (second < 20 ? { ...well, agent: undefined } : well))
     expect(outcome).toMatchObject({ end: 'good', verdict: 'good', second: 30 })
     expect(outcome.said).toEqual([
-      'waiting for machine: the agent does not answer | network: none of 1 machines known before is connected | k3s: k3s was ready before and is not yet',
-      'all is well; looking whether it stays so',
+      'waiting for machine: the agent is not responding | network: none of the 1 known peers is connected | k3s: k3s was ready before but is not ready yet',
+      'healthy; checking that it stays healthy',
     ])
   })
 
@@ -254,13 +254,13 @@ describe('a look at a machine', () => {
       '/efi': ['', false],
     })
     expect(await looked({ '/config': 'ext4', '/persist': 'tmpfs' })).toMatchObject({
-      '/persist': ['a file system tmpfs is mounted there, not ext4', true],
+      '/persist': ['the file system mounted there is tmpfs, not ext4', true],
       '/efi': ['nothing is mounted there', true],
     })
     // Mounted by hand after the initrd went on without it: k3s' data are in memory all the same.
     machine.file('/run/muster/persist-failed', '')
     expect(await looked({ '/config': 'ext4', '/persist': 'ext4', '/efi': 'vfat' })).toMatchObject({
-      '/persist': ['it could not be mounted when this boot began', true],
+      '/persist': ['mounting it failed at boot', true],
     })
   })
 
@@ -316,7 +316,7 @@ describe('muster health', () => {
     expect(code).toBe(3)
     expect(JSON.parse(stdout)).toMatchObject({
       verdict: 'waiting',
-      awaited: 'network: none of 1 machines known before is connected',
+      awaited: 'network: none of the 1 known peers is connected',
     })
     expect((await run('--bless')).code).toBe(2)
   })
@@ -331,7 +331,7 @@ describe('muster health', () => {
     expect(stderr).toContain('this boot is not good: network: none of 1')
     expect(JSON.parse(machine.read('/config/images.json'))).toMatchObject({
       blessed: [],
-      trial: { failure: 'network: none of 1 machines known before is connected' },
+      trial: { failure: 'network: none of the 1 known peers is connected' },
     })
   })
 
@@ -349,7 +349,7 @@ describe('muster health', () => {
     const { code, stderr } = await run('--wait', '--bless', '--timeout', '1')
     expect(code).toBe(3)
     expect(stderr).toContain(
-      'this boot cannot be judged yet: network: none of 1 machines known before answers',
+      'this boot cannot be judged yet: network: none of the 1 known peers is reachable',
     )
     expect(unjudged()).toBe(true)
     expect(JSON.parse(machine.read('/config/images.json'))).toMatchObject({ blessed: [], trial })

@@ -25,7 +25,7 @@ it('a live system installs nothing by itself where a source has errors', async (
     runInstall({ root: machine.root, unattended, configFiles: [], keys: [] } as unknown as InstallRequest)
   await expect(install(true)).rejects.toMatchObject({
     code: 'ERR_INSTALL_INCOMPLETE',
-    message: expect.stringContaining('/proc/cmdline (muster.config) has errors and is left out'),
+    message: expect.stringContaining('/proc/cmdline (muster.config) has errors and was skipped'),
   })
   await expect(install(false)).rejects.not.toMatchObject({ code: 'ERR_INSTALL_INCOMPLETE' })
 })
@@ -38,5 +38,5 @@ it('a live system mounts no disk by the configuration, or the installer would ta
   await applyEarly(machine)
   expect(existsSync(join(machine.root, 'etc/fstab'))).toBe(false)
   expect(machine.ran.filter(([program]) => program !== 'udevadm')).toEqual([])
-  expect(machine.said).toContain('write_files.0: /etc/fstab is left alone in a live system')
+  expect(machine.said).toContain('write_files.0: /etc/fstab is not written in a live system')
 })

@@ -60,7 +60,9 @@ describe('mounts', () => {
     expect(machine.ran.filter(([name]) => name === 'mount').map((argv) => argv.at(-1))).toEqual([
       join(machine.root, 'home/alice'),
     ])
-    expect(problems('error')).toEqual([expect.stringContaining('a link leads from there to /var/lib/muster')])
+    expect(problems('error')).toEqual([
+      expect.stringContaining('the path resolves through a symlink to /var/lib/muster'),
+    ])
     expect(machine.mode('/persist/binds')).toBe(0o700)
   })
 
@@ -69,8 +71,8 @@ describe('mounts', () => {
     await applyEarly(machine)
     expect(machine.ran.filter(([name]) => name === 'mount')).toEqual([])
     expect(problems('error')).toEqual([
-      expect.stringContaining('/opt: is not mounted over: it would hide /opt/local-path-provisioner'),
-      expect.stringContaining('/var/log: is not mounted over: it would hide /var/log/journal'),
+      expect.stringContaining('/opt: cannot be mounted over: it would hide /opt/local-path-provisioner'),
+      expect.stringContaining('/var/log: cannot be mounted over: it would hide /var/log/journal'),
     ])
   })
 

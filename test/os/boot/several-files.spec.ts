@@ -75,7 +75,7 @@ it('one user in two files is one: the later file counts, and the groups of both'
     ],
     { hash: (password) => password, hasProgram: () => true },
   )
-  expect(plan.problems).toMatchObject([{ user: 'a', message: 'is not created: shell has a colon' }])
+  expect(plan.problems).toMatchObject([{ user: 'a', message: 'was not created: shell contains a colon' }])
   expect(plan.homes).toEqual([])
   expect(plan.files.passwd).toBe('a:x:1500:1500::/home/a:/bin/bash\n')
   expect(plan.files.shadow).toMatch(/^a:\$6\$s\$one:/)

@@ -21,9 +21,9 @@ it('a command that fails, or is none at all, keeps no other from running', async
   const { stdout, failures } = await run(['false', 'if true; then', 'ls /nowhere', 'echo on'])
   expect(stdout).toBe('on\n')
   expect(failures).toEqual([
-    '0: the command ended with 1',
-    expect.stringMatching(/^1: the command ended with 2: .*syntax error/i),
-    expect.stringMatching(/^2: the command ended with 2: .*nowhere/),
+    '0: the command exited with code 1',
+    expect.stringMatching(/^1: the command exited with code 2: .*syntax error/i),
+    expect.stringMatching(/^2: the command exited with code 2: .*nowhere/),
   ])
 })
 
@@ -31,7 +31,7 @@ it('a command that ends the shell is named', async () => {
   expect(await run(['echo a', 'exit 3', 'echo never'])).toEqual({
     stdout: 'a\n',
     failures: [
-      '1: the command ended the shell with 3; those after it did not run, since all share one shell',
+      '1: the command exited the shell with code 3; the remaining commands did not run, because they all share one shell',
     ],
   })
   expect((await run(['exit 0'])).failures).toEqual([])
@@ -40,5 +40,5 @@ it('a command that ends the shell is named', async () => {
 it('a slow command is ended, and the next one follows; who waits for his own programs does not wait for others', async () => {
   const { stdout, failures } = await run(['sleep 50', '(sleep 0.1; echo own) & wait', 'echo next'], 1)
   expect(stdout).toBe('own\nnext\n')
-  expect(failures).toEqual(['0: the command took too long and was ended'])
+  expect(failures).toEqual(['0: the command timed out and was killed'])
 })

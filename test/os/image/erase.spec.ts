@@ -79,12 +79,12 @@ it('says so when a part of the disk cannot be overwritten', () => {
   fill('dev/vda', 2)
   const { status, said } = erase()
   expect(status).toBe(1)
-  expect(said).toContain('<5>muster: vda1 could not be overwritten to its end')
+  expect(said).toContain('<5>muster: vda1 could not be fully overwritten')
 })
 
 it.each([
   [0, ['is erased', 'off']],
-  [1, ['could not be erased whole']],
+  [1, ['could not be fully erased']],
 ])('switches the machine off only when all went well: %i', (code, words) => {
   const run = /^erase\(\) \{\n[^]*?^\}$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `umount() { :; }; sh() { return ${code}; }; tell() { echo "$*"; }; warn() { echo "$*"; }
@@ -111,5 +111,5 @@ erase() { echo erase; exit; }`
   expect(boot()).toEqual(['muster-config', 'erase'])
   // An image of before knows nothing of it, and does not take it for another reset.
   const { restart, notes } = await carryOutReset(installer, top, '/dev/x')
-  expect([restart, notes]).toEqual([false, ['this image did not erase the disk: nothing is reset']])
+  expect([restart, notes]).toEqual([false, ['this image did not erase the disk: nothing was reset']])
 })

@@ -34,11 +34,11 @@ describe('a public key', () => {
     `users:\n- name: a\n  ssh_authorized_keys:\n${lines.map((line) => `  - ${line}\n`).join('')}`
 
   it.each([
-    ['wrapped by a mail', `${whole.slice(0, 50)}\n    ${whole.slice(50)} me`, 'is cut or wrapped'],
-    ['cut at its end', whole.slice(0, -6), 'is cut or wrapped'],
-    ['cut after its type', 'ssh-rsa AAAAB3NzaC1yc2EAAAADAQAB', 'is cut or wrapped'],
+    ['wrapped by a mail', `${whole.slice(0, 50)}\n    ${whole.slice(50)} me`, 'is truncated or wrapped'],
+    ['cut at its end', whole.slice(0, -6), 'is truncated or wrapped'],
+    ['cut after its type', 'ssh-rsa AAAAB3NzaC1yc2EAAAADAQAB', 'is truncated or wrapped'],
     ['the private half', '"-----BEGIN OPENSSH PRIVATE KEY-----"', 'is a private key'],
-    ['from PuTTY', '"---- BEGIN SSH2 PUBLIC KEY ----"', 'is a key in the form of PuTTY'],
+    ['from PuTTY', '"---- BEGIN SSH2 PUBLIC KEY ----"', 'is in the PuTTY format'],
     [
       'of a type that sshd gave up',
       `ssh-dss ${Buffer.from('\0\0\0\x07ssh-dss\0\0\0\x01a').toString('base64')}`,
@@ -61,14 +61,14 @@ describe('a public key', () => {
 
 describe('what a machine would leave out', () => {
   it.each([
-    ['users: [{name: anna, groups: admin docker}]', 'users.0: user anna is not created: "admin docker"'],
-    ['users: [{name: José Müller}]', 'users.0: user "José Müller" is not created'],
-    ['users: [{name: a}, {name: “admin”}]', 'users.1: user "“admin”" is not created'],
-    ['users: [{name: a, uid: 1000}, {name: b, uid: 1000}]', 'users.1: user b gets the number 1001'],
-    ['users: [{name: a, sudo: ALL}]', 'users.0: user a: "ALL" is no rule of sudo'],
-    ['stages: {boot: [{users: {b c: {}}}]}', 'stages.boot.0.users.b c: user "b c" is not created'],
-    ['write_files: [{path: /a, permissions: ‘0644’}]', 'write_files.0: "‘0644’" are no permissions'],
-    ['write_files: [{path: /a, permissions: "u=rw,go=r"}]', 'write_files.0: "u=rw,go=r" are no permissions'],
+    ['users: [{name: anna, groups: admin docker}]', 'users.0: user anna was not created: "admin docker"'],
+    ['users: [{name: José Müller}]', 'users.0: user "José Müller" was not created'],
+    ['users: [{name: a}, {name: “admin”}]', 'users.1: user "“admin”" was not created'],
+    ['users: [{name: a, uid: 1000}, {name: b, uid: 1000}]', 'users.1: user b gets uid 1001'],
+    ['users: [{name: a, sudo: ALL}]', 'users.0: user a: "ALL" is not a valid sudo rule'],
+    ['stages: {boot: [{users: {b c: {}}}]}', 'stages.boot.0.users.b c: user "b c" was not created'],
+    ['write_files: [{path: /a, permissions: ‘0644’}]', 'write_files.0: "‘0644’" is not a valid file mode'],
+    ['write_files: [{path: /a, permissions: "u=rw,go=r"}]', 'write_files.0: "u=rw,go=r" is not a valid file mode'],
     ['write_files: [{path: “/etc/c”}]', 'write_files.0: "“/etc/c”" is not an absolute path'],
     ['write_files: [{path: etc/d}]', 'write_files.0: "etc/d" is not an absolute path'],
     [
@@ -81,15 +81,15 @@ describe('what a machine would leave out', () => {
     ],
     [
       'stages: {boot: [{authorized_keys: {bob: []}}]}',
-      'stages.boot.0.authorized_keys.bob: keys for bob: there is no such user',
+      'stages.boot.0.authorized_keys.bob: keys for bob: no such user',
     ],
     [
       'stages: {network: [{only_os: "(", commands: [a]}]}',
-      'stages.network.0.only_os: is no regular expression',
+      'stages.network.0.only_os: is not a valid regular expression',
     ],
-    ['stages: {boot: [{environment: {A-B: 1}}]}', 'stages.boot.0.environment: "A-B" cannot be a line'],
+    ['stages: {boot: [{environment: {A-B: 1}}]}', 'stages.boot.0.environment: "A-B" is not a valid variable'],
     [`hostname: ${'a'.repeat(70)}`, 'hostname: "aaa'],
-    ['timezone: Europe/Berlim', 'timezone: there is no time zone Europe/Berlim'],
+    ['timezone: Europe/Berlim', 'timezone: unknown time zone Europe/Berlim'],
   ])('is an error: %s', (text, message) => {
     expect(told(text).map((line) => line.replace(/^\d+ /, ''))).toEqual([
       expect.stringContaining(`error ${message}`),
@@ -99,12 +99,12 @@ describe('what a machine would leave out', () => {
   it.each([
     [
       'users: [{name: ops, shell: /usr/bin/fish}]',
-      'users.0: user ops gets the shell /bin/bash: the machine has no /usr/bin/fish',
+      'users.0: user ops gets the shell /bin/bash: /usr/bin/fish is not installed',
     ],
     ['users: [{name: ops, shell: /bin/zsh}]', 'users.0: user ops gets the shell /bin/bash'],
     [
       'write_files: [{path: /a, owner: "bob:bob"}]',
-      'write_files.0: is left out: neither the configuration nor the image has the user bob',
+      'write_files.0: will be skipped: neither the configuration nor the image has the user bob',
     ],
     ['runcmd: [apt-get install -y vim]', 'runcmd.0: installs packages'],
     ['runcmd: ["cd /tmp && sudo wget https://a.example/b"]', 'runcmd.0: the image has no `wget`'],

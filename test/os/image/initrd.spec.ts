@@ -149,7 +149,7 @@ describe('distrust', () => {
   })
 
   it('counts the entry of the image that does not start, and no other one', () => {
-    expect(run('2')).toContain('muster_2.efi was known to be good: it has one more try')
+    expect(run('2')).toContain('muster_2.efi was marked good but failed: it gets one more try')
     expect(readdirSync(entries).toSorted()).toEqual(names.with(1, distrustedEntryName('muster_2')).toSorted())
     // Those that are counted, and those of other images, stay as they are.
     for (const image of ['2', '3', '4']) expect(run(image)).toBe('')

@@ -120,7 +120,7 @@ describe('an image', () => {
     const machine = new MemoryMachine(await installed(one))
     await expect(upgrade(machine, two)).rejects.toMatchObject({
       code: 'ERR_SLOT_BUSY',
-      details: { detail: 'the running image is not known to be good yet' },
+      details: { detail: 'the running image is not marked good yet' },
     })
     expect(machine.power.operations).toBe(0)
     await bless(machine, bootOf(one, 'a'), 1)

@@ -126,7 +126,7 @@ describe('the configuration of an installation', () => {
   it('names each partition that has the name of one before it', () => {
     const faults = extra({ name: 'data', fs: 'ext4' }, { name: 'other' }, { name: 'data', fs: 'vfat' })
     expect(faults).toEqual([
-      'install.extra-partitions.2.name is that of extra-partitions.0: each needs a name of its own',
+      'install.extra-partitions.2.name is already used by extra-partitions.0: names must be unique',
     ])
   })
 

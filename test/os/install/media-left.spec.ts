@@ -116,27 +116,27 @@ describe('a medium left in an installed machine', () => {
       await insert(new MemoryMachine(whole), firmware)
       expect(firmware.counter).toBe(handovers)
     }
-    await expect(insert(new MemoryMachine(whole), firmware)).rejects.toThrow('it was given back 6 times')
+    await expect(insert(new MemoryMachine(whole), firmware)).rejects.toThrow('handed over to the disk 6 times')
   })
 
   it('stays where the firmware cannot be told to start the disk', async () => {
     const deaf: FakeFirmware = { counter: undefined, startsNext: false, registered: 0 }
-    await expect(insert(new MemoryMachine(whole), deaf)).rejects.toThrow('cannot be told')
+    await expect(insert(new MemoryMachine(whole), deaf)).rejects.toThrow('cannot be set to boot from the disk')
     const forgetful: FakeFirmware = { counter: 0, startsNext: false, registered: 0 }
-    await expect(insert(new MemoryMachine(whole), forgetful)).rejects.toThrow('cannot be told')
+    await expect(insert(new MemoryMachine(whole), forgetful)).rejects.toThrow('cannot be set to boot from the disk')
     expect(forgetful).toEqual({ counter: 0, startsNext: false, registered: 1 })
   })
 
   it('stays where the firmware keeps no count: it would go on for ever', async () => {
     const worn: FakeFirmware = { counter: 0, startsNext: true, registered: 0, isWorn: true }
-    await expect(insert(new MemoryMachine(whole), worn)).rejects.toThrow('does not count how often')
+    await expect(insert(new MemoryMachine(whole), worn)).rejects.toThrow('cannot store the count of handovers')
   })
 
   it('mends the table and starts the disk, however often it was given back', async () => {
     for (const counter of [undefined, 0, 6]) {
       const machine = await withoutTable()
       const firmware: FakeFirmware = { counter, startsNext: false, registered: 0 }
-      expect(await insert(machine, firmware)).toContain('was written anew from its copy')
+      expect(await insert(machine, firmware)).toContain('has been restored from its backup')
       expect(firstTable(machine).equals(firstTable(new MemoryMachine(whole)))).toBe(true)
       expect(firmware.counter).toBe(counter)
     }
@@ -202,8 +202,8 @@ describe('a medium left in an installed machine', () => {
 describe('a disk that holds data without a signature', () => {
   it.each([
     ['an SPDK blobstore', Buffer.from('SPDKBLOB')],
-    ['a file system bcachefs', Buffer.concat([Buffer.alloc(4_120), Buffer.from('c68573f666ce90a9', 'hex')])],
-    ['what looks encrypted', randomBytes(4_096)],
+    ['a bcachefs file system', Buffer.concat([Buffer.alloc(4_120), Buffer.from('c68573f666ce90a9', 'hex')])],
+    ['data that looks encrypted', randomBytes(4_096)],
   ])('is not taken for an empty one: %s', async (what, beginning) => {
     const machine = new MemoryMachine(blankMachine)
     await machine.disk.write(0, beginning)
@@ -234,10 +234,10 @@ describe('a medium that is to replace an installation', () => {
       for (const handovers of handoversInARow) {
         const { outcome, said } = await start()
         expect(outcome).toEqual({ kind: 'boot-installed', disk: pathOf(0) })
-        expect(said).toContain('was installed by this medium')
+        expect(said).toContain('was already installed from this install media')
         expect(firmware.counter).toBe(handovers)
       }
-      await expect(start()).rejects.toThrow('it was given back 6 times')
+      await expect(start()).rejects.toThrow('handed over to the disk 6 times')
       expect(machine.content.pages).toEqual(after)
     },
   )

@@ -96,7 +96,7 @@ async function live(
   if (before.state === 'trial') {
     await (isHealthy
       ? bless(machine, boot, 1)
-      : recordFailure(machine, 'k3s was ready before and is not yet'))
+      : recordFailure(machine, 'k3s was ready before but is not ready yet'))
     if (!isHealthy) return undefined
   }
   if (before.state === 'getting') await part.prepare(releaseOf(two), work)
@@ -160,7 +160,9 @@ describe('a power cut between an order and its end', () => {
 
   it('does not change that a bad one is refused, nor the reason', async () => {
     const { ends, cuts } = await cutEverywhere(false, rotating)
-    expect(ends).toEqual(['1 refused no boot of it was healthy: k3s was ready before and is not yet'])
+    expect(ends).toEqual([
+      '1 refused it never passed the boot health check: k3s was ready before but is not ready yet',
+    ])
     expect(cuts).toBeGreaterThan(60)
   })
 })

@@ -74,7 +74,7 @@ describe('the recovery', () => {
   it('takes nothing that did not prove itself here', async () => {
     for (const [content, image, detail] of [
       [onTrial, three, 'version 3 is still on trial'],
-      [good, one, 'version 1 does not run here'],
+      [good, one, 'version 1 is not the running image'],
     ] as const) {
       const machine = new MemoryMachine(content)
       await expect(renew(machine, image)).rejects.toMatchObject({

@@ -147,9 +147,9 @@ describe('a running machine', () => {
     await recordUnhealthy(root, 'no peer was seen', installer)
     runs(one)
     const { notes } = await beginBoot(root, installer)
-    expect(notes.join()).toContain('fell back from version 2')
+    expect(notes.join()).toContain('rolled back from version 2')
     expect(records()?.rejected).toMatchObject([
-      { version: '2', reason: 'no boot of it was healthy: no peer was seen' },
+      { version: '2', reason: 'it never passed the boot health check: no peer was seen' },
     ])
     expect(records()?.highestEpoch).toBe(4)
   })
@@ -229,7 +229,7 @@ describe('a running machine', () => {
     write('proc/self/mountinfo', mountinfo({ '/config': 'ext4 ro', '/efi': 'vfat' }))
     await expect(openInstalled(installer, root, 'write')).rejects.toMatchObject({
       code: 'ERR_DISK',
-      message: 'The disk /config failed: it can only be read.',
+      message: 'The disk /config failed: it is read-only.',
     })
     await (await openInstalled(installer, root, 'read')).close()
   })
@@ -363,7 +363,7 @@ describe('a running machine', () => {
       }
       const { restart, notes } = await beginBoot(root, { ...installer, openDisk })
       expect(restart).toBe(false)
-      expect(notes.join()).toMatch(/the reset was not carried out: ERR_DISK.*fell back from version 2/)
+      expect(notes.join()).toMatch(/the reset failed: ERR_DISK.*rolled back from version 2/)
       expect(records()?.rejected).toMatchObject([{ version: '2' }])
       expect(counter).toBe(0)
       expect(existsSync(join(root, 'config/reset.json'))).toBe(true)
@@ -397,7 +397,7 @@ describe('a running machine', () => {
     })
 
     it.each<readonly [string, Readonly<Record<string, string>>, string]>([
-      ['of something else', {}, 'no image of muster'],
+      ['of something else', {}, 'no muster image'],
       ['with a manifest that is none', { manifest: '{}', config: auto }, 'manifest cannot be read'],
       ['for another architecture', { manifest: manifestOf(foreign), config: auto }, 'an image for'],
       ['without a configuration', { manifest: manifestOf(own) }, 'no configuration'],

@@ -38,12 +38,12 @@ describe('the first boot after the installation', () => {
     const alone = { ...well, agent: { ...agent, connected: [], k3sReady: false } }
     expect(judgeHealth(alone, null).verdict).toBe('good')
     const k3s = judgeHealth(alone, null).tiers.find(({ tier }) => tier === 'k3s')
-    expect(k3s?.reasons).toEqual(['k3s is not ready, and is not known to have been so before'])
+    expect(k3s?.reasons).toEqual(['k3s is not ready, and was not known to be ready before'])
     expect(judgeHealth({ ...alone, agent: undefined }, null).verdict).toBe('waiting')
     const readOnly = [{ path: '/config', fault: '', writable: false, freeShare: 0.5 }]
     expect(judgeHealth({ ...alone, mounts: readOnly }, null)).toMatchObject({
       verdict: 'waiting',
-      awaited: 'machine: /config cannot be written to',
+      awaited: 'machine: /config is not writable',
     })
   })
 
@@ -74,12 +74,12 @@ describe('a boot after an upgrade', () => {
     const alone = { ...well, agent: { ...agent, connected: [], k3sReady: false, serversAlive: 1 } }
     expect(judgeHealth(alone, before)).toMatchObject({
       verdict: 'excused',
-      awaited: expect.stringContaining('none of 2 machines known before answers') as unknown,
+      awaited: expect.stringContaining('none of the 2 known peers is reachable') as unknown,
     })
     // They are there, and this image does not come to terms with them.
     expect(judgeHealth({ ...alone, agent: { ...alone.agent, answering: ['c'] } }, before)).toMatchObject({
       verdict: 'waiting',
-      awaited: expect.stringContaining('is connected; 1 of them can be reached') as unknown,
+      awaited: expect.stringContaining('is connected; 1 of them reachable') as unknown,
     })
   })
 
@@ -115,14 +115,14 @@ describe('a boot after an upgrade', () => {
     it('needs the carrier, the address and the default route that it had', () => {
       expect(judgeHealth(alone, lonely).verdict).toBe('good')
       expect(judgeHealth({ ...alone, routed: false }, lonely).awaited).toBe(
-        'network: there is no default route, and there was one',
+        'network: the default route is gone',
       )
       expect(judgeHealth({ ...alone, addressed: false, routed: false }, lonely).awaited).toBe(
-        'network: no link has an address, and there was one; there is no default route, and there was one',
+        'network: no interface has an address any more; the default route is gone',
       )
       expect(judgeHealth({ ...cut, links: 0, linksOn: 0 }, lonely)).toMatchObject({
         verdict: 'waiting',
-        awaited: expect.stringContaining('network: all 1 links are missing') as unknown,
+        awaited: expect.stringContaining('network: all 1 network interfaces are missing') as unknown,
       })
       // Left switched off: a cable would not be seen.
       expect(judgeHealth({ ...cut, linksOn: 0 }, lonely).verdict).toBe('waiting')
@@ -131,7 +131,7 @@ describe('a boot after an upgrade', () => {
     it('is excused where its cable is out, and asks for nothing that it did not have', () => {
       expect(judgeHealth(cut, lonely)).toMatchObject({
         verdict: 'excused',
-        awaited: 'network: no link has a carrier: the cable or the switch is out',
+        awaited: 'network: no interface has a carrier: check the cable and the switch',
       })
       expect(judgeHealth(cut, baselineOf(cut)).verdict).toBe('good')
       expect(judgeHealth(alone, baselineOf(cut)).verdict).toBe('good')
@@ -152,7 +152,7 @@ describe('a boot after an upgrade', () => {
     expect(judgeHealth({ ...silent, linksOn: 0 }, before).verdict).toBe('waiting')
     expect(judgeHealth({ ...silent, links: 0 }, before)).toMatchObject({
       verdict: 'waiting',
-      awaited: expect.stringContaining('1 of 1 links are missing'),
+      awaited: expect.stringContaining('1 of 1 network interfaces are missing'),
     })
   })
 
@@ -172,7 +172,7 @@ describe('a boot after an upgrade', () => {
     it('is excused where the other one lost its own', () => {
       expect(judgeHealth(cut, baselineOf(both))).toMatchObject({
         verdict: 'excused',
-        awaited: expect.stringContaining('the links that led out have no carrier') as unknown,
+        awaited: expect.stringContaining('the interfaces with the default route have no carrier') as unknown,
       })
       expect(judgeHealth(cut, alone).verdict).toBe('excused')
     })
@@ -202,7 +202,7 @@ describe('a boot after an upgrade', () => {
   it('needs k3s only if it was ready before, and is excused without a majority of servers', () => {
     const waiting = { ...well, agent: { ...agent, k3sReady: false, waiting: 'etcd has no leader' } }
     expect(judgeHealth(waiting, before).awaited).toBe(
-      'k3s: k3s was ready before and is not yet: etcd has no leader',
+      'k3s: k3s was ready before but is not ready yet: etcd has no leader',
     )
     expect(judgeHealth(waiting, baselineOf(waiting)).verdict).toBe('good')
     expect(state({ ...waiting, agent: { ...waiting.agent, serversAlive: 1 } }, 'k3s')).toBe('excused')
@@ -215,7 +215,7 @@ describe('a boot after an upgrade', () => {
       expect(judgeHealth(lost, baseline)).toMatchObject({
         verdict: 'waiting',
         awaited:
-          'machine: /persist is not mounted: nothing is mounted there; `journalctl -k -g muster` says why',
+          'machine: /persist is not mounted: nothing is mounted there; see `journalctl -k -g muster`',
       })
     }
   })
@@ -226,7 +226,7 @@ describe('a boot after an upgrade', () => {
       expect(judgeHealth(lost, before).verdict).toBe('waiting')
       expect(judgeHealth(lost, baselineOf(lost))).toMatchObject({ verdict: 'good', awaited: '' })
       expect(judgeHealth(lost, baselineOf(lost)).tiers[0]?.reasons).toContain(
-        '/persist was lost before the upgrade',
+        '/persist was already unavailable before the upgrade',
       )
       // Another one is another matter.
       const both = { ...lost, mounts: [...lost.mounts, { ...lost.mounts[0]!, path: '/config' }] }
@@ -243,7 +243,7 @@ describe('a boot after an upgrade', () => {
     expect(state(full, 'machine')).toBe('waiting')
     expect(state(full, 'machine', baselineOf(full))).toBe('good')
     expect(judgeHealth(full, baselineOf(full)).tiers[0]?.reasons).toContain(
-      'the clock is not set, which is no failure',
+      'the clock is not set (not a failure)',
     )
   })
 })

@@ -81,8 +81,8 @@ describe('what was chosen', () => {
 
   it('is a menu that costs time at each start, or waits for ever', () => {
     expect(chosen({ LoaderConfigTimeout: '5' }, 'timeout menu-force\n')).toEqual([
-      'LoaderConfigTimeout: shows its menu for 5 s at each start',
-      'loader.conf: waits at each start until somebody chooses in its menu',
+      'LoaderConfigTimeout: shows its menu for 5 s at every boot',
+      'loader.conf: waits for a menu selection at every boot',
     ])
   })
 
@@ -91,7 +91,7 @@ describe('what was chosen', () => {
     expect(chosen(variables)).toEqual([])
     expect(chosen(variables, undefined, true)).toEqual([
       'LoaderEntryOneShot: starts muster_1.0.efi once',
-      'LoaderConfigTimeoutOneShot: shows its menu for 9 s at the next start',
+      'LoaderConfigTimeoutOneShot: shows its menu for 9 s at the next boot',
     ])
   })
 })

@@ -255,7 +255,7 @@ describe('concludeBoot', () => {
     expect(records.blessed).toEqual([id1])
     expect(records.rejected).toEqual([])
     expect(renames).toEqual([])
-    expect(notes.join()).toContain('fell back from version 2')
+    expect(notes.join()).toContain('rolled back from version 2')
     const boot2 = { mode: 'installed', imageId: id2, place: 'b' } as const
     const again = concludeBoot(boot2, spent, both)
     expect(again.records.blessed).toEqual([id1, id2])
@@ -267,7 +267,7 @@ describe('concludeBoot', () => {
     const { records, notes } = concludeBoot(boot1, [recovery, entry1(), entry2('muster_2+0-3.efi')], failed)
     expect(records).toMatchObject({ trial: null, rejected: [{ imageId: id2, version: '2' }] })
     expect(records.rejected[0]?.reason).toContain('etcd did not answer')
-    expect(notes.join()).toContain('fell back from version 2')
+    expect(notes.join()).toContain('rolled back from version 2')
     // The recovery system sees it just as well.
     const rescue = { mode: 'recovery', imageId: id1, place: 'recovery' } as const
     expect(concludeBoot(rescue, [recovery, entry2('muster_2+0-3.efi')], trial).records.rejected).toHaveLength(

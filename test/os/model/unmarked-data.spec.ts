@@ -25,10 +25,10 @@ it.each([
   ['a salt', Buffer.concat([Buffer.alloc(448), randomBytes(64), Buffer.alloc(512)]), undefined],
   ['a blobstore', Buffer.from('SPDKBLOB'.padEnd(headBytes, '\0')), 'an SPDK blobstore'],
   ['a tar archive', Buffer.from('ustar'.padStart(262, '\0').padEnd(headBytes, '\0')), 'a tar archive'],
-  ['an encrypted disk', randomBytes(headBytes), 'what looks encrypted'],
+  ['an encrypted disk', randomBytes(headBytes), 'data that looks encrypted'],
   // Its first 4096 bytes are zeroes; the second id is that of the first versions.
-  ['a bcachefs', bcachefs('c68573f666ce90a9d96a60cf803df7ef'), 'a file system bcachefs'],
-  ['an old bcachefs', bcachefs('c68573f64e1a45ca8265f57f48ba6d81'), 'a file system bcachefs'],
+  ['a bcachefs', bcachefs('c68573f666ce90a9d96a60cf803df7ef'), 'a bcachefs file system'],
+  ['an old bcachefs', bcachefs('c68573f64e1a45ca8265f57f48ba6d81'), 'a bcachefs file system'],
 ])('sees in %s what it is', (_, head, expected) => {
   expect(unmarkedData(head)).toBe(expected)
 })

@@ -31,7 +31,7 @@ export function checkBothRoles(site: Site, flags: readonly WrittenFlag[]): reado
     const { nodes, other } = roles[role]
     const [path] = proxies[role]
     if (path === undefined || proxies[other].length > 0 || site.config.roles.length < 2) return []
-    const message = `only ${nodes} get this proxy, and ${roles[other].nodes} would pull images without it`
+    const message = `only ${nodes} get this proxy; ${roles[other].nodes} would pull images without it`
     return [
       {
         path,
@@ -91,7 +91,7 @@ function oneRoleFlags({ config }: Site, flags: readonly WrittenFlag[]): readonly
     )
       return []
     const other = roles[roles[role].other]
-    const message = `only ${roles[role].nodes} get \`--${name}\`, and ${other.nodes} run pods too`
+    const message = `only ${roles[role].nodes} get \`--${name}\`, but ${other.nodes} run pods too`
     return [
       { path, message, suggestion: `Add it to \`muster.k3s.${other.args}\`.`, severity: 'warning' } as const,
     ]

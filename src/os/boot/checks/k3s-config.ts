@@ -60,7 +60,7 @@ export function readK3sConfig(site: Site): {
             errorIn(
               file,
               line,
-              `\`${key}\` takes text or a list of texts, not a map`,
+              `\`${key}\` takes a string or a list of strings, not a map`,
               'Write list items as `- name=value`.',
             ),
           )
@@ -104,7 +104,7 @@ function keyFault({ config }: Site, file: SiteFile, key: string, line: number): 
     return warningIn(
       file,
       line,
-      `\`${name}\` is ignored where muster's ${configPath} sets it, which is read later`,
+      `\`${name}\` is ignored wherever muster sets it too: ${configPath} is read later`,
       suggestion,
     )
   return isManaged && key === name

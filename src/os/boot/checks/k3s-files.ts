@@ -70,7 +70,7 @@ function fileNamedBy({ name, value }: WrittenFlag): string | undefined {
 
 function tooLate(file: SiteFile): readonly RuleViolation[] {
   if (file.phase < phases.indexOf('network')) return []
-  const message = `k3s reads this file when it starts, and does not wait for the stage \`${phases[file.phase]}\``
+  const message = `k3s reads this file at startup and does not wait for the stage \`${phases[file.phase]}\``
   return [warningIn(file, undefined, message, 'Write it in `write_files` or in the stage `boot`.')]
 }
 
@@ -90,19 +90,19 @@ function overwrittenFault(file: SiteFile): RuleViolation | undefined {
   if (path === `${agentSettings}/containerd/config.toml`)
     return overwritten(
       'k3s',
-      'Write config-v3.toml.tmpl beside it, beginning with `{{ template "base" . }}`.',
+      'Write config-v3.toml.tmpl in the same directory, starting with `{{ template "base" . }}`.',
     )
   if (path === `${agentSettings}/kubelet.conf.d/00-k3s-defaults.conf`)
     return overwritten('k3s', 'Use another name, such as 90-site.conf.')
   const packaged = ['ccm', 'coredns', 'local-storage', 'rolebindings', 'runtimes', 'traefik']
   if (!packaged.some((name) => path === `${manifests}/${name}.yaml`)) return undefined
   const message =
-    'k3s has a manifest of this name: it overwrites the file at each start, or deletes it if the component is disabled'
+    'k3s ships a manifest with this name: it overwrites the file at each start, or deletes it if the component is disabled'
   return warningIn(file, undefined, message, 'Use another file name.')
 }
 
 function checkManifest(file: SiteFile): readonly RuleViolation[] {
-  const consequence = 'k3s would apply nothing of this file'
+  const consequence = 'k3s would skip the whole file'
   const { documents, faults } = readYaml(file, consequence)
   return [
     ...faults,
@@ -142,13 +142,13 @@ function checkTemplate(file: SiteFile): readonly RuleViolation[] {
     if (end !== '}}') return [errorIn(file, lineAt(index), '`{{` is not closed: k3s would exit')]
     if (/^(if|range|with|define|block)\b/.test(action)) open.push(index)
     else if (/^end\b/.test(action) && open.pop() === undefined)
-      return [errorIn(file, lineAt(index), '`{{ end }}` ends nothing: k3s would exit')]
+      return [errorIn(file, lineAt(index), '`{{ end }}` has no matching block: k3s would exit')]
   }
   if (open[0] !== undefined)
     return [errorIn(file, lineAt(open[0]), 'this block has no `{{ end }}`: k3s would exit')]
   if (text === '' || file.appends || text.includes('{{') || /^\s*(root|state)\s*=/m.test(text)) return []
   const message =
-    "this template replaces k3s' whole configuration of containerd, including its paths, CNI and registries"
+    "this template replaces k3s' entire containerd configuration, including its paths, CNI and registries"
   return [warningIn(file, 1, message, 'To extend it, begin with `{{ template "base" . }}`.')]
 }
 

@@ -30,7 +30,7 @@ const sysctl: LineCheck = (text) => {
 const modulesLoad: LineCheck = (text) =>
   /\s/.test(text)
     ? [
-        'the whole line is taken for the name of one module',
+        'the whole line is read as one module name',
         'Write one name per line; options belong in /etc/modprobe.d.',
       ]
     : undefined
@@ -40,7 +40,7 @@ const modprobe: LineCheck = (text) => {
   if (verb === undefined || lateModules.test(name)) return undefined
   const argument = verb === 'blacklist' ? `modprobe.blacklist=${name}` : `${name}.OPTION=VALUE`
   return [
-    `this comes too late if ${name} drives hardware of the machine: it is loaded before the file is written`,
+    `this has no effect if ${name} drives hardware in the machine: the module is loaded before the file is written`,
     `Use \`npm run image -- --kernel-arguments ${argument}\`.`,
   ]
 }
@@ -52,11 +52,11 @@ const udev: LineCheck = (text) => {
   )
     return [
       'udev ignores this rule',
-      'Write `KEY=="value"` to match and `KEY="value"` to assign, with commas between them and no comment behind.',
+      'Write `KEY=="value"` to match and `KEY="value"` to assign, separated by commas, with no trailing comment.',
     ]
   return /SUBSYSTEM=="net"/.test(text)
     ? [
-        'udev sets up the network cards of a machine before this rule is written',
+        'udev sets up network interfaces before this rule is written',
         'Use a `.network` file that matches `PermanentMACAddress=`, or a command.',
       ]
     : undefined

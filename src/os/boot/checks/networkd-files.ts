@@ -45,12 +45,7 @@ export function checkNetworkdFile(file: SiteFile): readonly RuleViolation[] {
     const suggestion =
       'Use a `.network` file: it can match `PermanentMACAddress=`, and set `MTUBytes=` and `MACAddress=` in [Link].'
     return [
-      warningIn(
-        file,
-        undefined,
-        'udev sets up the cards of a machine before this file is written',
-        suggestion,
-      ),
+      warningIn(file, undefined, 'udev sets up network interfaces before this file is written', suggestion),
     ]
   }
   const lines = kind === 'network' ? assignments.flatMap((each) => lineFault(file, each) ?? []) : []
@@ -68,7 +63,7 @@ export function checkNetworkdFile(file: SiteFile): readonly RuleViolation[] {
           file,
           undefined,
           'networkd ignores a file without a setting in [Match]',
-          'Name the card, for example with `PermanentMACAddress=`.',
+          'Match the interface, for example with `PermanentMACAddress=`.',
         ),
       ]
 }
@@ -90,7 +85,7 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): R
       file,
       line,
       `networkd cannot read the value of \`${key}\``,
-      `Write ${expected}, without quotes, and comments on lines of their own.`,
+      `Write ${expected}, without quotes, and put comments on separate lines.`,
     )
   if (section === 'Match' && key.endsWith('MACAddress'))
     return /^[\da-f]{1,4}([:.-][\da-f]{0,4}){2,}$/i.test(words(value)[0]!)
@@ -100,7 +95,7 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): R
     return warningIn(
       file,
       line,
-      'cards are named by their place (enp1s0), unless the image has the kernel argument net.ifnames=0',
+      'interfaces get predictable names such as enp1s0, unless the image has the kernel argument net.ifnames=0',
       'Match `PermanentMACAddress=`, or `Name=en*`.',
     )
   if (!['Network', 'Address', 'Route'].includes(section)) return undefined
@@ -108,7 +103,7 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): R
     return parseAddress(value) !== undefined || /^_(dhcp[46]?|ipv6ra)$/.test(value)
       ? undefined
       : invalid('one address')
-  if (key === 'DNS' && /[,"']/.test(value)) return invalid('addresses with spaces between them')
+  if (key === 'DNS' && /[,"']/.test(value)) return invalid('space-separated addresses')
   if (key !== 'Address') return undefined
   const [, address = '', length] = /^([^/]+)(?:\/(\d+))?$/.exec(value) ?? []
   if (parseAddress(address) === undefined || Number(length ?? 0) > (address.includes(':') ? 128 : 32))

@@ -130,7 +130,7 @@ function hiddenFaults(file: SiteFile, { files }: Site): readonly RuleViolation[]
       warningIn(
         file,
         undefined,
-        `/etc/fstab mounts ${mount.target} after this file is written, which hides it`,
+        `/etc/fstab mounts ${mount.target} after this file is written, hiding the file`,
         suggestion,
       ),
     ]
@@ -176,7 +176,7 @@ function checkFstab(file: SiteFile): readonly RuleViolation[] {
             file,
             line,
             `the image has no \`mount.${type}\``,
-            `Build it with \`npm run image -- --packages ${helper}\`, if you have not.`,
+            `Build it with \`npm run image -- --packages ${helper}\`, unless you already did.`,
           ),
         ]
   })

@@ -20,5 +20,5 @@ for entry in "$1"/EFI/Linux/muster_*.efi; do
   # The command line is near the beginning of the file.
   head -c 1048576 "$entry" | grep -q "muster.mode=installed muster.root=$root" || continue
   mv "$entry" "${entry%.efi}+1-3.efi" &&
-    echo "<3>muster: ${entry##*/} was known to be good: it has one more try" >/dev/kmsg
+    echo "<3>muster: ${entry##*/} was marked good but failed: it gets one more try" >/dev/kmsg
 done

@@ -13,7 +13,7 @@ overwrite() {
   tell "erasing $1, $mebibytes MiB"
   blkdiscard "/dev/$1" 2>/dev/null
   dd if=/dev/zero of="/dev/$1" bs=1M count=$mebibytes conv=notrunc,fsync 2>/dev/null && return
-  tell "$1 could not be overwritten to its end"
+  tell "$1 could not be fully overwritten"
   failed=1
 }
 

@@ -19,7 +19,7 @@ waitSeconds=30
 tell() { echo "<5>muster: $*" >/dev/kmsg; }
 warn() { echo "<3>muster: $*" >/dev/kmsg; }
 fail() {
-  echo "<2>muster: this boot has failed: $*; starting again in 5 s" >/dev/kmsg
+  echo "<2>muster: this boot has failed: $*; rebooting in 5 s" >/dev/kmsg
   distrust
   sleep 5
   sync
@@ -53,7 +53,7 @@ for word in $(cat /proc/cmdline); do
     muster.salt=*) salt=${word#*=} ;;
   esac
 done
-[ -n "$root" ] && [ -n "$blocks" ] && [ -n "$salt" ] || fail "the command line names no image"
+[ -n "$root" ] && [ -n "$blocks" ] && [ -n "$salt" ] || fail "the kernel command line does not specify an image"
 case $mode in live | installed | recovery) ;; *) fail "muster.mode is '$mode'" ;; esac
 
 # --- drivers -------------------------------------------------------------------------------------------------
@@ -217,14 +217,14 @@ open_installed() {
 
 disk='' slot='' medium='' bootedFrom=''
 if [ "$mode" = live ]; then
-  within_time open_live || fail "no medium with image $root was found: write the ISO to it as it is, or attach it as a virtual CD"
-  tell "medium /dev/$medium verified"
+  within_time open_live || fail "no install media with image $root was found: write the ISO to it unmodified, or attach the ISO as a virtual CD"
+  tell "install media /dev/$medium verified"
 else
   slots="muster-a muster-b"
   [ "$mode" = installed ] || slots=muster-recovery
   bootedFrom=$(booted_from)
   if ! within_time open_installed; then
-    [ -n "$disk" ] || fail "the disk that was booted from${bootedFrom:+ ($bootedFrom)} was not found"
+    [ -n "$disk" ] || fail "the boot disk${bootedFrom:+ ($bootedFrom)} was not found"
     fail "no slot of /dev/$disk holds image $root"
   fi
   tell "$slot of /dev/$disk verified"
@@ -235,7 +235,7 @@ mount -t squashfs -o ro,nodev /dev/mapper/muster-root $state/root || fail "the i
 mount -t tmpfs -o mode=0755,nodev,size=50% overlay $state/overlay
 mkdir $state/overlay/upper $state/overlay/work
 mount -t overlay -o "lowerdir=$state/root,upperdir=$state/overlay/upper,workdir=$state/overlay/work" overlay $top ||
-  fail "no overlay can be laid over the image"
+  fail "the overlay file system cannot be mounted"
 
 # --- partitions of the same disk -----------------------------------------------------------------------------
 
@@ -244,7 +244,7 @@ check() {
   chroot $top /sbin/e2fsck -p "$1" >/run/fsck.log 2>&1
   code=$?
   [ $code -lt 4 ] && return 0
-  warn "e2fsck of $1 ended with $code: $(tail -n 1 /run/fsck.log)"
+  warn "e2fsck of $1 exited with code $code: $(tail -n 1 /run/fsck.log)"
   return 1
 }
 
@@ -260,8 +260,8 @@ mount_ext4() {
 
 bind() {
   # This fails on a full disk if the directory does not exist yet. Then there is no data that could be lost.
-  mkdir -p "$1" "$top$2" || { warn "$2 does not persist: its directory cannot be made"; return; }
-  mount --bind "$1" "$top$2" || fail "$2 cannot be bound"
+  mkdir -p "$1" "$top$2" || { warn "$2 is not persistent: its directory cannot be created"; return; }
+  mount --bind "$1" "$top$2" || fail "$2 cannot be bind-mounted"
 }
 
 # One id for the life of the installation. The installer writes it; after a factory reset it is made here.
@@ -280,11 +280,11 @@ put_machine_id() {
 erase() {
   umount $top/config
   if sh /etc/muster/erase.sh "$disk"; then
-    tell "/dev/$disk is erased, and this machine switches itself off"
+    tell "/dev/$disk is erased; powering off"
     sleep 10
     poweroff -f
   fi
-  while warn "/dev/$disk could not be erased whole: destroy it before you give it away"; do sleep 600; done
+  while warn "/dev/$disk could not be fully erased: destroy it before you dispose of the machine"; do sleep 600; done
 }
 
 # Links this image's container images to where k3s looks, and removes the links of the previous image.
@@ -319,7 +319,7 @@ case $mode in
       for path in $(cat /etc/muster/persistent); do bind "$top/persist$path" "$path"; done
       link_airgap
     else
-      warn "k3s stays off: /persist is missing. It was not formatted; the machine goes on without it"
+      warn "k3s will not start: /persist cannot be mounted. It has not been reformatted; booting without it"
       : >$state/persist-failed
     fi
     ;;
@@ -328,7 +328,7 @@ case $mode in
     if mount_ext4 muster-config /config rw,nosuid,nodev || mount_ext4 muster-config /config ro,noload,nosuid,nodev; then
       grep -xE '[0-9a-f]{32}' $top/config/machine-id >$top/etc/machine-id 2>/dev/null
     else
-      warn "going on without /config"
+      warn "continuing without /config"
     fi
     ;;
 esac
@@ -353,7 +353,7 @@ if [ -e /dev/watchdog ]; then
   # Not `:`, a special builtin: if the driver refuses, its redirection would end this shell, and the kernel panics.
   true >/dev/watchdog && tell "watchdog started"
 else
-  tell "no watchdog is known: nothing would restart this machine if it hung"
+  tell "no watchdog found: this machine will not reboot if it hangs"
 fi
 
 # If these files are damaged, nothing in the image could report it.

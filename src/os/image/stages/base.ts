@@ -93,7 +93,7 @@ export async function provideBase(
     const sources = debianSources(suite)
     if (sources.length === 0) throw new MusterError('ERR_IMAGE_MIRROR', { suite })
     say(
-      `making a Debian root of ${packageList(kernel, packages).length} packages (once; cached from then on)`,
+      `building a Debian root with ${packageList(kernel, packages).length} packages (cached for later builds)`,
     )
     const work = `${directory}.part`
     removeTree(work)
@@ -113,7 +113,7 @@ export async function provideBase(
     }
   } else
     say(
-      `Debian's packages are those of ${statSync(directory).mtime.toISOString().slice(0, 10)}; --fresh gets new ones`,
+      `using cached Debian packages from ${statSync(directory).mtime.toISOString().slice(0, 10)}; --fresh updates them`,
     )
   return base
 }

@@ -20,7 +20,7 @@ export async function librariesOf(root: string, program: string): Promise<readon
       const directory = libraryDirectories.find((each) => existsSync(join(root, each, name)))
       if (directory === undefined)
         throw new MusterError('ERR_IMAGE_CONTENT', {
-          detail: `${path} needs ${name}, which the root has not`,
+          detail: `${path} needs ${name}, which is missing from the root`,
         })
       found.set(name, `${directory}/${name}`)
       toRead.push(`${directory}/${name}`)

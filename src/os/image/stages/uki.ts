@@ -97,7 +97,7 @@ ${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n
 export async function makeUki(parts: UkiParts, output: string): Promise<void> {
   const layout = readPe(readFileSync(parts.stub))
   if (layout === undefined)
-    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `${parts.stub} is no EFI program` })
+    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `${parts.stub} is not an EFI executable` })
   const work = mkdtempSync(join(tmpdir(), 'muster-uki-'))
   try {
     const text = (name: string, content: string): string => {
@@ -125,7 +125,7 @@ export async function makeUki(parts: UkiParts, output: string): Promise<void> {
     await runProgram(['objcopy', ...flags, parts.stub, whole])
     const bytes = withoutPeTime(readFileSync(whole))
     if (bytes === undefined)
-      throw new MusterError('ERR_IMAGE_CONTENT', { detail: 'objcopy wrote no EFI program' })
+      throw new MusterError('ERR_IMAGE_CONTENT', { detail: 'objcopy did not write an EFI executable' })
     writeFileSync(output, bytes)
   } finally {
     rmSync(work, { recursive: true, force: true })

@@ -23,7 +23,7 @@ const blockBytes = 4_096
 export async function addVerity(file: string): Promise<Verity> {
   const { size } = statSync(file)
   if (size % blockBytes !== 0)
-    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `${file} has no whole blocks` })
+    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `${file} is not a whole number of blocks` })
   const blocks = size / blockBytes
   const salt = await sha256Of(file)
   const uuid = createHash('sha256').update(`muster verity ${salt}`).digest('hex')
