@@ -147,7 +147,7 @@ describe('a configuration on trial', () => {
     await boot()
     const { state, detail } = await config.look(release)
     expect(state).toBe('refused')
-    expect(detail).toContain('muster.listen.port in line 1 of 50_own.yaml')
+    expect(detail).toContain('muster.listen.port at line 1 of 50_own.yaml')
     expect(detail).not.toContain('secret')
   })
 

@@ -78,8 +78,8 @@ describe('the screen', () => {
       const rollout = { brings: 'image 1.1.0', progress, detail: '' }
       return consoleScreen({ ...view, agent: { ...status, rollout } }).join('\n')
     }
-    expect(shown('ready')).toContain('roll-out    image 1.1.0: Waiting to reboot')
-    expect(shown('done')).not.toContain('roll-out')
+    expect(shown('ready')).toContain('rollout     image 1.1.0: Waiting to reboot')
+    expect(shown('done')).not.toContain('rollout')
   })
 
   it('shows an installation, and one that failed', () => {

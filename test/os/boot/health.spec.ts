@@ -328,7 +328,7 @@ describe('muster health', () => {
     )
     const { code, stderr } = await run('--wait', '--bless', '--timeout', '1')
     expect(code).toBe(1)
-    expect(stderr).toContain('this boot is not good: network: none of 1')
+    expect(stderr).toContain('this boot is not good: network: none of the 1')
     expect(JSON.parse(machine.read('/config/images.json'))).toMatchObject({
       blessed: [],
       trial: { failure: 'network: none of the 1 known peers is connected' },

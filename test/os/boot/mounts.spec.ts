@@ -46,7 +46,7 @@ describe('mounts', () => {
       '/usr/local/bin:',
       '../x:',
     ])
-    expect(problems('warning')).toEqual(['install.bind_mounts: /var/lib/rancher/k3s: persists anyway'])
+    expect(problems('warning')).toEqual(['install.bind_mounts: /var/lib/rancher/k3s: is already persistent'])
   })
 
   it('go over no link, which a user may have put there, and open nothing that a directory above protects', async () => {

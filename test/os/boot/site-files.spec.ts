@@ -299,7 +299,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   [
     'a file below a later mount',
     { ...one('/srv/a', 'a'), stages: { boot: [{ files: [disk] }] } },
-    /^warning: .*hides it/,
+    /^warning: .*hiding the file/,
   ],
 
   [

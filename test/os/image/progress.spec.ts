@@ -14,7 +14,7 @@ it('says that a stage goes on, until it ends', async () => {
   const count = said.length
   await sleep(10)
   expect(said).toHaveLength(count)
-  expect(said[0]).toBe('  base goes on, 0 s')
+  expect(said[0]).toBe('  base still running, 0 s')
 })
 
 it('tells the steps of the program that makes the Debian root', async () => {

@@ -48,7 +48,7 @@ describe('readTar', () => {
 
   it('refuses a stream that is cut in the middle of a file', async () => {
     const whole = tarBytes({ path: 'file', kind: 'file', mode: 0o644, content: Buffer.alloc(5_000) }, 1)
-    await expect(collect(whole.subarray(0, 3_000), 700)).rejects.toThrow('cut')
+    await expect(collect(whole.subarray(0, 3_000), 700)).rejects.toThrow('truncated')
   })
 })
 

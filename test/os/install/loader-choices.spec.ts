@@ -63,7 +63,7 @@ it.each(['installed', 'recovery'])('a boot of the %s system takes back what was 
   write('efi/loader/loader.conf', 'default muster_1*\n')
   const { notes } = await beginBoot(root, installer)
   expect(notes).toHaveLength(3 + usual.length)
-  expect(notes.join('\n')).toMatch(/always starts muster\S+ \(LoaderEntryDefault\): override cleared/)
+  expect(notes.join('\n')).toMatch(/always boots muster\S+ \(LoaderEntryDefault\): override cleared/)
   expect([isSet('LoaderEntryDefault'), isSet('LoaderConfigTimeout')]).toEqual([false, false])
   expect(readFileSync(join(root, 'efi/loader/loader.conf'), 'utf8')).toBe('timeout 0\neditor no\n')
   expect(await beginBoot(root, installer)).toEqual({ restart: false, notes: usual })

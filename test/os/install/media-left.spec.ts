@@ -211,7 +211,7 @@ describe('a disk that holds data without a signature', () => {
     const before = machine.content.pages
     await expect(insertMedia([machine], { image })).rejects.toMatchObject({ code: 'ERR_DISK_NONE' })
     const named = insertMedia([machine], { image, block: { device: pathOf(0) } })
-    await expect(named).rejects.toThrow(`holds ${what}`)
+    await expect(named).rejects.toThrow(`contains ${what}`)
     expect(machine.content.pages).toEqual(before)
     const { outcome } = await insertMedia([machine], { image, block: { wipe: 'foreign' } })
     expect(outcome.kind).toBe('installed')

@@ -130,7 +130,7 @@ describe('a running machine', () => {
       load: () => (saved.length === 0 ? Promise.reject(unreadable) : Promise.resolve(saved.at(-1))),
       save: async (text) => void saved.push(text),
     })
-    expect((await beginBoot(root, { ...installer, openText })).notes.join()).toContain('were damaged')
+    expect((await beginBoot(root, { ...installer, openText })).notes.join()).toContain('were corrupt')
     expect(saved).toHaveLength(1)
   })
 
@@ -190,7 +190,7 @@ describe('a running machine', () => {
   it('trusts nothing when its records are damaged', async () => {
     write('config/images.json', '{"format":1')
     write('efi/EFI/Linux/muster_2.efi', two.files['installed.efi'])
-    expect((await beginBoot(root, installer)).notes.join()).toContain('damaged')
+    expect((await beginBoot(root, installer)).notes.join()).toContain('corrupt')
     expect(entries()).toContain('muster_2+3.efi')
     expect(records()).toEqual({ ...noRecords, highestEpoch: 4 })
   })

@@ -54,7 +54,7 @@ it('a writer that is killed is told as such, and not as a fault of the image', a
     onProgress: () => undefined,
     signal: new AbortController().signal,
   })
-  await expect(written).rejects.toThrow('ended early (SIGKILL)')
+  await expect(written).rejects.toThrow('exited early (SIGKILL)')
   const missing = writeApart(['/nowhere'], release, {
     fetch: () => Promise.reject(new Error()),
     onProgress: () => undefined,

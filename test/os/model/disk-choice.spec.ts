@@ -202,7 +202,7 @@ describe('chooseDisk', () => {
       const disks = [disk('/dev/sda', installed), disk('/dev/sdb', own), disk('/dev/sdc')]
       const choice = chooseDisk(disks, { ...policy, device })
       expect(choice).toMatchObject({ kind: 'boot-installed', disk: { path: '/dev/sdb' } })
-      expect(choice.reason).toContain('this medium')
+      expect(choice.reason).toContain('this install media')
     }
     const [other] = [disk('/dev/sda', { ...installed, receipt: { ...own.receipt, configDigest: 'd' } })]
     expect(chooseDisk([other], policy)).toMatchObject({ kind: 'install' })

@@ -90,7 +90,7 @@ describe('what was chosen', () => {
     const variables = { LoaderEntryOneShot: 'muster_1.0.efi', LoaderConfigTimeoutOneShot: '9' }
     expect(chosen(variables)).toEqual([])
     expect(chosen(variables, undefined, true)).toEqual([
-      'LoaderEntryOneShot: starts muster_1.0.efi once',
+      'LoaderEntryOneShot: boots muster_1.0.efi once',
       'LoaderConfigTimeoutOneShot: shows its menu for 9 s at the next boot',
     ])
   })
