@@ -8,7 +8,7 @@ import { serverUrl } from '../core/k3s/files.ts'
 import type { ApiAddress, RunProgram, ServiceManager } from '../core/ports.ts'
 import { readIfThere } from '../system/files.ts'
 
-/** The address that the servers share, held by one whose API answers the administrator. */
+/** The virtual IP of the Kubernetes API, held by a server whose API is ready. */
 export function sharedApiAddress(
   components: { readonly services: ServiceManager; readonly exec: RunProgram },
   config: ApiAddressConfig,

@@ -85,13 +85,13 @@ export interface Components {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly store: Store
-  /** The two ends of a quarantine: the identity is kept, or moved aside. */
+  /** The two ways out of quarantine: keep the identity, or move it aside. */
   readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
   readonly network: Network
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
-  /** Undefined: no image of muster runs here. */
+  /** Undefined: no muster image runs here. */
   readonly installations: Installations | undefined
   readonly pieces: ChunkExchange
   readonly run: RunProgram
@@ -103,7 +103,7 @@ export interface Components {
   readonly birth: Hash
   readonly boot: BootRecord
   readonly stored: StoredState
-  /** The secrets of the network in hex, the present one first. */
+  /** The secrets of the network in hex, the current one first. */
   readonly secrets: readonly string[]
   readonly entropy: Uint8Array
   readonly overlayPort: number
@@ -179,7 +179,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         ? processServices({ directory: join(root, 'var/lib/muster-services'), host })
         : { ...systemdServices({ exec: runProgram }), close: () => undefined }
     closers.push(async () => services.close())
-    // Before all that takes time: after a crash, packets of k3s wait for it.
+    // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
     const links = createLinks({ run: runProgram })
     const overlay = createOverlayDevice(
       { links, clock },
@@ -271,7 +271,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
   }
 }
 
-/** What can start on this machine, if an image of muster runs here from its disk. */
+/** The images and configurations of this node; undefined unless it runs an installed muster image. */
 async function installationsOf({ root, config, logger }: ComponentsInit): Promise<Installations | undefined> {
   const isInstalled = existsSync(join(root, machineMarks.boot)) && !existsSync(join(root, machineMarks.live))
   if (!isInstalled) return undefined
@@ -280,7 +280,7 @@ async function installationsOf({ root, config, logger }: ComponentsInit): Promis
   return createInstallations({ root, socketPath: join(root, config.socket), say })
 }
 
-/** Whether this system may still go back to the image before. */
+/** Whether this system may still roll back to the previous image. */
 function isOnTrial(root: string): boolean {
   return existsSync(join(root, machineMarks.unjudged))
 }

@@ -26,7 +26,7 @@ export interface InstallationsInit {
   readonly say: (line: string) => void
 }
 
-/** What can start on a machine that runs from an image of muster: the images in its slots, and its configuration. */
+/** What a node on the muster image can boot: the images in its slots, and its configuration. */
 export async function createInstallations({
   root,
   socketPath,
@@ -39,7 +39,7 @@ export async function createInstallations({
   const config = configPartOfMachine(root, look, installer)
   const shelf = new ChunkSource(installer, root)
   const restart = new MachineRestart(installer.run, root)
-  // The process before this one may have ended while the machine was about to restart.
+  // The previous agent process may have exited in the middle of a reboot.
   if (await restart.isUnderWay()) void restart.carryOut()
   return {
     ...releasesOfMachine({
@@ -54,10 +54,10 @@ export async function createInstallations({
   }
 }
 
-/** How often the agent is asked how it is. On a slow machine, an answer can come too late. */
+/** How often the agent is queried for its health. On a slow machine, a query can time out. */
 const looksMax = 5
 
-/** How healthy the machine is before a restart. Next to one that seems sick, every image would look well. */
+/** Health is compared with the previous boot, so an unhealthy baseline would let any image pass: retry, then give up. */
 async function healthBefore(root: string, socketPath: string): Promise<HealthBaseline> {
   for (let looks = 0; looks < looksMax; looks++) {
     const baseline = await healthBaseline(root, socketPath)

@@ -2,7 +2,7 @@ import { generateSeed } from '../adapters/crypto/identity.ts'
 import { operatorKeyFromSeed } from '../adapters/crypto/operator-key.ts'
 import type { OperatorKey } from '../adapters/crypto/operator-key.ts'
 
-// Composition root for commands that only need keys. It loads no network code, so that it starts at once.
+// Composition root for commands that only need keys. It loads no network code, so that commands start quickly.
 
 export { digest, tokenPrimitives } from '../adapters/crypto.ts'
 export {

@@ -5,8 +5,8 @@ import type { Hash } from '../core/model/ids.ts'
 import { deriveKeys } from '../core/token/key-schedule.ts'
 
 /**
- * What a link needs of one secret of a network. The one that founded the network uses plain Noise, as every release
- * does; each later one has a handshake protocol of its own, so that both ends know which one they prove.
+ * The handshake keys for one network secret. The original secret uses plain Noise, as every release does. Each rotated
+ * secret has its own handshake protocol, so that both peers know which secret they are proving.
  */
 export function linkKeys(secret: Uint8Array, networkId: Hash): HandshakeKeys {
   const keys = deriveKeys(secret, tokenPrimitives)

@@ -4,8 +4,8 @@ import type { ServiceManager } from '../core/ports.ts'
 import { errorText } from '../errors/index.ts'
 
 /**
- * Restarts a k3s that runs while the overlay's device is made anew. Flannel's device and routes went with the former
- * one, and flannel makes them only when k3s starts: until then, pods reach no other machine.
+ * Restarts a running k3s after the overlay device was recreated. Flannel's device and routes vanished with the old
+ * device, and flannel creates them only when k3s starts. Until then, pods cannot reach other nodes.
  */
 export async function rebuildPodNetwork(
   services: Pick<ServiceManager, 'state'>,

@@ -6,11 +6,11 @@ import type { Hash, NodeId } from '../core/model/ids.ts'
 import { formatVoucher, parseVoucher } from '../core/token/voucher.ts'
 import { MusterError } from '../errors/index.ts'
 
-/** What an operator writes into a voucher. */
+/** The terms of a new voucher. */
 export interface VoucherWish {
   readonly networkId: Hash
   readonly machines: number
-  /** Until when it lets machines in. */
+  /** When it expires. */
   readonly until: Date
   /** Private text of the operator's key. */
   readonly operator: string
@@ -29,7 +29,7 @@ export function newVoucher({ networkId, machines, until, operator }: VoucherWish
   return formatVoucher({ ...claim, seed, signature }, tokenPrimitives)
 }
 
-/** What a machine shows of the voucher in its file, signed for itself alone. Throws ERR_VOUCHER. */
+/** The join ticket that a node derives from its voucher, valid for this node only. Throws ERR_VOUCHER. */
 export function passOfVoucher(
   text: string,
   networkId: Hash,

@@ -9,20 +9,20 @@ import { mediaConfigBytes } from '../os/model/layout.ts'
 import { decodeChunkList, encodeChunkList } from '../os/releases/chunk-list.ts'
 import type { SiteConfig } from './site-config.ts'
 
-// A configuration as it travels from machine to machine: one piece, and the list that names it.
+// A configuration as it travels from machine to machine: one chunk, and the list that names it.
 
 const fileName = 'site.yaml'
 
-/** Largest one, in bytes: a medium must hold it as well, for machines that join later. */
+/** Largest configuration, in bytes. It must also fit on the install media, for machines that join later. */
 export const configBytesMax: number = mediaConfigBytes
 
-/** A configuration as a release, and all of its pieces. */
+/** A configuration as a release, and all of its chunks. */
 export interface ConfigRelease {
   readonly release: Release
   readonly pieces: ReadonlyMap<Hash, Uint8Array>
 }
 
-/** @param version for people: when it was ordered */
+/** @param version for display: when its rollout began */
 export function configRelease(text: string, version: string): ConfigRelease {
   const content = Buffer.from(siteText(text))
   const id = digest(content)
@@ -39,7 +39,7 @@ export function configRelease(text: string, version: string): ConfigRelease {
   }
 }
 
-/** Gets a configuration from others, and keeps it for a later start of this machine. Throws ERR_CONFIG_RELEASE. */
+/** Downloads a configuration from peers, and stages it for a later start. Throws ERR_CONFIG_RELEASE. */
 export async function receiveConfig(
   site: Pick<SiteConfig, 'prepare'>,
   release: Release,
@@ -51,7 +51,7 @@ export async function receiveConfig(
   onProgress(1)
 }
 
-/** A piece of a configuration that this machine can hand on; undefined: it is of none. */
+/** A chunk of a configuration that this node can serve; undefined if it has no such chunk. */
 export async function readConfigChunk(
   site: Pick<SiteConfig, 'texts'>,
   piece: Hash,

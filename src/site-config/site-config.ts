@@ -39,7 +39,7 @@ import type { TextFile } from '../os/ports.ts'
 import { savedText } from '../system/saved-text.ts'
 import { tokenPrimitives } from '../adapters/crypto.ts'
 
-/** Where a machine keeps its configuration, and what becomes of one that an order brings. */
+/** Where a node keeps its configuration, and the records about one from a rollout. */
 export interface SiteConfigPlaces {
   /** The files of the machine's own configuration, those that count later behind the others. */
   readonly sources: () => Promise<readonly ConfigSource[]>
@@ -47,7 +47,7 @@ export interface SiteConfigPlaces {
   readonly path: string
   readonly open: (path: string) => TextFile
   readonly records: TextFile
-  /** Id of the configuration that is on trial since the last start. Ends with a restart of the machine. */
+  /** Id of the configuration that is on trial since the last start. Ends with a reboot. */
   readonly mark: TextFile
   /** Whether the files are for a machine that applies all of a configuration, or for an agent alone. */
   readonly reader: 'machine' | 'agent'
@@ -67,8 +67,8 @@ export interface TrialEnd {
 }
 
 /**
- * The configuration of the site on this machine: what an order replaces. A new one is used by the next start, on trial,
- * and takes the place of the file when it has proved itself (`src/os/model/config-trial.ts`).
+ * The site's configuration on this node, which a rollout replaces. The next start uses a new one on trial, and it
+ * replaces the file once it has passed the health check (`src/os/model/config-trial.ts`).
  */
 export class SiteConfig {
   readonly #places: SiteConfigPlaces
@@ -95,7 +95,7 @@ export class SiteConfig {
     return parseConfigRecords(await this.#places.records.load())
   }
 
-  /** Whether the next start tries another configuration, or the present one does: then the machine may go back by itself. */
+  /** Whether this start or the next uses a configuration on trial, which may still be rolled back automatically. */
   async isOnTrial(): Promise<boolean> {
     const { candidate } = await this.records()
     return candidate !== null && candidate.trial !== null
@@ -114,7 +114,7 @@ export class SiteConfig {
     return { state: own !== undefined && digestOf(own.text) === id ? 'done' : 'getting', detail: '' }
   }
 
-  /** The texts that this machine can hand on: of the one that lies ready or is on trial, and of its own. */
+  /** The configurations that this node can serve to peers: the candidate, if there is one, and the current one. */
   async texts(): Promise<readonly string[]> {
     const { candidate } = await this.records()
     const own = await this.own()
@@ -125,8 +125,8 @@ export class SiteConfig {
   }
 
   /**
-   * Checks a configuration together with the files that are of this machine alone, and keeps it for a later start. One that
-   * changes nothing here takes the place of the file at once. Throws ERR_CONFIG_RELEASE, ERR_RELEASE_NOT_READY.
+   * Checks a configuration together with the per-node files, and keeps it for a later start. One that
+   * changes nothing here takes the place of the file immediately. Throws ERR_CONFIG_RELEASE, ERR_RELEASE_NOT_READY.
    */
   async prepare({ id, version }: Pick<Release, 'id' | 'version'>, bytes: Uint8Array): Promise<void> {
     const text = Buffer.from(bytes).toString('utf8')
@@ -145,19 +145,19 @@ export class SiteConfig {
     })
   }
 
-  /** The next start tries the configuration that lies ready, if it runs this image. */
+  /** The next start tries the configuration that is staged, if it runs this image. */
   async tryNext(imageId: string, baseline: HealthBaseline | null): Promise<void> {
     await this.#change((records) => withConfigTrial(records, { imageId, baseline }))
   }
 
-  /** No start tries it any more until somebody says so again. */
+  /** Cancels the trial until `tryNext` is called again. */
   async withdraw(): Promise<void> {
     await this.#change(withoutConfigTrial)
   }
 
   /**
    * Call this at the beginning of a start, before any file of the configuration is read. Returns what to use in place of
-   * the site's file. The start is counted before that; if it cannot be, the former configuration counts.
+   * the site's file. The start is counted before that; if it cannot be, the previous configuration counts.
    */
   async begin(imageId: string): Promise<{ readonly tried?: TriedConfig; readonly note: string }> {
     const records = await this.records()
@@ -182,7 +182,7 @@ export class SiteConfig {
     return isTried === true ? candidate : undefined
   }
 
-  /** The present start has come as far as its health check. */
+  /** The current start has come as far as its health check. */
   async cameUp(): Promise<void> {
     await this.#change(withConfigUp)
   }
@@ -197,7 +197,7 @@ export class SiteConfig {
     await this.#change((records) => withConfigProven(records, candidate.id))
   }
 
-  /** This machine cannot use the configuration on trial: the former one counts at once. */
+  /** Rejects the configuration on trial. The previous one applies immediately. */
   async refuse(reason: string): Promise<void> {
     await this.#change((records) => withConfigRefused(records, reason))
   }
@@ -217,7 +217,7 @@ export class SiteConfig {
     await this.#places.open(path).save(text)
   }
 
-  /** Refuses what would take this machine out of its cluster. Returns whether it changes anything here. */
+  /** Refuses a configuration that would take this node out of its cluster. Returns true if it changes nothing here. */
   async #check(text: string): Promise<boolean> {
     const { reader, path } = this.#places
     const sources = await this.#places.sources()
@@ -244,7 +244,7 @@ export class SiteConfig {
   }
 }
 
-/** Where a configuration has errors. All machines get to know that, so that it says nothing of what is written there. */
+/** The locations of a configuration's errors. Every node gets this text, so it must not quote the content. */
 export function placesOfErrors(diagnostics: readonly Diagnostic[]): string {
   const places = diagnostics
     .filter(({ severity }) => severity === 'error')
@@ -274,7 +274,7 @@ function refused(detail: string): MusterError {
   return new MusterError('ERR_CONFIG_RELEASE', { detail })
 }
 
-/** That of a machine that runs from an image of muster. */
+/** The site configuration of a node that runs the muster image. */
 export function siteConfigOfMachine(root: string): SiteConfig {
   const directory = join(root, systemPaths.config, configPaths.cloudConfig)
   return new SiteConfig({
@@ -292,13 +292,13 @@ export function siteConfigOfMachine(root: string): SiteConfig {
   })
 }
 
-/** Where an agent without an image of muster finds its configuration. */
+/** Where an agent without a muster image finds its configuration. */
 export interface AgentConfigPlaces extends Pick<SiteConfigPlaces, 'sources' | 'path'> {
-  /** Path of the records about what an order brings. */
+  /** Path of the records about configurations from rollouts. */
   readonly records: string
 }
 
-/** That of an agent alone: its next start tries what an order brings, so that a trial ends with the process. */
+/** The site configuration of an agent without the muster image. A trial lasts as long as the agent process. */
 export function siteConfigOfAgent({ sources, path, records }: AgentConfigPlaces): SiteConfig {
   let mark: string | undefined
   return new SiteConfig({

@@ -145,7 +145,7 @@ function addUser(
   if (held !== undefined && wantedUid !== undefined && Number(uid) !== wantedUid)
     tell(`keeps uid ${uid}, which is set by the image`)
   else if (owner !== undefined && owner !== name)
-    // Two names with one number are one user: whoever may do something as the one may do it as the other.
+    // Two names with the same uid are the same user, and would share all permissions.
     tell(`gets uid ${uid}, because ${wantedUid} belongs to ${owner}`)
   const ownGroup = user.no_user_group === true ? 'users' : name
   const primary = user.primary_group ?? (held === undefined ? ownGroup : undefined)

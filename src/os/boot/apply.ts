@@ -17,7 +17,7 @@ import { noteResult } from './stage-report.ts'
 
 /**
  * The early part of a boot: gathers the configuration, and applies what the rest of the boot needs. Failures are
- * printed and recorded, and the boot goes on.
+ * printed and recorded, and the boot continues.
  */
 export async function applyEarly(machine: Machine): Promise<StageResult> {
   const { root, say } = machine

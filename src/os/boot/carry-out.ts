@@ -26,7 +26,7 @@ const conditionTimeoutMs = 60_000
 /** Time limit for loading a module. */
 const moduleTimeoutMs = 60_000
 
-/** Carries out one action. Throws with a readable message if it fails. `path` is where programs are searched for. */
+/** Applies one action. Throws with a readable message if it fails. `path` is where programs are searched for. */
 export async function carryOut(
   machine: Machine,
   action: Exclude<Action, { kind: 'problem' }>,
@@ -88,7 +88,7 @@ function makeParentsInHome(root: string, path: string, ids: Ids | undefined): vo
   for (const directory of missing) makeDirectory(root, directory, { mode: 0o755, ids })
 }
 
-/** Appends to a file, but follows no link: in a user's directory, it may lead to a file of somebody else. */
+/** Appends to a file, but follows no link: in a user's directory, it may lead to another user's file. */
 function append(
   path: string,
   content: string | Uint8Array,
@@ -160,7 +160,7 @@ async function runTold(
   throw new Error(`${shown} exited with code ${result.exitCode}${last === '' ? '' : `: ${last}`}`)
 }
 
-/** Search path for programs. That of a unit may lack some of these directories. */
+/** Search path for programs. A unit's own PATH may lack some of these directories. */
 const searchPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 /** The search path of the early part of a boot. */

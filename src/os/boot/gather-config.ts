@@ -86,8 +86,8 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
 }
 
 /**
- * The configuration of this boot if an order has brought one that is on trial. Without a `config`: the machine's own
- * counts. It is never kept as a good one here: that is for the boots after the trial.
+ * The configuration of this boot if one from a rollout is on trial. If the result has no `config`, the node's current
+ * one applies. A configuration is saved as the last good one only by the boots after its trial.
  */
 async function gatherTrial({ root }: Machine): Promise<Gathered> {
   const nothing = { ...nothingFound, config: undefined, diagnostics: [] }

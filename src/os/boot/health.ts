@@ -61,7 +61,7 @@ export async function awaitHealth(
 /**
  * Records how the wait ended: image and configuration are good, or this boot does not count as a try, or why it was bad.
  * Returns whether the image is now known to be good. An image that was rolled back meanwhile is not. If both are on trial
- * and the boot is bad, the next one tries the image with the former configuration.
+ * and the boot is bad, the next one tries the image with the previous configuration.
  */
 export async function concludeTrial(root: string, outcome: HealthOutcome): Promise<boolean> {
   await siteConfigOfMachine(root).conclude(outcome)

@@ -29,7 +29,7 @@ export async function placeHostKeys(machine: Machine, mode: MachineMode): Promis
   writeWhole(root, `/etc/ssh/${keyName}`, key.privateHalf, { mode: 0o600 })
 }
 
-/** The kept key. If it cannot be read from a damaged disk, the recovery goes on with a new one. */
+/** The kept key. If it cannot be read from a damaged disk, the recovery continues with a new one. */
 function keyOnDisk(root: string, path: string, mode: MachineMode): HostKey | undefined {
   try {
     return keyAt(root, path)

@@ -11,11 +11,11 @@ export interface Machine {
   readonly run: RunProgram
   /** Fetches a URL. Throws if the network or the server fails. */
   readonly fetch: (url: string, timeoutMs: number) => Promise<Uint8Array>
-  /** One line for people: the journal, and the console during a boot. */
+  /** Logs one line to the journal, and to the console during a boot. */
   readonly say: (line: string) => void
 }
 
-/** How the running system was started. `none`: it is no image of muster. */
+/** How the running system was started. `none`: it is not a muster image. */
 export type MachineMode = 'installed' | 'live' | 'recovery' | 'none'
 
 /** Facts that conditions and templates of a configuration can use. */
@@ -60,7 +60,7 @@ export function readFacts(root: string, arch: string = process.arch): MachineFac
   }
 }
 
-/** What the initrd wrote about this boot. Undefined if this system does not run from an image of muster. */
+/** What the initrd wrote about this boot. Undefined if this system does not run from a muster image. */
 export function readBoot(root: string): RunningSystem | undefined {
   return parseRunningSystem(readIfThere(root, systemPaths.boot))
 }

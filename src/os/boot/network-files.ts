@@ -18,18 +18,18 @@ const defaultNetwork = embeddedText(
 
 /** What a site has in /etc/systemd/network under the names of the default. */
 export interface SiteNetwork {
-  /** Whether there is a file with the present or the former name. */
+  /** Whether there is a file with the current or the previous name. */
   readonly replaced: 'no' | 'by its former name' | 'by its name'
-  /** Texts of the drop-ins for the former name, which networkd does not read. */
+  /** Texts of the drop-ins for the previous name, which networkd does not read. */
   readonly formerAdditions: readonly string[]
-  /** Texts of the drop-ins for the present name. */
+  /** Texts of the drop-ins for the current name. */
   readonly additions: readonly string[]
 }
 
 /**
  * Files for /run/systemd/network, by name. Two cards would get default routes of equal metric, and chance would decide:
  * so each gets a file of its own. `cards`: their addresses, in the order in which their routes count. What a site has
- * changed in the default by its former name holds for the present one.
+ * changed in the default by its previous name holds for the current one.
  */
 export function networkFiles(cards: readonly string[], site: SiteNetwork): ReadonlyMap<string, string> {
   const files = new Map<string, string>()

@@ -33,7 +33,7 @@ export function readIfThere(root: string, path: string): string | undefined {
   return bytesIfThere(root, path)?.toString('utf8')
 }
 
-/** The text of a file that somebody has saved. Undefined if it does not exist, or is a directory. */
+/** The text of a hand-edited file, in any common encoding. Undefined if it does not exist, or is a directory. */
 export function savedIfThere(root: string, path: string): SavedText | undefined {
   const bytes = bytesIfThere(root, path)
   return bytes && savedText(bytes)

@@ -41,7 +41,7 @@ export type Wishes = MachineConfig & { readonly hostname: string | undefined }
 const laterStages: readonly string[] = ['network', 'reconcile']
 
 /**
- * Applies a configuration, stage by stage. Each plan is made when its turn comes, so that a step sees what earlier
+ * Applies a configuration, stage by stage. Each plan is made just before it runs, so that a step sees what earlier
  * steps have done. A failure is noted, and the next action runs.
  */
 export class StageRunner {
@@ -239,7 +239,7 @@ export class StageRunner {
     }
   }
 
-  /** Makes a plan and carries it out. A plan or action that fails is noted, and the next action runs. */
+  /** Makes a plan and applies it. A plan or action that fails is noted, and the next action runs. */
   async #do(where: string, plan: () => readonly Action[]): Promise<void> {
     let actions: readonly Action[] = []
     try {

@@ -15,7 +15,7 @@ export interface StageProblem {
 /** Result of one stage of this boot. */
 export interface StageResult {
   readonly stage: string
-  /** Actions that were carried out. */
+  /** Number of actions that were applied. */
   readonly done: number
   readonly durationMs: number
   readonly problems: readonly StageProblem[]

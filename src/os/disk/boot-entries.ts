@@ -5,7 +5,7 @@ import type { BootEntries } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { exists, syncPath } from '../../system/files.ts'
 
-/** After so many bytes, what was written goes to the disk. Collected for longer, it would keep others from it for seconds. */
+/** Sync after this many bytes. A larger backlog would block other users of the disk for seconds. */
 const unsyncedBytesMax = 8 * 1_024 * 1_024
 
 export interface BootEntriesInit {
@@ -84,7 +84,7 @@ export function createBootEntries(
 }
 
 /**
- * Drops a file from the kernel's cache, so that it is read back from the disk. That of other files stays: etcd and k3s run
+ * Drops a file from the kernel's cache, so that it is read back from the disk. Other files stay cached: etcd and k3s run
  * from it, and would stand still while they are read again. If this fails, the file may be read back from memory.
  */
 async function uncache(run: RunProgram, path: string): Promise<void> {

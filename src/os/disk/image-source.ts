@@ -11,7 +11,7 @@ const recordBytes = 512
 const extendedBytesMax = 64 * 1_024
 
 /**
- * Opens `dir:PATH` (the files of an image, or a medium that has them below `muster/`) or `file:PATH` (a tar of them).
+ * Opens `dir:PATH` (the files of an image, or install media that has them below `muster/`) or `file:PATH` (a tar of them).
  * Throws ERR_IMAGE_SOURCE.
  */
 export async function openImageSource(reference: string): Promise<ImageSource> {
@@ -43,7 +43,7 @@ async function openDirectory(reference: string, path: string): Promise<ImageSour
   }
 }
 
-/** Where a file lies in an archive. */
+/** Where a file is in an archive. */
 interface TarEntry {
   readonly offset: number
   readonly bytes: number

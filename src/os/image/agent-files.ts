@@ -73,7 +73,7 @@ function file(path: string, from: string, mode = 0o644): NewEntry {
   return { path, kind: 'file', mode, content: readFileSync(from) }
 }
 
-/** koffi and its binary for a platform: only the files that are loaded. They lie beside the program. */
+/** koffi and its binary for a platform: only the files that are loaded. They go next to the program. */
 export function nativeModule(platform: string): readonly NewEntry[] {
   const packages = ['koffi', `@koromix/koffi-${platform}`]
   return packages.flatMap((name) => {

@@ -52,7 +52,7 @@ export interface BuildOptions {
   readonly compression: number
   /** Path of an Ed25519 key in PEM. By default, a key in the cache is used. */
   readonly key?: string
-  /** Cloud-config of the medium, checked by the caller. */
+  /** Cloud-config of the install media, checked by the caller. */
   readonly config?: string
   /** Path of the k3s to install as /usr/local/bin/k3s, with a link named `kubectl`. */
   readonly k3s?: string
@@ -220,7 +220,7 @@ export const defaultImageVersion: string = musterVersion
 function sourceDateEpoch(): number {
   const told = process.env['SOURCE_DATE_EPOCH']
   if (told !== undefined && /^\d{1,10}$/.test(told)) return Number(told)
-  // root may build a checkout of somebody else, which git refuses otherwise.
+  // root may build another user's checkout, which git refuses otherwise.
   const trust = ['-c', `safe.directory=${repository}`]
   const log = ['-C', repository, 'log', '-1', '--format=%ct']
   const { stdout } = spawnSync('git', [...trust, ...log], { encoding: 'utf8' })

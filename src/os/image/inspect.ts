@@ -9,9 +9,9 @@ export interface ImageFacts {
   readonly path: string
   readonly form: InstallMedia['form']
   readonly manifest: ImageManifest
-  /** Differences between the manifest and the medium; empty where there are none. */
+  /** Differences between the manifest and the install media; empty where there are none. */
   readonly faults: readonly string[]
-  /** Whether the medium has a configuration of its own. */
+  /** Whether the install media has a configuration of its own. */
   readonly configured: boolean
 }
 

@@ -32,7 +32,7 @@ export function unitsAmong(files: readonly NewEntry[]): readonly UnitEntry[] {
 /**
  * Drop-ins that delay the services of packages and trees until the machine's configuration is applied: they would read
  * their files too early. Only enabled units count: those with a link in /etc, as `systemctl enable` makes it. Sockets
- * and timers start at once, and the services behind them wait. If two units have the same name, the first counts.
+ * and timers start immediately, and the services behind them wait. If two units have the same name, the first counts.
  */
 export function lateUnits(units: readonly UnitEntry[]): readonly NewEntry[] {
   const texts = new Map<string, string>()

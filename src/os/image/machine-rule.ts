@@ -29,7 +29,7 @@ import { hasShell, installsPackages, missingPrograms } from './missing-programs.
 
 type Path = readonly string[]
 
-/** Stages in which a machine carries out steps, in their order. */
+/** Stages in which a machine performs steps, in their order. */
 const stages: readonly string[] = [
   'initramfs',
   'fs',
@@ -46,7 +46,7 @@ export const machineRule: Rule = (config, flags) => [
   ...siteFilesRule(config, flags),
 ]
 
-/** What a machine is compared with that nobody has seen yet. */
+/** Placeholder facts: validation runs before there is a machine. */
 const facts = {
   mode: 'installed',
   imageId: '',
@@ -110,7 +110,7 @@ class Rehearsal {
       hasProgram: (path: string) => hasShell(path) || this.#written.has(path),
     }
     for (const action of planUsers(users, { files: this.#accounts, ...means }, 'users')) {
-      // What concerns no single user, such as a password in clear text, keeps nobody out.
+      // Problems that are not tied to one user, such as a clear-text password, do not block a login.
       const index = Number(action.reason.split('.')[1])
       if (action.kind === 'problem' && !Number.isNaN(index))
         this.#tell(placeOf(index), action.message, action.severity)

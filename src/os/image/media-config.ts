@@ -1,6 +1,6 @@
 import { MusterError } from '../../errors/index.ts'
 
-/** A cloud-config as a medium holds it: padded with line feeds to `bytes`. Throws ERR_IMAGE_CONFIG_SIZE. */
+/** A cloud-config as install media holds it: padded with line feeds to `bytes`. Throws ERR_IMAGE_CONFIG_SIZE. */
 export function paddedConfig(text: string, bytes: number): Buffer {
   const content = Buffer.from(text === '' || text.endsWith('\n') ? text : `${text}\n`)
   if (content.length > bytes)

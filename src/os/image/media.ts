@@ -61,7 +61,7 @@ function openDirectory(path: string): InstallMedia {
   return checked(medium)
 }
 
-/** Size and place of a file. Throws ERR_IMAGE_UNKNOWN where the medium has no such file. */
+/** Size and place of a file. Throws ERR_IMAGE_UNKNOWN where the install media has no such file. */
 export function fileOf(
   medium: InstallMedia,
   name: string,

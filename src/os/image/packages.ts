@@ -129,7 +129,7 @@ const driverExcludes: readonly string[] = [
   ].map((name) => `/lib/modules/*/kernel/fs/${name}/*`),
 ]
 
-/** Exceptions to `pathExcludes`. Whoever distributes an image must include the copyright files. */
+/** Exceptions to `pathExcludes`. A distributed image must include the copyright files. */
 export const pathIncludes: readonly string[] = [
   '/usr/share/doc/*/copyright',
   // Solarflare's network cards (sfc) need it.

@@ -1,7 +1,7 @@
-/** How often a stage of the build that takes long says that it goes on. */
+/** Interval between progress lines of a long build stage. */
 const beatMs = 15_000
 
-/** Does some work, and says from time to time that it goes on. */
+/** Runs `work`, and logs periodically that it is still running. */
 export async function withBeat<T>(
   name: string,
   say: (line: string) => void,

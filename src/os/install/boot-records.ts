@@ -16,7 +16,7 @@ export interface RecordComponents extends KeptRecords {
 
 /** What was concluded at the beginning of a boot. */
 export interface BootReport {
-  /** Restart at once, because another image is to run. */
+  /** Reboot immediately, because another image is to run. */
   readonly restart: boolean
   /** For the log. */
   readonly notes: readonly string[]
@@ -42,7 +42,7 @@ export async function recordBoot(components: RecordComponents, boot: BootFacts):
   return { restart: conclusion.restart, notes, records: conclusion.records }
 }
 
-/** In the recovery: gives images that had no time to prove themselves one more try. Returns whether there are any. */
+/** In the recovery: gives images that had no time to pass the health check one more try. Returns whether there are any. */
 export async function giveLastChance(components: RecordComponents): Promise<boolean> {
   const { records } = await readRecords(components)
   const renames = lastChances(await readEntries(components.entries), records)
@@ -78,7 +78,7 @@ export async function bless(components: RecordComponents, boot: BootFacts, epoch
 }
 
 /**
- * Takes back the try that the loader counted for this boot, or, with `counts`, counts it again. An image that was
+ * Undoes the try that the loader counted for this boot, or, with `counts`, counts it again. An image that was
  * rejected meanwhile stays as it is: it has no tries left.
  */
 export async function countTry(
@@ -99,7 +99,7 @@ export async function countTry(
   await components.entries.sync()
 }
 
-/** Records why this boot was not healthy. Call it before the machine restarts: a later rejection quotes this reason. */
+/** Records why this boot was not healthy. Call it before the machine reboots: a later rejection quotes this reason. */
 export async function recordFailure(components: KeptRecords, failure: string): Promise<void> {
   const { records } = await readRecords(components)
   const after = withFailure(records, failure)

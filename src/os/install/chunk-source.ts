@@ -5,7 +5,7 @@ import type { OpenedMachine } from './machine-facts.ts'
 import { openInstalled } from './machine-facts.ts'
 import { chunksOf } from './release-writer.ts'
 
-/** How long the disk stays open after the last piece. */
+/** How long the disk stays open after the last chunk. */
 const idleMs = 10_000
 
 interface Opened {
@@ -13,7 +13,7 @@ interface Opened {
   readonly pieces: ChunkStore
 }
 
-/** The pieces of a machine that runs, for other machines. */
+/** The chunks of a machine that runs, for other machines. */
 export class ChunkSource {
   readonly #installer: InstallerComponents
   readonly #root: string

@@ -50,7 +50,7 @@ export interface InstallRequest {
   readonly configFiles: readonly string[]
   readonly device: string | undefined
   readonly source: string | undefined
-  /** Replace an existing installation, even one from this medium. */
+  /** Replace an existing installation, even one from this install media. */
   readonly force: boolean
   readonly wipe: boolean
   readonly afterwards: InstallOptions['afterwards'] | undefined
@@ -137,7 +137,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   return { ...outcome, afterwards }
 }
 
-/** Without a source, a machine could join another network, or take another disk, for good: a person has to decide. */
+/** With a configuration source missing, the machine could permanently join the wrong network or wipe the wrong disk. */
 async function refuseIncomplete(root: string): Promise<void> {
   const leftOut = await readFile(join(root, systemPaths.configLeftOut), 'utf8').catch(() => '')
   const detail = leftOut.trim().replaceAll('\n', '; ')
@@ -212,7 +212,7 @@ export interface UpgradeRequest {
   /** Checks the health of the machine. */
   readonly look: () => Promise<HealthBaseline>
   readonly onProgress: OnProgress
-  /** Receives what the boot loader would have started instead, one sentence for each choice. */
+  /** Receives one line for each boot loader override that was cleared. */
   readonly say: (line: string) => void
 }
 
@@ -257,7 +257,7 @@ export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult
   }
 }
 
-/** Takes back what was chosen in the boot loader, so that the next start is the one that a command promises. */
+/** Clears boot loader overrides, so that the next boot is the one that the command announced. */
 async function forgetChoices(
   installer: InstallerComponents,
   { root, say }: Pick<UpgradeRequest, 'root' | 'say'>,
@@ -286,7 +286,7 @@ export async function runRollback(
 export interface SlotsReport {
   readonly boot: BootFacts
   readonly slots: readonly SlotStatus[]
-  /** What somebody has chosen in the boot loader. It counts for one start. */
+  /** Boot loader overrides. They apply to one boot only. */
   readonly chosen: readonly LoaderChoice[]
   readonly highestEpoch: number
   readonly rejected: readonly {
@@ -330,7 +330,7 @@ export interface ResetRequest {
 
 /**
  * Checks that a reset is possible, before a machine leaves its cluster for it. Throws ERR_NOT_INSTALLED, and
- * ERR_RESET_NO_MEDIUM if no medium would install the machine again.
+ * ERR_RESET_NO_MEDIUM if no install media would install the machine again.
  */
 export async function checkReset(
   { root, level, force }: Omit<ResetRequest, 'left'>,
@@ -357,7 +357,7 @@ export async function runReset(
     throw new MusterError('ERR_RESET_MEMBER', { level })
   await checkReset({ root, level, force }, installer)
   await orderReset(installer, root, { level, left })
-  // The next start carries it out, so it must not wait in a menu.
+  // The next boot performs the reset, so it must not wait in the boot menu.
   await forgetLoaderChoices(installer, root, { once: true })
 }
 
@@ -366,7 +366,7 @@ export async function isMember(root: string): Promise<boolean> {
   return hasEtcdData(root)
 }
 
-/** Restarts or powers off this machine. Does nothing for a directory that stands for one, unless it has a program for that. */
+/** Reboots or powers off this machine. Below a root directory, does nothing unless that root has its own systemctl. */
 export async function endWith(afterwards: InstallOptions['afterwards'], root: string): Promise<void> {
   const systemctl = systemctlOf(root)
   if (afterwards === 'nothing' || (root !== '' && !(await exists(systemctl)))) return

@@ -16,11 +16,11 @@ export interface ConfigPartInit {
   readonly site: SiteConfig
   /** Id of the image that the next boot starts. */
   readonly nextImage: () => Promise<string>
-  /** Checks the health of the machine, with which that of the next boot is compared. */
+  /** Measures the health baseline that the next boot is compared with. */
   readonly look: () => Promise<HealthBaseline | null>
 }
 
-/** The configuration of the site as a part of a roll-out: `SiteConfig` keeps it, and the next boot tries it. */
+/** The configuration of the site as a part of a rollout: `SiteConfig` keeps it, and the next boot tries it. */
 export class ConfigPart implements ReleasePart {
   readonly #init: ConfigPartInit
 
@@ -38,7 +38,7 @@ export class ConfigPart implements ReleasePart {
     if ((await site.look(release)).state === 'getting') await receiveConfig(site, release, work)
   }
 
-  /** Call this when the image of the same roll-out starts next already: the two are tried together. */
+  /** Call this when the image of the same rollout starts next already: the two are tried together. */
   start: ReleasePart['start'] = async () => {
     const { site, nextImage, look } = this.#init
     const imageId = await nextImage()
@@ -47,11 +47,11 @@ export class ConfigPart implements ReleasePart {
     await site.tryNext(imageId, await look())
   }
 
-  /** A piece of the configuration that runs, or of the one that lies ready. */
+  /** A chunk of the configuration that runs, or of the one that is staged. */
   readPiece = (piece: Hash): Promise<Uint8Array | undefined> => readConfigChunk(this.#init.site, piece)
 }
 
-/** That of a machine that runs from an image of muster. */
+/** The configuration part of a node that runs the muster image. */
 export function configPartOfMachine(
   root: string,
   look: ConfigPartInit['look'],

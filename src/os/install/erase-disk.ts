@@ -8,7 +8,7 @@ import type { DiskRegion, DiskTarget } from '../ports.ts'
  *
  * Each region is durably erased before the next. The copy at the end is first: it may be left from an installation
  * before another system took the disk, and would count again once the beginning is empty. The first sector is second:
- * alone, it looks like another system's table, and the medium would never install on this disk again.
+ * alone, it looks like another system's table, and the install media would never install on this disk again.
  */
 export async function eraseTables(disk: DiskTarget): Promise<void> {
   const { primary, backup } = tableRegions(disk)

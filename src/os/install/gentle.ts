@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { DiskTarget } from '../ports.ts'
 
-/** Shortest rest: a timer is not more exact. */
+/** Shortest pause: timers are not more precise than this. */
 const restMsMin = 5
 
-/** After so many bytes, what was written goes to the disk. Collected for longer, it would keep others from it for seconds. */
+/** Sync after this many bytes. A larger backlog would block other users of the disk for seconds. */
 const unsyncedBytesMax = 8 * 1_024 * 1_024
 
 /**
- * A disk for long work beside others. This process rests for as long as it worked, so that half of the processor and of the
- * disk are always left for k3s and etcd, whatever priority they have.
+ * Throttles a long write. The process pauses for as long as it worked, so that k3s and etcd always keep half of the
+ * CPU and the disk, whatever their priority.
  */
 export function gentleDisk(disk: DiskTarget): DiskTarget {
   let used = process.cpuUsage()

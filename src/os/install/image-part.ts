@@ -15,13 +15,13 @@ export interface ImagePartInit {
   readonly open: (mode: 'read' | 'write') => Promise<OpenedMachine>
   /** Writes an image into the free slot and checks it, as `writeRelease` does. */
   readonly write: (release: Release, work: PrepareWork) => Promise<void>
-  /** Checks the health of the machine, with which that of the next boot is compared. */
+  /** Measures the health baseline that the next boot is compared with. */
   readonly look: StartInit['look']
-  /** Takes back what was chosen in the boot loader, so that it starts what is newest. */
+  /** Clears boot loader overrides, so that the newest image boots. */
   readonly forgetChoices: () => Promise<void>
 }
 
-/** The image as a part of a roll-out: it lies ready in the free slot, and starts on trial. */
+/** The image as a part of a rollout: it is staged in the free slot, and starts on trial. */
 export class ImagePart implements ReleasePart {
   readonly #init: ImagePartInit
 
@@ -53,7 +53,7 @@ export class ImagePart implements ReleasePart {
   }
 }
 
-/** That of a machine that runs from an image of muster. */
+/** The image part of a node that runs the muster image. */
 export function imagePartOfMachine(
   root: string,
   { say, ...init }: Pick<ImagePartInit, 'write' | 'look'> & { readonly say: (line: string) => void },

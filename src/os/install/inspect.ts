@@ -28,13 +28,13 @@ export interface InstalledComponents extends KeptRecords {
   readonly entries: BootEntries
 }
 
-/** What was found on the disk. All of it is read anew each time. */
+/** What was found on the disk. All of it is re-read each time. */
 export interface InstalledMachine {
   readonly state: SlotsState
   readonly places: Readonly<Record<ImagePlace, DiskRegion>>
   /** Files with equal bytes. They may share their clusters, and removing one would destroy the other. */
   readonly twins: ReadonlySet<string>
-  /** The records were damaged, and every image must prove itself again. */
+  /** The records were damaged, and every image must pass the health check again. */
   readonly recordsLost: boolean
 }
 
@@ -102,7 +102,7 @@ export async function findInstallation(
 ): Promise<{ readonly receipt: InstallReceipt | undefined } | undefined> {
   const found = await lookForTable(disk)
   if (found.kind === 'none' || found.kind === 'stale' || !hasOurPartitions(found.table)) return undefined
-  // The boot partition is written before the copy of the table. If it is empty, somebody has cleared this disk.
+  // The boot partition is written before the copy of the table. If it is empty, the disk has been wiped since.
   if (found.kind === 'cut' && !(await hasBootPartition(disk, found.table))) return undefined
   const config = regionOf(found.table, partitionNames.config, disk)!
   // A disk with damaged files is still ours. As another system's it could be wiped.

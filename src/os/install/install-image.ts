@@ -178,7 +178,7 @@ class Installation {
     ])
   }
 
-  /** Writes both in one pass over the source, because a medium is slow. */
+  /** Writes both in one pass over the source, because install media is slow. */
   async #writeSlots(moved: (bytes: number) => void): Promise<void> {
     const { disk, image } = this.#components
     const targets = [partitionNames.slotA, partitionNames.recovery].map((name) => this.#partition(name))

@@ -23,7 +23,7 @@ import type { OnProgress } from './steps.ts'
 const loaderLabel = 'Muster'
 const recoveryLabel = 'Muster recovery'
 /**
- * How often a medium hands over to the disk before it needs a person. Boots that fail early do not reset the count.
+ * How often install media hands over to the disk before it needs a person. Boots that fail early do not reset the count.
  * This is enough for all tries of a new image, two of a good one that is damaged, and the recovery.
  */
 const handoversMax = bootTries + 3
@@ -34,12 +34,12 @@ export interface InstallMachineInit {
   readonly source: string
   readonly verify: VerifySignature
   readonly cloudConfig: readonly CloudConfigFile[]
-  /** A person asked to replace any installation, even one from this medium. A configuration does that only once. */
+  /** A person asked to replace any installation, even one from this install media. A configuration does that only once. */
   readonly again: boolean
   /** Only show the table and what would be done. */
   readonly dryRun: boolean
   readonly onProgress: OnProgress
-  /** One line for people. */
+  /** Logs one line. */
   readonly say: (line: string) => void
   /** Called with the ranked disks before anything is done. */
   readonly onTable: (choice: DiskChoice) => void
@@ -216,7 +216,7 @@ async function makeWhole(installer: InstallerComponents, path: string): Promise<
   }
 }
 
-/** Starts the disk of an installed machine that still has its medium. The count of handovers prevents a loop. */
+/** Starts the disk of an installed machine that still has its install media. The count of handovers prevents a loop. */
 async function bootInstalled(
   installer: InstallerComponents,
   disk: DiskFacts,

@@ -10,7 +10,7 @@ export interface InstallOptions {
   /** Install without being asked. */
   readonly auto: boolean
   readonly device: string
-  /** Reference of another image than that of the medium. */
+  /** Image to install instead of the one on the install media. */
   readonly source: string | undefined
   readonly wipe: WipePolicy
   readonly reinstall: ReinstallPolicy
@@ -53,7 +53,7 @@ const sizes: readonly (readonly [name: string, wish: keyof Omit<PartitionWishes,
   ['persistent', 'persistentBytes'],
 ]
 
-/** Reads the block. `faults` names every key that cannot be carried out, with the reason. */
+/** Reads the block. `faults` names every key that is not supported, with the reason. */
 export function readInstallOptions(block: Readonly<Record<string, unknown>> | undefined): {
   readonly options: InstallOptions
   readonly faults: readonly RuleViolation[]

@@ -15,9 +15,9 @@ export function loaderOfMachine(installer: InstallerComponents, root: string): L
 }
 
 /**
- * Takes back what somebody has chosen in the boot loader, so that it starts what muster put first: the image of an
- * upgrade, the former one after a bad boot, the recovery when nothing else is left. Returns one sentence for each.
- * `once`: also what counts for the next start alone. Never throws: without UEFI variables there is nothing to take back.
+ * Clears the operator's boot loader overrides, so that the loader boots what muster put first: the image of an
+ * upgrade, the previous one after a bad boot, the recovery when nothing else is left. Returns one sentence for each.
+ * `once`: also clear one-shot overrides. Never throws: without UEFI variables there is nothing to clear.
  */
 export async function forgetLoaderChoices(
   installer: InstallerComponents,

@@ -10,7 +10,7 @@ import { MusterError } from '../../errors/index.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { requireMounted, requireWritable } from './mounted.ts'
 
-/** What the initrd wrote about this boot. Undefined if this system does not run from an image of muster. */
+/** What the initrd wrote about this boot. Undefined if this system does not run from a muster image. */
 export async function readRunningSystem(root: string): Promise<RunningSystem | undefined> {
   return parseRunningSystem(await readFile(join(root, systemPaths.boot), 'utf8').catch(() => undefined))
 }

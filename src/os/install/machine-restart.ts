@@ -5,11 +5,11 @@ import type { RunProgram } from '../../core/ports.ts'
 import { exists } from '../../system/files.ts'
 import { systemPaths } from '../model/layout.ts'
 
-/** Services have ended by then, or never will. */
+/** Services that have not stopped by then never will. */
 const shutdownMsMax = 10 * 60_000
 const retryMs = 10_000
 
-/** A restart of this machine. Once begun, it goes on even if this process ends before the machine does. */
+/** A reboot of this machine. Once begun, it continues even if this process is restarted. */
 export class MachineRestart {
   readonly #run: RunProgram
   readonly #mark: string
@@ -34,7 +34,7 @@ export class MachineRestart {
     await rm(this.#mark, { force: true })
   }
 
-  /** Ends with the machine. If services do not end, the restart does not wait for them for ever. */
+  /** Reboots, and never returns. Forces the reboot if services do not stop. */
   async carryOut(): Promise<never> {
     for (let options: readonly string[] = []; ; options = ['--force']) {
       const isAccepted = await this.#run([this.#program, 'reboot', ...options]).then(
@@ -47,8 +47,8 @@ export class MachineRestart {
 }
 
 /**
- * The program that restarts a machine. A directory that stands for one has its own, or none: never may it restart the machine
- * around it.
+ * The program that reboots the machine. Below a root directory it is that root's own, so that a lab host can never reboot
+ * the real machine.
  */
 export function systemctlOf(root: string): string {
   return root === '' ? 'systemctl' : join(root, '/usr/bin/systemctl')

@@ -48,7 +48,7 @@ export async function isWhole(
 }
 
 /**
- * What has to be done so that an image lies ready beside the running one: written, read back, and not to start yet. Every
+ * What has to be done so that an image is staged beside the running one: written, read back, and not to start yet. Every
  * step follows from what is on the disk, so that interrupted work can simply be begun again. Throws an error for an image
  * that this machine does not take.
  */

@@ -8,8 +8,8 @@ export interface ReleasePart {
   /** How far the machine is with this release. */
   look(release: Release): Promise<Installed>
   /**
-   * Writes and checks it. Nothing starts that did not start before. Goes on where an interrupted work was. Where the release
-   * is here already, it makes sure that others can get it from this machine.
+   * Writes and verifies the release without changing what boots next. Resumes after an interruption. If the release is
+   * already here, makes sure that peers can download it from this node.
    */
   prepare(release: Release, work: PrepareWork): Promise<void>
   /** Makes a prepared release start at the next boot, on trial. Rejects only if it will not. */
@@ -20,7 +20,7 @@ export interface ReleasePart {
 export interface ReleasePartsInit {
   readonly image: ReleasePart
   readonly config: ReleasePart
-  /** Whether something runs that has not proved itself: the machine may go back by itself. */
+  /** Whether the running image or configuration is on trial, and may still be rolled back automatically. */
   readonly isOnTrial: () => Promise<boolean>
   readonly restart: Pick<MachineRestart, 'isUnderWay' | 'begin' | 'cancel' | 'carryOut'>
   readonly say: (line: string) => void
@@ -29,7 +29,7 @@ export interface ReleasePartsInit {
 /** The state of two releases is the first of their states in this list: `done` only if both are. */
 const order: readonly ReleaseState[] = ['foreign', 'refused', 'unable', 'trial', 'getting', 'ready', 'done']
 
-/** An image and a configuration as one thing that a machine gets ready, and restarts into. */
+/** Treats an image and a configuration as one release that a node stages and reboots into. */
 export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, 'readPiece'> {
   const wanted = (releases: Releases): readonly { readonly part: ReleasePart; readonly release: Release }[] =>
     (['image', 'config'] as const).flatMap((kind) => {
@@ -66,7 +66,7 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
     },
   }
 
-  /** Throws if nothing starts that did not start before. */
+  /** Activates the staged parts. Throws if none could be activated. */
   async function startReady(releases: Releases): Promise<void> {
     let isStarting = false
     for (const { part, release } of wanted(releases)) {
@@ -76,7 +76,7 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
         await part.start(release)
         isStarting = true
       } catch (error) {
-        // The other one starts already. This one is ready for another turn.
+        // The other part is already activated. This one stays staged for another reboot.
         if (!isStarting) throw error
         init.say(errorText(error))
       }

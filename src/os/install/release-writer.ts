@@ -18,7 +18,7 @@ import { writeRelease } from './write-release.ts'
 /** The process that writes images for the agent of this machine. */
 export async function runReleaseWriter(root: string): Promise<void> {
   setPriority(constants.priority.PRIORITY_LOW)
-  // When memory is short, this work is what can best be done again. It would inherit the protection of the agent.
+  // Drop the OOM protection inherited from the agent: this work is the cheapest to redo.
   await writeFile('/proc/self/oom_score_adj', '500').catch(() => undefined)
   await serveWriter(process, (release, work) => writeOnMachine(root, release, work))
 }
@@ -47,7 +47,7 @@ async function writeOnMachine(
   }
 }
 
-/** The pieces on a machine, as long as its disk is open. */
+/** The chunks on a machine, as long as its disk is open. */
 export async function chunksOf(machine: OpenedMachine, root: string): Promise<ChunkStore> {
   const { disk, entries, running } = machine
   const { places, state } = await inspectMachine(machine, running.boot)

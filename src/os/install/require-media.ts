@@ -7,7 +7,7 @@ import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
 
 /**
- * Checks that an attached medium would install this machine by itself: it needs an image for this architecture, and a
+ * Checks that attached install media would install this machine unattended: it needs an image for this architecture, and a
  * configuration with `install.auto: true`. Throws ERR_RESET_NO_MEDIUM with what is wrong with each disc.
  */
 export async function requireMedia(
@@ -25,7 +25,7 @@ export async function requireMedia(
   })
 }
 
-/** Why a medium would not install this machine; undefined if it would. The medium itself checks the signature. */
+/** Why install media would not install this machine; undefined if it would. The install media itself checks the signature. */
 function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefined): string | undefined {
   const manifestBytes = read(imageFiles.manifest, manifestBytesMax)
   if (manifestBytes === undefined) return 'has no muster image'

@@ -7,7 +7,7 @@ import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
 import { eraseTables } from './erase-disk.ts'
 import { requireMounted } from './mounted.ts'
 
-// A reset is requested by a flag in /config, and carried out at the beginning of the next boot, before anything uses
+// A reset is requested by a flag in /config, and performed at the beginning of the next boot, before anything uses
 // the data. It removes files and creates no new file systems, so that both partitions can be mounted whenever the power
 // fails. The flag is removed last.
 
@@ -22,7 +22,7 @@ export type ResetLevel =
   | 'data'
   /** Also key, bind mounts, votes, machine id and SSH keys: a new machine with the same configuration. */
   | 'factory'
-  /** The installation itself. The medium then installs the machine again. */
+  /** The installation itself. The install media then installs the machine again. */
   | 'reinstall'
   /** Every byte of the disk, for a machine that is given away. The initrd does it, before anything is mounted. */
   | 'erase'
@@ -32,7 +32,7 @@ const resetLevels = ['soft', 'data', 'factory', 'reinstall', 'erase'] as const s
 interface ResetOrder {
   readonly format: 1
   readonly level: ResetLevel
-  /** The machine has left the cluster, and nobody needs its etcd data any more. */
+  /** The machine has left the cluster, so its etcd data is no longer needed. */
   readonly left: boolean
 }
 
@@ -73,7 +73,7 @@ export async function orderReset(
 export type OnChange = () => void
 
 /**
- * Carries out the requested reset, if there is one. If it is interrupted, it starts again at the next boot. Throws
+ * Performs the requested reset, if there is one. If it is interrupted, it starts again at the next boot. Throws
  * ERR_NOT_MOUNTED if the partition with the data is not mounted; the reset then stays requested.
  */
 export async function carryOutReset(
@@ -107,11 +107,11 @@ export async function carryOutReset(
   await rm(flag)
   await syncDirectory(dirname(flag))
   onChange()
-  // The restart lets the initrd recreate what was removed: the links to container images, and the machine id.
+  // The reboot lets the initrd recreate what was removed: the links to container images, and the machine id.
   return { restart: order?.level === 'data' || order?.level === 'factory', notes }
 }
 
-/** Cancels a requested reset that has not been carried out yet. */
+/** Cancels a requested reset that has not been performed yet. */
 export async function cancelReset(root: string): Promise<void> {
   const flag = join(root, systemPaths.config, configPaths.reset)
   if (!(await exists(flag))) return
@@ -163,7 +163,7 @@ async function removeData(
   }
 }
 
-/** Makes the agent take back, when it starts, that this machine has left its cluster for the reset. */
+/** Leaves a mark that makes the agent cancel, at its next start, the leave request that preceded the reset. */
 async function letJoinAgain(installer: InstallerComponents, root: string, onChange: OnChange): Promise<void> {
   if (!(await hasIdentity(root))) return
   await installer.openText(join(root, systemPaths.config, configPaths.state, configPaths.joinsAgain)).save('')

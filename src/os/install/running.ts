@@ -19,17 +19,17 @@ import { carryOutReset } from './reset.ts'
 
 /** What the beginning of a boot found. */
 export interface BootBeginning {
-  /** Restart at once, before anything else is done. */
+  /** Reboot immediately, before anything else is done. */
   readonly restart: boolean
   /** One line each, for the journal and the console. */
   readonly notes: readonly string[]
 }
 
 /**
- * Call this at the beginning of a boot, before the agent or k3s starts. It takes back what was chosen in the boot loader:
- * that counts for one start, or upgrades and fallbacks would not start. It carries out a requested reset and then,
- * unless that restarts the machine, checks the boot entries, even if the reset failed. In a live system, or without an
- * image of muster, it does nothing. In the recovery, it resets the medium's count of handovers, and restarts the machine
+ * Call this at the beginning of a boot, before the agent or k3s starts. It clears boot loader overrides:
+ * they apply to one boot only, or upgrades and rollbacks would never boot. It performs a requested reset and then,
+ * unless that reboots the machine, checks the boot entries, even if the reset failed. In a live system, or without an
+ * image of muster, it does nothing. In the recovery, it resets the install media's count of handovers, and reboots the machine
  * if an image deserves one more try.
  */
 export async function beginBoot(
@@ -38,7 +38,7 @@ export async function beginBoot(
 ): Promise<BootBeginning> {
   const running = await readRunningSystem(root)
   if (running === undefined || running.boot.mode === 'live') return { restart: false, notes: [] }
-  // This comes first, because a reset restarts the machine, and its medium may start next.
+  // This comes first, because a reset reboots the machine, and its install media may start next.
   const firmware = [
     ...(await forgetHandovers(installer)),
     ...(await tellMenu(installer, root)),
@@ -85,7 +85,7 @@ async function beginRecovery(
   return { restart: false, notes: [...notes, why] }
 }
 
-/** Resets the medium's count of handovers. A firmware that keeps no count does not stop the boot. */
+/** Resets the install media's count of handovers. A firmware that keeps no count does not stop the boot. */
 async function forgetHandovers({ firmware }: InstallerComponents): Promise<readonly string[]> {
   try {
     if (((await firmware.readCounter()) ?? 0) > 0) await firmware.writeCounter(0)
@@ -123,7 +123,7 @@ export async function blessRunning(
   return isGood
 }
 
-/** Records why this boot is not healthy. Call it before a restart. The boot then counts as one of the image's tries. */
+/** Records why this boot is not healthy. Call it before a reboot. The boot then counts as one of the image's tries. */
 export async function recordUnhealthy(
   root: string,
   reason: string,
@@ -132,7 +132,7 @@ export async function recordUnhealthy(
   await recordFailure(recordsOfMachine(installer, root), reason)
   if ((await unjudged(root)) !== 'not counted') return
   await countRunning(root, installer, true)
-  // If nothing restarts the machine, its health is checked again, and the boot may still become good.
+  // If nothing reboots the machine, its health is checked again, and the boot may still become good.
   await writeFile(join(root, systemPaths.unjudged), 'counted')
 }
 
@@ -157,7 +157,7 @@ async function countRunning(root: string, installer: InstallerComponents, counts
     await countTry(recordsOfMachine(installer, root), running.boot, counts)
 }
 
-/** Whether the image or the configuration of this boot has to prove itself: the machine may go back by itself. */
+/** Whether the image or the configuration of this boot is on trial, and may still be rolled back automatically. */
 export async function isOnTrial(root: string, installer: InstallerComponents): Promise<boolean> {
   const running = await readRunningSystem(root)
   const { records, onTrial } = await runningRecords(root, installer)

@@ -8,7 +8,7 @@ import { MusterError } from '../../errors/index.ts'
 /** A stage: bytes in, bytes out. */
 export type ByteStage = (source: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
 
-/** Default size of the pieces that are written and read back. */
+/** Default size of the chunks that are written and read back. */
 export const chunkBytesDefault: number = 1_024 * 1_024
 
 /** Passes bytes on. Throws ERR_IMAGE_DAMAGED if they are not as signed: at the end, or at the first byte too many. */
@@ -29,7 +29,7 @@ export function checkDigest(file: string, expected: FileDigest): ByteStage {
   }
 }
 
-/** Passes bytes on. Throws ERR_IMAGE_DAMAGED if another stream, with pieces of the same sizes, has different ones. */
+/** Passes bytes on. Throws ERR_IMAGE_DAMAGED if another stream, with chunks of the same sizes, has different ones. */
 export function equalTo(other: AsyncIterable<Uint8Array>, file: string): ByteStage {
   return async function* (source) {
     const others = other[Symbol.asyncIterator]()
@@ -44,7 +44,7 @@ export function equalTo(other: AsyncIterable<Uint8Array>, file: string): ByteSta
   }
 }
 
-/** Cuts a stream into pieces of one size; the last may be shorter. */
+/** Cuts a stream into chunks of one size; the last may be shorter. */
 export function inChunks(size: number): ByteStage {
   return async function* (source) {
     let parts: Uint8Array[] = []
@@ -63,7 +63,7 @@ export function inChunks(size: number): ByteStage {
   }
 }
 
-/** Passes bytes on, and reports the size of each piece. */
+/** Passes bytes on, and reports the size of each chunk. */
 export function countBytes(onBytes: (bytes: number) => void): ByteStage {
   return async function* (source) {
     for await (const chunk of source) {

@@ -20,8 +20,8 @@ export interface StartInit {
 
 /**
  * Makes a prepared image start at the next boot, on trial. Before the last change, a rename, the machine starts what it did
- * before. Throws ERR_RELEASE_NOT_READY if the image does not lie ready any more, ERR_SLOT_BUSY if the running one has not
- * proved itself.
+ * before. Throws ERR_RELEASE_NOT_READY if the image is no longer staged, ERR_SLOT_BUSY if the running one has not
+ * passed the health check.
  */
 export async function startImage(
   components: InstalledComponents,
@@ -38,7 +38,7 @@ export async function startImage(
   for (const step of stepsToStart(components, init, null)) await step.run()
 }
 
-/** Starts what the records call prepared. `before`: the health at an earlier moment, if it was looked at. */
+/** Steps that activate the prepared image. `before`: an earlier health baseline, if there is one. */
 export function stepsToStart(
   components: InstalledComponents,
   { boot, look }: StartInit,

@@ -39,7 +39,7 @@ export async function upgradeImage(
   const { version, imageId } = components.image.manifest
   const about = { version, imageId, reason: verdict.reason }
   if (verdict.kind === 'present') return { ...about, changed: false, slot: null }
-  // Writing the slot takes minutes, so the health is looked at before and after.
+  // Writing the slot takes minutes, so health is measured before and after.
   const before = await init.look()
   const steps = [...first, ...stepsToStart(components, init, before)]
   await runner.run(init.reorder?.(steps) ?? steps)

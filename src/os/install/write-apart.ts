@@ -8,7 +8,7 @@ import type { ErrorCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
 
 // An image is hashed and written by a process of its own: the agent has to answer others all the time. The process has no
-// network. It asks the agent for the pieces that this machine lacks.
+// network. It asks the agent for the chunks that this machine lacks.
 //
 //   agent ── release ─▶ writer
 //         ◀── wanted ──
@@ -31,7 +31,7 @@ type FromWriter =
     }
 
 /**
- * Has a release written by a process that `command` starts, and that calls `serveWriter`. Throws what the work there throws.
+ * Writes a release in a child process, which `command` starts and which calls `serveWriter`. Rethrows the child's error.
  * When `signal` is aborted, the process is killed, which leaves the disk as a power cut does.
  */
 export async function writeApart(
@@ -62,7 +62,7 @@ export async function writeApart(
   })
   try {
     tell(child, { kind: 'release', release })
-    // The lock is free when it has exited, and all is said when its channel is closed.
+    // The lock is free once the child has exited, and all its messages have arrived once the channel is closed.
     const [[code, killedBy]] = (await Promise.all([once(child, 'exit'), once(child, 'disconnect')])) as [
       [number | null, string | null],
       unknown,
@@ -76,7 +76,7 @@ export async function writeApart(
   throw end.error === undefined ? new Error(end.message) : new MusterError(end.error.code, end.error.details)
 }
 
-/** The end of the writer: carries out what the agent asks for. Resolves when that is over. Ends with the agent. */
+/** The writer's side: runs the agent's request and resolves when it is done. Exits if the agent does. */
 export async function serveWriter(
   agent: NodeJS.Process,
   write: (release: Release, work: PrepareWork) => Promise<void>,

@@ -18,8 +18,8 @@ export interface WriteReleaseInit extends Omit<PrepareInit, 'force'> {
 }
 
 /**
- * Writes an image that a roll-out brings beside the running one, and checks it as `muster upgrade` does. Goes on where an
- * interrupted work was: pieces that are on the disk are not fetched again. Throws an error if this machine cannot have it.
+ * Writes an image that a rollout brings beside the running one, and checks it as `muster upgrade` does. Resumes where an
+ * interrupted work was: chunks that are on the disk are not fetched again. Throws an error if this machine cannot have it.
  */
 export async function writeRelease(
   components: InstalledComponents,

@@ -18,7 +18,7 @@ import { isInstalledEntry, nextEntry } from './slots.ts'
 //   name without counter, not blessed   -> it gets a counter again (a rename was cut short)
 //   name with counter, blessed          -> the counter goes (a blessing was cut short)
 //   rejected, tries left or uncounted   -> no tries left (a rollback was cut short)
-//   trial with no tries left, not run   -> rejected for good, with what it failed at
+//   trial with no tries left, not run   -> rejected permanently, with what it failed at
 //   blessed, and the initrd distrusted it   -> no longer known to be good: its slot may be written
 
 /** A boot entry to rename. */
@@ -68,7 +68,7 @@ export function concludeBoot(
 
 /**
  * Entries that the recovery gives one more try, once. Where no image was ever good here, power cuts alone may have used
- * up the tries of one that had no time to prove itself.
+ * up the tries of one that had no time to pass the health check.
  */
 export function lastChances(entries: readonly EntryFacts[], records: ImageRecords): readonly Rename[] {
   if (records.blessed.length > 0 || (records.trial?.failure ?? '') !== '') return []

@@ -1,18 +1,18 @@
 import type { HealthBaseline } from './records.ts'
 
-// site-config.json: the configuration that an order brings to this machine, until it has proved itself.
+// site-config.json: the configuration from a rollout, until it passes the health check on this node.
 //
-//   ready ── restart ──▶ on trial ── healthy ──▶ the machine's own
-//                            └── not healthy, or never up ──▶ refused: the one of before counts again
+//   staged ── reboot ──▶ on trial ── healthy ──▶ current
+//                            └── unhealthy, or never up ──▶ refused: back to the previous one
 //
-// The file of the machine's own configuration changes only when the new one has proved itself. So whatever happens to a
-// trial, also a start of an older image, the former configuration is there and complete.
+// The node's configuration file changes only after the new one has passed the health check. So whatever happens to a
+// trial, even a boot of an older image, the previous configuration is intact.
 
-/** A configuration that lies ready, or is on trial. */
+/** A configuration that is staged, or is on trial. */
 export interface ConfigCandidate {
   /** Digest of its text. */
   readonly id: string
-  /** For people: when it was ordered. */
+  /** For display: when its rollout began. */
   readonly version: string
   readonly text: string
   /** Null: no start uses it. */
@@ -20,28 +20,28 @@ export interface ConfigCandidate {
 }
 
 export interface ConfigTrial {
-  /** The image that it is tried with; empty where no image of muster runs. */
+  /** The image that it is tried with; empty where no muster image runs. */
   readonly imageId: string
   /** How healthy the machine was before. */
   readonly baseline: HealthBaseline | null
-  /** Starts with it that ended without a verdict, and the present one. Counted before it is used. */
+  /** Starts with it that ended without a verdict, and the current one. Counted before it is used. */
   readonly starts: number
   /** Whether the last of them came as far as its health check. */
   readonly isUp: boolean
-  /** Why the last one was not healthy; empty: nobody has said so. */
+  /** Why the last boot was unhealthy; empty if no failure was recorded. */
   readonly fault: string
 }
 
 export interface ConfigRecords {
   readonly format: 1
   readonly candidate: ConfigCandidate | null
-  /** Id of the last one that proved itself; empty: none has come by an order. */
+  /** Id of the last configuration that passed its trial; empty if none was rolled out yet. */
   readonly present: string
-  /** The last one that this machine went back from. */
+  /** The last configuration that this node rolled back. */
   readonly refused: { readonly id: string; readonly version: string; readonly reason: string } | null
 }
 
-/** Records of a machine that no order has reached. */
+/** Records of a node that has not seen a rollout. */
 export const noConfigRecords: ConfigRecords = { format: 1, candidate: null, present: '', refused: null }
 
 /**
@@ -91,7 +91,7 @@ function isText(value: unknown): boolean {
   return typeof value === 'string'
 }
 
-/** Another configuration lies ready. One that was refused gets another chance, since somebody ordered it again. */
+/** Stages a configuration. One that was refused gets another chance, because it is being rolled out again. */
 export function withCandidate(
   records: ConfigRecords,
   candidate: Omit<ConfigCandidate, 'trial'>,
@@ -100,7 +100,7 @@ export function withCandidate(
   return { ...records, candidate: { ...candidate, trial: null }, refused }
 }
 
-/** The next start uses the configuration that lies ready. */
+/** The next start uses the configuration that is staged. */
 export function withConfigTrial(
   records: ConfigRecords,
   { imageId, baseline }: Pick<ConfigTrial, 'imageId' | 'baseline'>,
@@ -132,7 +132,7 @@ export function beginConfigStart(
   const { candidate } = records
   if (candidate === null || candidate.trial === null) return { records, tried: undefined, note: '' }
   const { trial, version } = candidate
-  // The power failed after it had proved itself, and before the records said so.
+  // Power was lost after the trial succeeded, but before the records were updated.
   if (own === candidate.text)
     return { records: withConfigProven(records, candidate.id), tried: undefined, note: '' }
   if (trial.imageId !== imageId) {
@@ -157,22 +157,22 @@ function faultOf({ fault, starts, isUp }: ConfigTrial): string {
     : ''
 }
 
-/** The present start has come as far as its health check. */
+/** The current start has come as far as its health check. */
 export function withConfigUp(records: ConfigRecords): ConfigRecords {
   return withTrial(records, { isUp: true })
 }
 
-/** Nothing can be said of this start: it does not count. */
+/** The health check was inconclusive, so this boot does not count. */
 export function withConfigUnjudged(records: ConfigRecords): ConfigRecords {
   return withTrial(records, { starts: 0, isUp: true })
 }
 
-/** The next start returns to the former configuration. */
+/** The next start returns to the previous configuration. */
 export function withConfigFault(records: ConfigRecords, fault: string): ConfigRecords {
   return withTrial(records, { fault: fault.slice(0, reasonMax) })
 }
 
-/** No start tries the configuration: it only lies ready. */
+/** Cancels the trial. The configuration stays staged. */
 export function withoutConfigTrial(records: ConfigRecords): ConfigRecords {
   const { candidate } = records
   return candidate === null ? records : { ...records, candidate: { ...candidate, trial: null } }
@@ -184,7 +184,7 @@ function withTrial(records: ConfigRecords, change: Partial<ConfigTrial>): Config
   return { ...records, candidate: { ...candidate, trial: { ...candidate.trial, ...change } } }
 }
 
-/** The machine's own configuration stays, and this one is not tried again until somebody orders it again. */
+/** Keeps the current configuration. The candidate is not retried until it is rolled out again. */
 export function withConfigRefused(records: ConfigRecords, reason: string): ConfigRecords {
   const { candidate } = records
   if (candidate === null) return records
@@ -192,7 +192,7 @@ export function withConfigRefused(records: ConfigRecords, reason: string): Confi
   return { ...records, candidate: null, refused: { id, version, reason: reason.slice(0, reasonMax) } }
 }
 
-/** Call this when the file of the machine's own configuration has the new text. Another one may lie ready by then. */
+/** Call this when the file of the machine's own configuration has the new text. Another one may is staged by then. */
 export function withConfigProven(records: ConfigRecords, id: string): ConfigRecords {
   const { candidate } = records
   return { ...records, candidate: candidate?.id === id ? null : candidate, present: id }

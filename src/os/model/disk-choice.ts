@@ -27,7 +27,7 @@ export interface DiskFacts {
   readonly holders: readonly string[]
   /** Where it or a partition of it is mounted or used for swap. */
   readonly mounts: readonly string[]
-  /** Carries the medium that this system was started from. */
+  /** Carries the install media that this system was started from. */
   readonly isBootMedium: boolean
   /** File systems, RAID, LVM, ZFS, Ceph members and the like on the device itself. */
   readonly signatures: readonly string[]
@@ -52,7 +52,7 @@ export type WipePolicy =
 export type ReinstallPolicy =
   /** Leave it alone, and boot it. */
   | 'never'
-  /** Replace it, with `/config` and data, unless this medium installed it. */
+  /** Replace it, with `/config` and data, unless this install media installed it. */
   | 'wipe'
 
 export interface DiskWishes {
@@ -63,7 +63,7 @@ export interface DiskWishes {
   readonly reinstall: ReinstallPolicy
   /** What would be installed. Disks that have it already are not reinstalled. Undefined: they are. */
   readonly medium: InstallOrigin | undefined
-  /** This machine was installed before, and nobody is there to ask: if its own disk has failed, no data are erased. */
+  /** The machine was installed before and is unattended: if its system disk has failed, no other disk is erased. */
   readonly wasInstalled: boolean
 }
 
@@ -179,7 +179,7 @@ function staysInstalled({ content, disk }: RankedDisk, wishes: DiskWishes): bool
   return wishes.reinstall === 'never' || isDone(disk, wishes)
 }
 
-/** Whether the disk carries what this medium would install on it. */
+/** Whether the disk carries what this install media would install on it. */
 function isDone({ receipt }: DiskFacts, { medium }: DiskWishes): boolean {
   return medium !== undefined && isFrom(receipt, medium)
 }

@@ -73,7 +73,7 @@ export function countedDown(name: string): string | undefined {
   return `${entry.stem}+${Math.max(0, entry.tries.left - 1)}-${entry.tries.done + 1}.efi`
 }
 
-/** The name before the loader counted the present boot; undefined if it did not count. */
+/** The name before the loader counted the current boot; undefined if it did not count. */
 export function countedUp(name: string): string | undefined {
   const entry = parseEntryName(name)
   if (entry?.tries === undefined || entry.tries.done === 0) return undefined

@@ -18,7 +18,7 @@ export interface Gpt {
   readonly partitions: readonly GptPartition[]
 }
 
-/** Where a piece of the table lies, and its bytes. */
+/** Where a piece of the table is, and its bytes. */
 export interface GptPiece {
   readonly offset: number
   readonly bytes: Uint8Array
@@ -132,7 +132,7 @@ export function decodeGpt(header: Uint8Array, entries: Uint8Array, ownLba: numbe
   return { diskId: decodeGuid(header.subarray(56, 72)), partitions }
 }
 
-/** Where the primary header and entries lie. */
+/** Where the primary header and entries are. */
 export function primaryTable(
   disk: DiskGeometry,
 ): Readonly<Record<'header' | 'entries', { offset: number; bytes: number }>> {

@@ -1,6 +1,6 @@
 import type { HealthBaseline } from './records.ts'
 
-// Whether a boot is good. A new image only has to do what the machine could do before: an outage of the site or of the
+// Whether a boot is healthy. A new image only has to do what the machine could do before: an outage of the site or of the
 // internet must not undo a good upgrade.
 
 /** One directory that has to be writable, on a partition of the disk. */
@@ -23,7 +23,7 @@ export interface AgentHealth {
   /** Servers of the newest plan, and how many of them seem alive, this one included. */
   readonly servers: number
   readonly serversAlive: number
-  /** What it waits for most, for people. */
+  /** Message of the first thing that the agent is waiting for. */
   readonly waiting: string
 }
 
@@ -48,7 +48,7 @@ export interface HealthObservation extends NetworkHealth {
   /** Whether the configuration of this boot is valid. */
   readonly configured: boolean
   readonly mounts: readonly MountHealth[]
-  /** Whether people can reach sshd. Undefined: nobody has looked. */
+  /** Whether sshd is running. Undefined: not checked. */
   readonly sshd?: boolean
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: number
@@ -115,8 +115,8 @@ function pathsOf({ mounts }: HealthObservation, isSo: (mount: MountHealth) => bo
 }
 
 /**
- * The baseline for a new configuration. It can give a machine the wrong address or the wrong network. So where nobody else
- * can be reached, it is taken back, even if an outage is as likely: the former one is worth a restart.
+ * The baseline for a new configuration, which can give a node the wrong address or network. If no peer is reachable, the
+ * configuration is rolled back even though an outage is just as likely: trying the previous one costs only a reboot.
  */
 export function forConfig(baseline: HealthBaseline): HealthBaseline {
   return { ...baseline, config: true }

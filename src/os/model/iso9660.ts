@@ -6,7 +6,7 @@ const sectorBytes = 2_048
 /** Reads exactly this many bytes of a medium, or undefined if it is shorter. */
 export type ReadMedia = (offset: number, bytes: number) => Uint8Array | undefined
 
-/** Where a file lies on a medium. */
+/** Where a file is on a medium. */
 export interface IsoFile {
   readonly path: string
   readonly offset: number

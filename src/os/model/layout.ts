@@ -39,9 +39,9 @@ export const k3sMark = 'MUSTER_K3S=yes'
 /** Name of the line below it, with the version of that k3s. */
 export const k3sVersionName = 'MUSTER_K3S_VERSION'
 
-/** Files of the image on a medium, and in a directory that is an upgrade's source. */
+/** Files of the image on install media, and in a directory that is an upgrade's source. */
 export const imageFiles = {
-  /** Directory of these files on a medium. */
+  /** Directory of these files on install media. */
   directory: 'muster',
   /** Holds the image id and a newline. */
   id: 'image-id',
@@ -53,11 +53,11 @@ export const imageFiles = {
   recovery: 'recovery.efi',
   /** systemd-boot. */
   loader: 'loader.efi',
-  /** The cloud-config of this medium, padded with line feeds to a fixed size, so that it can be replaced in place. */
+  /** The cloud-config of this install media, padded with line feeds to a fixed size, so that it can be replaced in place. */
   config: 'config.yaml',
 } as const
 
-/** Size of `config.yaml` on a medium, in bytes. */
+/** Size of `config.yaml` on install media, in bytes. */
 export const mediaConfigBytes: number = 256 * 1_024
 
 /** Paths on the EFI system partition. */
@@ -79,7 +79,7 @@ export const systemPaths = {
   persistent: '/persist',
   /** The ESP. */
   esp: '/efi',
-  /** A live or recovery system's medium. */
+  /** A live or recovery system's install media. */
   medium: '/run/muster/medium',
   ...machineMarks,
   /** In a live system: names of the kernel modules that the initrd has, one per line. */
@@ -88,7 +88,7 @@ export const systemPaths = {
   configLeftOut: '/run/muster/config-left-out',
   /** Holds the id of the configuration that is on trial in this boot. */
   configTrial: '/run/muster/config-trial',
-  /** Exists from the moment when a roll-out begins to restart this machine. */
+  /** Exists from the moment when a rollout begins to reboot this machine. */
   restarting: '/run/muster/restarting',
   /** Followed by the name of a later stage: exists if the configuration has something for it. */
   stageWanted: '/run/muster/stage-',
@@ -110,9 +110,9 @@ export const configPaths = {
   cloudConfig: 'cloud-config',
   /** JSON: `cloudConfig` and the image's own files, as read by the last boot without an error. */
   goodConfig: 'cloud-config.good.json',
-  /** JSON: the configuration that an order brings, until it has proved itself (`config-trial.ts`). */
+  /** JSON: the configuration from a rollout, until it passes its trial (`config-trial.ts`). */
   siteConfig: 'site-config.json',
-  /** A directory: what this machine keeps of releases, so that it can hand them on (`src/os/releases/`). */
+  /** A directory: chunk lists and small files of releases, to serve them to peers (`src/os/releases/`). */
   releases: 'releases',
   machineId: 'machine-id',
   /** Identity and votes; bound to /var/lib/muster. */
@@ -123,7 +123,7 @@ export const configPaths = {
   /** Highest epoch, blessed and rejected images, baseline before an upgrade. */
   images: 'images.json',
   sshKeys: 'ssh',
-  /** JSON: a reset that the next boot carries out. */
+  /** JSON: a reset that the next boot performs. */
   reset: 'reset.json',
 } as const
 

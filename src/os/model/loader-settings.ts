@@ -45,7 +45,7 @@ export function nextStart(entries: readonly EntryFacts[], settings: LoaderSettin
   return order[0]
 }
 
-/** What somebody has chosen in the loader. `names`: all entries; `once`: also what counts for the next start alone. */
+/** The operator's overrides in the boot loader. `names`: all entries; `once`: include one-shot overrides. */
 export function loaderChoices(
   names: readonly string[],
   settings: LoaderSettings,

@@ -24,7 +24,7 @@ export type Architecture = 'x86_64' | 'aarch64'
 export interface ImageManifest {
   readonly format: 1
   readonly version: string
-  /** Machines refuse upgrades to a lower one. Raised when nobody should go back to older images. */
+  /** Machines refuse upgrades to a lower one. Raise it to forbid rollbacks to older images. */
   readonly epoch: number
   readonly architecture: Architecture
   /** Root hash of the image. */

@@ -44,7 +44,7 @@ export function parseReceipt(text: string): InstallReceipt | undefined {
   return { format, version, imageId, epoch, diskId, installer, fingerprint, configDigest: digest }
 }
 
-/** Whether an installation is what this medium would make again. */
+/** Whether an installation is what this install media would make again. */
 export function isFrom(receipt: InstallReceipt | undefined, origin: InstallOrigin): boolean {
   return receipt?.imageId === origin.imageId && receipt.configDigest === origin.configDigest
 }

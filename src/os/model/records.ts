@@ -7,7 +7,7 @@ export interface RejectedImage {
   readonly reason: string
 }
 
-/** An image that was installed and has not proved itself yet. */
+/** An image that was installed and has not passed the health check yet. */
 export interface Trial {
   readonly imageId: string
   readonly version: string
@@ -17,7 +17,7 @@ export interface Trial {
   readonly failure: string
 }
 
-/** An image that lies written and checked in a slot, and is not to start yet. */
+/** An image that is written and verified in a slot, but not activated yet. */
 export interface PreparedImage {
   readonly imageId: string
   readonly version: string
@@ -72,7 +72,7 @@ export function encodeRecords(records: ImageRecords): string {
   return `${JSON.stringify(records, undefined, 2)}\n`
 }
 
-/** Reads the file. Undefined if it is damaged: then nothing is trusted, and every image must prove itself again. */
+/** Reads the file. Undefined if it is damaged: then nothing is trusted, and every image must pass the health check again. */
 export function parseRecords(text: string): ImageRecords | undefined {
   let value: unknown
   try {
@@ -116,7 +116,7 @@ export function withFailure(records: ImageRecords, failure: string): ImageRecord
 
 /**
  * Blesses an image. If it raises the epoch, all others lose their blessing: no rollback returns to them. The loader
- * still may if nothing else starts; then they must prove themselves again.
+ * still may if nothing else starts; then they must pass the health check again.
  */
 export function withBlessing(records: ImageRecords, imageId: string, epoch: number): ImageRecords {
   const ended = records.trial?.imageId === imageId

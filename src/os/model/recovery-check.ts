@@ -26,7 +26,7 @@ export type RecoveryVerdict =
 
 /**
  * Whether an image may become the recovery: only the running one, and only if it is known to be good. So the last
- * resort of a machine has proved itself there, and a good slot exists while the recovery is written.
+ * resort of a machine has passed the health check there, and a good slot exists while the recovery is written.
  */
 export function judgeRecovery(facts: RecoveryFacts): RecoveryVerdict {
   const { manifest, state, slotBytes, espFreeBytes, twins } = facts

@@ -4,7 +4,7 @@ import type { BootFacts, ImagePlace } from './slots.ts'
 /** What the initrd wrote about this boot, and what it was started from. */
 export interface RunningSystem {
   readonly boot: BootFacts
-  /** Path of the disk, or of the medium. */
+  /** Path of the disk, or of the install media. */
   readonly disk: string
   /** Name of the partition that holds the image. */
   readonly partition: string
@@ -16,7 +16,7 @@ const places: Readonly<Record<string, ImagePlace>> = {
   [partitionNames.recovery]: 'recovery',
 }
 
-/** Reads the text of `systemPaths.boot`. Undefined if this system does not run from an image of muster. */
+/** Reads the text of `systemPaths.boot`. Undefined if this system does not run from a muster image. */
 export function parseRunningSystem(text: string | undefined): RunningSystem | undefined {
   try {
     const found = JSON.parse(text ?? '') as Record<string, unknown>

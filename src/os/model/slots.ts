@@ -22,7 +22,7 @@ export function partitionOf(place: ImagePlace): string {
 export interface EntryFacts {
   readonly name: string
   readonly bytes: number
-  /** Undefined: the loader ignores the file, or it is not a UKI. That of a prepared image is read all the same. */
+  /** Undefined: the loader ignores the file, or it is not a UKI. A prepared image's entry is read anyway. */
   readonly uki: UkiFacts | undefined
 }
 
@@ -30,7 +30,7 @@ export interface EntryFacts {
 export interface BootFacts {
   readonly mode: 'installed' | 'live' | 'recovery'
   readonly imageId: string
-  /** Which of the disk's places the image came from; undefined: from a medium. */
+  /** Which of the disk's places the image came from; undefined: from install media. */
   readonly place: ImagePlace | undefined
 }
 
@@ -57,11 +57,11 @@ export interface SlotStatus {
   readonly rejected: string
   /** What the loader starts next. */
   readonly next: boolean
-  /** Written and checked for a roll-out: it starts when this machine has its turn. */
+  /** Written and verified for a rollout: it boots when this node is next to reboot. */
   readonly ready: boolean
 }
 
-/** The image that lies ready beside the running one, and where. */
+/** The image that is staged beside the running one, and where. */
 export function preparedImage({
   entries,
   held,
@@ -73,7 +73,7 @@ export function preparedImage({
   return slot && { ...prepared, slot }
 }
 
-/** How far this machine is with an image that a roll-out brings. */
+/** How far this machine is with an image that a rollout brings. */
 export function progressOf(state: SlotsState, imageId: string): Installed {
   const { boot, records } = state
   const rejected = records.rejected.find((each) => each.imageId === imageId)
@@ -110,12 +110,12 @@ export function slotStatuses(
   })
 }
 
-/** What the loader starts, unless somebody has chosen something else there. */
+/** The entry that boots next, unless it is overridden in the boot loader. */
 export function nextEntry(entries: readonly EntryFacts[]): EntryFacts | undefined {
   return startOrder(entries)[0]
 }
 
-/** Whether the loader starts this image next, unless somebody has chosen something else there. */
+/** Whether this image boots next, unless it is overridden in the boot loader. */
 export function startsNext({ entries }: SlotsState, imageId: string): boolean {
   const next = nextEntry(entries)
   return next !== undefined && isInstalledEntry(next) && next.uki?.imageId === imageId
@@ -138,7 +138,7 @@ export function isInstalledEntry(entry: EntryFacts): boolean {
   return entry.uki?.mode === 'installed' && parseEntryName(entry.name) !== undefined
 }
 
-/** Whether an entry's image proved itself and may still be started. */
+/** Whether an entry's image passed the health check and may still be started. */
 export function isGood(entry: EntryFacts, records: ImageRecords): boolean {
   return (
     isInstalledEntry(entry) &&
@@ -181,7 +181,7 @@ export function chooseSlot(state: SlotsState, imageId: string): SlotChoice {
   return { ok: true, slot, reason: `slot ${slot} is not running and does not hold the last good image` }
 }
 
-/** Whether the running image must still prove itself. One that was rejected no longer can. */
+/** Whether the running image must still pass the health check. One that was rejected no longer can. */
 function isOnTrial({ boot, records }: SlotsState): boolean {
   return (
     boot?.mode === 'installed' &&
@@ -205,7 +205,7 @@ function lastGood(state: SlotsState): SlotName | undefined {
 }
 
 /**
- * Entries to remove before a slot is written: those of its present image, unless another slot holds it too, and those
+ * Entries to remove before a slot is written: those of its current image, unless another slot holds it too, and those
  * whose image is in no slot and could only fail. Never one of the running image.
  */
 export function entriesToDiscard(state: SlotsState, slot: SlotName): readonly string[] {

@@ -38,7 +38,7 @@ export type UpgradeVerdict =
       readonly discard: readonly string[]
       readonly reason: string
     }
-  /** It lies there, written and checked. Only its start is left. */
+  /** The image is written and verified, and only needs to be activated. */
   | { readonly kind: 'prepared'; readonly slot: SlotName; readonly reason: string }
   /** It is there already, and starts if it is the newest: nothing to do. */
   | { readonly kind: 'present'; readonly reason: string }

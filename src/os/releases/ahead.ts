@@ -7,7 +7,7 @@ export function ahead<In, Out>(
     const begun: Promise<Out>[] = []
     for (const item of source) {
       const result = work(item)
-      // It may fail when nobody waits for it any more.
+      // It may reject after the consumer has stopped reading.
       result.catch(() => undefined)
       begun.push(result)
       if (begun.length === atOnce) yield await begun.shift()!

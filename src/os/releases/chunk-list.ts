@@ -11,15 +11,15 @@ import {
 import type { Hash } from '../../core/model/ids.ts'
 import { chunkBytesMax } from '../../core/model/limits.ts'
 
-// What a release consists of: its files, each as a row of pieces. A piece is named by the SHA-256 of its bytes. The list
-// travels as a piece itself, and its name is `Release.pieces`.
+// What a release consists of: its files, each as a row of chunks. A chunk is named by the SHA-256 of its bytes. The list
+// travels as a chunk itself, and its name is `Release.pieces`.
 
 export interface Chunk {
   readonly id: Hash
   readonly bytes: number
 }
 
-/** A file of a release. Its pieces, one behind the other, are its bytes. */
+/** A file of a release. Its chunks, one behind the other, are its bytes. */
 export interface ChunkFile {
   readonly name: string
   readonly pieces: readonly Chunk[]

@@ -3,7 +3,7 @@ import type { Release } from '../../core/model/rollout.ts'
 import type { ImagePlace, SlotsState } from '../model/slots.ts'
 import type { BootEntries, DiskRegion, DiskTarget, ImageSource } from '../ports.ts'
 
-/** Where pieces lie on an installed machine: in slots, in boot entries, and the few that are in neither in a directory. */
+/** Where chunks are on an installed machine: in slots, in boot entries, and the few that are in neither in a directory. */
 export interface ChunkStoreInit {
   readonly disk: Pick<DiskTarget, 'read'>
   readonly entries: Pick<BootEntries, 'list' | 'read'>
@@ -16,28 +16,28 @@ export interface ChunkStoreInit {
 
 /** How a machine gets what it does not have. */
 export interface ChunkWork {
-  /** Rejects when nobody has the piece, or when `signal` ends the work. */
+  /** Rejects when no peer has the chunk, or when `signal` ends the work. */
   readonly fetch: (piece: Hash) => Promise<Uint8Array>
   readonly signal: AbortSignal
 }
 
-/** An image that can be handed out in pieces. */
+/** An image that can be handed out in chunks. */
 export interface OfferedImage {
   readonly release: Release
-  /** The list of its pieces, encoded: the piece that `release.pieces` names. */
+  /** The list of its chunks, encoded: the chunk that `release.pieces` names. */
   readonly list: Uint8Array
-  /** A piece, or the list; undefined: it is not in this image. */
+  /** A chunk, or the list; undefined: it is not in this image. */
   read(piece: Hash): Promise<Uint8Array | undefined>
 }
 
-/** The pieces on one machine. What it reads is checked, so that slots may be written and entries renamed meanwhile. */
+/** The chunks on one machine. What it reads is checked, so that slots may be written and entries renamed meanwhile. */
 export interface ChunkStore {
-  /** For other machines: a piece of what runs, of what lies ready, or of what is written so far. */
+  /** Serves peers a chunk of the running image, of a staged one, or of a partly written one. */
   read(piece: Hash): Promise<Uint8Array | undefined>
   /**
    * Opens a release as a source of files: what this machine has is read here, the rest is fetched. Also keeps what no slot
-   * will hold (the list, the manifest, its signature), so that this machine serves others at once, and an interrupted work
-   * goes on where it was. A machine that runs a release without having opened it can serve nobody: open it there too.
+   * will hold (the list, the manifest, its signature), so that this node can serve peers immediately and an interrupted
+   * download can resume. A node serves only releases that it has opened, so open the running release too.
    */
   open(release: Release, work: ChunkWork): Promise<ImageSource>
   /** Removes what was kept of all other releases but the one that runs. */

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
 
 // Where a file is cut follows from the bytes around each cut, not from their place in the file. So files that are alike
-// have the same pieces, even if something was inserted, and a machine fetches only what is new.
+// have the same chunks, even if something was inserted, and a machine fetches only what is new.
 
-/** Sizes of pieces: powers of two. Each image of a site should be cut in the same way. */
+/** Sizes of chunks: powers of two. Each image of a site should be cut in the same way. */
 export interface ChunkSizes {
   /** There is no cut within so many bytes after another one. */
   readonly min: number
@@ -18,14 +18,14 @@ const gear: Int32Array = new Int32Array(
   ),
 )
 
-/** Cuts a stream of bytes into pieces. */
+/** Cuts a stream of bytes into chunks. */
 export function cut(sizes: ChunkSizes): (source: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array> {
   return async function* (source) {
     let rest: Uint8Array = new Uint8Array(0)
     for await (const chunk of source) {
       const bytes = rest.byteLength === 0 ? chunk : Buffer.concat([rest, chunk])
       let at = 0
-      // As soon as a whole piece is there, whatever its size will be.
+      // As soon as a whole chunk is there, whatever its size will be.
       while (bytes.byteLength - at >= sizes.max) {
         const end = at + nextCut(bytes.subarray(at, at + sizes.max), sizes)
         yield bytes.subarray(at, end)
@@ -42,8 +42,8 @@ export function cut(sizes: ChunkSizes): (source: AsyncIterable<Uint8Array>) => A
 }
 
 /**
- * Length of the first piece. The hash must begin with some zeroes: with more of them before the average size, and with
- * fewer behind it, so that most pieces are about as long.
+ * Length of the first chunk. The hash must begin with some zeroes: with more of them before the average size, and with
+ * fewer behind it, so that most chunks are about as long.
  */
 function nextCut(bytes: Uint8Array, { min, average }: ChunkSizes): number {
   const zeroes = 31 - Math.clz32(average)

@@ -8,7 +8,7 @@ import { decodeChunkList } from './chunk-list.ts'
 
 const listEnding = '.list'
 
-/** A directory with the few pieces that are in no slot, and with the lists. Only root reads it: configurations are secret. */
+/** A directory with the few chunks that are in no slot, and with the lists. Only root reads it: configurations are secret. */
 export class KeptChunks {
   readonly #directory: string
 
@@ -16,7 +16,7 @@ export class KeptChunks {
     this.#directory = directory
   }
 
-  /** A piece or a list; undefined: it is not here, or damaged. */
+  /** A chunk or a list; undefined: it is not here, or damaged. */
   async read(id: Hash): Promise<Uint8Array | undefined> {
     return (await this.#readFile(id, id)) ?? this.#readFile(`${id}${listEnding}`, id)
   }
@@ -42,7 +42,7 @@ export class KeptChunks {
     return found
   }
 
-  /** Removes everything but these lists and their pieces. */
+  /** Removes everything but these lists and their chunks. */
   async keepOnly(ids: readonly Hash[]): Promise<void> {
     const lists = await this.lists()
     const kept = new Set(

@@ -11,13 +11,13 @@ import { bytesOfFile, decodeChunkList } from './chunk-list.ts'
 import type { ChunkStore, ChunkStoreInit, ChunkWork } from './chunk-store.ts'
 import { isWritten, WrittenChunks } from './written-chunks.ts'
 
-/** How many pieces are asked for at once: enough to keep a distant machine busy. */
+/** How many chunks are requested concurrently: enough to keep a high-latency peer busy. */
 const fetchesMax = 8
 
 /** The files of a release that are in no slot have a few hundred bytes. `/config` has little room. */
 const keptBytesMax = 2 * 1_024 * 1_024
 
-/** The pieces of an installed machine: those in its slots and boot entries, and the few that it keeps besides. */
+/** The chunks of an installed machine: those in its slots and boot entries, and the few that it keeps besides. */
 export function createChunkStore(init: ChunkStoreInit): ChunkStore {
   return new MachinePieces(init)
 }
@@ -91,7 +91,7 @@ class MachinePieces implements ChunkStore {
     return list
   }
 
-  /** A piece of this machine, or else of another one. */
+  /** A chunk of this machine, or else of another one. */
   async #get(id: Hash, work: ChunkWork): Promise<Uint8Array> {
     const own = await this.read(id)
     if (own !== undefined) return own
@@ -101,14 +101,14 @@ class MachinePieces implements ChunkStore {
   }
 }
 
-/** What is needed of a piece. */
+/** What is needed of a chunk. */
 interface PiecePart {
   readonly piece: Chunk
   readonly from: number
   readonly to: number
 }
 
-/** The pieces of a part of a file. */
+/** The chunks of a part of a file. */
 function partsOf(
   { pieces }: ChunkFile,
   part: DiskRegion = { offset: 0, bytes: Number.MAX_SAFE_INTEGER },

@@ -19,13 +19,13 @@ export interface OfferedFile {
   open(part?: DiskRegion): AsyncIterable<Uint8Array>
 }
 
-/** Average size of pieces. A quarter of it would save half a percent of an image, for four times as many requests. */
+/** Average size of chunks. A quarter of it would save half a percent of an image, for four times as many requests. */
 const averageBytesMin = 64 * 1_024
 
-/** Bytes of a list for each piece, and some room, since the average is not exact. */
+/** Bytes of a list for each chunk, and some room, since the average is not exact. */
 const listBytesPerPiece = 48
 
-/** How files of so many bytes together are cut: in small pieces, as long as their list is not too long. */
+/** How files of so many bytes together are cut: in small chunks, as long as their list is not too long. */
 export function sizesFor(totalBytes: number): ChunkSizes {
   let average = averageBytesMin
   while ((totalBytes / average) * listBytesPerPiece > chunkBytesMax) average *= 2
@@ -69,7 +69,7 @@ export async function offerFiles(
   }
 }
 
-/** The name of a piece: the SHA-256 of its bytes. */
+/** The name of a chunk: the SHA-256 of its bytes. */
 export function idOf(piece: Uint8Array): Hash {
   return createHash('sha256').update(piece).digest('hex')
 }

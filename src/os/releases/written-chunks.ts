@@ -17,7 +17,7 @@ const scanBytes = 1_024 * 1_024
 
 const blockBytes = 4_096
 
-/** Where a piece may lie: in a slot, or in any boot entry. */
+/** Where a chunk may be: in a slot, or in any boot entry. */
 interface Spot extends DiskRegion {
   readonly slot: SlotName | undefined
 }
@@ -33,11 +33,11 @@ export function isWritten(name: string): boolean {
   return name === imageFiles.root || name === imageFiles.installed
 }
 
-/** The pieces in the slots and boot entries of a machine. Lists say where they may lie, and their digests whether they do. */
+/** The chunks in the slots and boot entries of a machine. Chunk lists give their locations, and hashes confirm them. */
 export class WrittenChunks {
   readonly #init: ChunkStoreInit
   readonly #kept: KeptChunks
-  /** What runs, cut by this machine itself, if no list says what it consists of. */
+  /** The running image, chunked locally because no list of it was kept. */
   #found: ChunkList | undefined
   #index: Index | undefined
 
@@ -53,7 +53,7 @@ export class WrittenChunks {
     return undefined
   }
 
-  /** The list of the image that runs. Its last piece is of its hash tree, which no other image has. */
+  /** The list of the image that runs. Its last chunk is of its hash tree, which no other image has. */
   async listOfRunning(lists: readonly ChunkList[]): Promise<ChunkList | undefined> {
     const [running] = this.#slots
     for (const list of lists) {
@@ -99,7 +99,7 @@ export class WrittenChunks {
     return this.#init.state.boot?.place === 'b' ? ['b', 'a'] : ['a', 'b']
   }
 
-  /** What lies there now. An entry may have been renamed or replaced, and of a bad block another machine has a copy. */
+  /** Reads the candidates at a location. Read errors are ignored: entries get renamed, and peers have copies of bad blocks. */
   async *#readSpot({ slot, offset, bytes }: Spot): AsyncGenerator<Uint8Array> {
     const { disk, entries, places } = this.#init
     const nothing = (): undefined => undefined
@@ -124,7 +124,7 @@ export class WrittenChunks {
     return spots
   }
 
-  /** Where pieces may lie: what runs first, since nobody writes there. */
+  /** Indexes the possible locations of each chunk. The running slot comes first, because it is never written. */
   async #findSpots(): Promise<ReadonlyMap<Hash, readonly Spot[]>> {
     const spots = new Map<Hash, Spot[]>()
     const add = (list: ChunkList, slot: SlotName): void => {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # erase.sh DISK (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
-# the image, which nobody needs any more: this program and its shell are in memory. The configuration, which asks for
-# this, comes behind the data. So if the power fails before, the next boot goes on.
+# the image, which is no longer needed: this script and its shell are in memory. The config partition, which holds the
+# request, is erased after the data, so the next boot resumes if power is lost before then.
 disk=$1
 failed=
 tell() { echo "<5>muster: $*" >/dev/kmsg; }

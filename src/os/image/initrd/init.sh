@@ -6,7 +6,7 @@
 #   installed  disk that the firmware booted from -> the slot that verifies -> overlay; /config, /persist and /efi of that disk
 #   recovery   as installed, from the slot muster-recovery alone; of the disk /config and /efi, so that an image can be put in place
 #
-# If anything fails, all consoles show the reason and the machine restarts. This uses up the tries of a bad image.
+# If anything fails, all consoles show the reason and the machine reboots. This uses up the tries of a bad image.
 # shellcheck disable=SC2013,SC2044,SC2046 # Lists of modules, devices and paths have no spaces, and are split on purpose.
 # shellcheck disable=SC2015 # In `A && B || C`, C handles the failure of either.
 # shellcheck disable=SC2174 # The parents of these directories exist.
@@ -24,7 +24,7 @@ fail() {
   sleep 5
   sync
   reboot -f
-  # If `reboot` fails as well, the end of this program makes the kernel panic, and the machine restarts.
+  # If `reboot` fails as well, the end of this program makes the kernel panic, and the machine reboots.
   exit 1
 }
 
@@ -166,7 +166,7 @@ verify() {
   return 1
 }
 
-# Finds the medium by the image id on it, never by its label.
+# Finds the install media by the image id on it, never by its label.
 find_medium() {
   mkdir -p $state/medium
   for each in $(disks) $(cd /sys/class/block && for name in *; do [ ! -e "$name/partition" ] || echo "$name"; done); do
@@ -276,7 +276,7 @@ put_machine_id() {
   cat $file >$top/etc/machine-id
 }
 
-# `muster reset --level erase`. A machine that is off has an empty disk: one whose disk is not stays on, and says so.
+# `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
   umount $top/config
   if sh /etc/muster/erase.sh "$disk"; then
@@ -348,7 +348,7 @@ tell "partitions mounted"
 # Not earlier: repairing a disk may take longer than a watchdog waits. Some appear only after the driver of their chip.
 load_drivers
 # Opening a watchdog starts it, and it keeps running if it is closed without the letter V. systemd takes it over. If the
-# image hangs before that, the machine restarts, and one try is used up.
+# image hangs before that, the machine reboots, and one try is used up.
 if [ -e /dev/watchdog ]; then
   # Not `:`, a special builtin: if the driver refuses, its redirection would end this shell, and the kernel panics.
   true >/dev/watchdog && tell "watchdog started"

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { espPaths, imageFiles } from '../../model/layout.ts'
 import { runProgram } from '../run.ts'
 
-/** What the medium boots. */
+/** What the install media boots. */
 export interface LoaderFiles {
   /** systemd-boot. */
   readonly loader: string
@@ -12,7 +12,7 @@ export interface LoaderFiles {
   readonly live: string
 }
 
-/** The live entry on the medium's own EFI system partition. */
+/** The live entry on the install media's own EFI system partition. */
 const liveEntry = `${espPaths.entries}/muster-live.efi`
 
 const loaderConfig = 'timeout 0\nconsole-mode keep\neditor no\n'

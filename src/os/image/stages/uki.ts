@@ -19,7 +19,7 @@ export interface UkiParts {
   readonly initrd: string
 }
 
-/** Kernel and system write to both consoles. `panic` restarts the machine, so that the failed boot counts as a try. */
+/** Kernel and system write to both consoles. `panic` reboots the machine, so that the failed boot counts as a try. */
 const commonParameters: readonly string[] = [
   'console=tty0',
   'console=ttyS0,115200n8',
@@ -76,8 +76,8 @@ export function checkCommandLine(more: readonly string[]): void {
 
 /**
  * The os-release of an entry. systemd-boot sorts entries by ascending IMAGE_ID, then by descending IMAGE_VERSION. The
- * recovery has its own id, which comes last. `k3sVersion` is that of a real k3s in the image: whoever has the image can
- * read it before anything is written.
+ * recovery has its own id, which comes last. `k3sVersion` is that of a real k3s in the image: it can be read
+ * from the image before anything is written.
  */
 export function entryRelease(mode: BootMode, version: string, k3sVersion?: string): string {
   const title = { installed: 'Muster', live: 'Muster installer', recovery: 'Muster recovery' }[mode]
