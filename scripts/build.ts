@@ -19,11 +19,11 @@ const dependencies = Object.keys(manifest.dependencies).map((name) => new RegExp
 
 rmSync(`${top}/dist`, { recursive: true, force: true })
 await bundleCommand(`${top}/dist/command.js`)
-tellSize('dist/command.js')
+logSize('dist/command.js')
 copyFileSync(`${top}/scripts/package/muster.sh`, `${top}/dist/muster`)
 copyFileSync(`${top}/scripts/package/muster.js`, `${top}/dist/muster.js`)
 await bundleDouble(`${top}/dist/k3s-contract.js`)
-tellSize('dist/k3s-contract.js')
+logSize('dist/k3s-contract.js')
 await buildLibrary('dist/index.js')
 writeTypes()
 
@@ -35,10 +35,10 @@ async function buildLibrary(output: string): Promise<void> {
     plugins: [embedTexts()],
     output: { file: `${top}/${output}`, format: 'esm', codeSplitting: false, comments: { legal: true } },
   })
-  tellSize(output)
+  logSize(output)
 }
 
-function tellSize(output: string): void {
+function logSize(output: string): void {
   console.error(`${output}: ${(statSync(`${top}/${output}`).size / 1_000).toFixed(0)} kB`)
 }
 

@@ -21,7 +21,7 @@ import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
 import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
 import type { Logger } from '../adapters/log.ts'
 import { sharedApiAddress } from './api-address.ts'
-import { cancelLeave } from './joins-again.ts'
+import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
 import { k3sWhereAllowed } from './without-k3s.ts'
@@ -292,8 +292,7 @@ function headerOf({ values }: StoredState): PlanHeader | undefined {
 
 /** Throws ERR_STATE_FOREIGN if the stored state belongs to a cluster with another token. */
 function requireSameNetwork({ chain }: StoredState, networkId: Hash, path: string): void {
-  const [charter] = chain
-  if (charter === undefined || decodeTree(certifiedHeaderCodec, charter).header.networkId === networkId)
-    return
+  const [first] = chain
+  if (first === undefined || decodeTree(certifiedHeaderCodec, first).header.networkId === networkId) return
   throw new MusterError('ERR_STATE_FOREIGN', { path })
 }

@@ -6,11 +6,11 @@ import { configPartOfMachine } from '../os/install/config-part.ts'
 import { imagePartOfMachine } from '../os/install/image-part.ts'
 import { inspectMachine } from '../os/install/inspect.ts'
 import { openInstalled, readRelease } from '../os/install/machine-facts.ts'
-import { MachineRestart } from '../os/install/machine-restart.ts'
+import { MachineReboot } from '../os/install/machine-reboot.ts'
 import { ChunkSource } from '../os/install/chunk-source.ts'
 import { releasesOfMachine } from '../os/install/release-parts.ts'
 import { isOnTrial } from '../os/install/running.ts'
-import { writeApart } from '../os/install/write-apart.ts'
+import { writeInChild } from '../os/install/writer-process.ts'
 import type { HealthBaseline } from '../os/model/records.ts'
 import { thisProgram } from '../system/this-program.ts'
 import type { InstallerComponents } from '../os/ports.ts'
@@ -34,13 +34,13 @@ export async function createInstallations({
 }: InstallationsInit): Promise<Installations> {
   const installer = createInstaller()
   const writer = [...thisProgram(), 'machine', 'write-release', '--root', root]
-  const write = (release: Release, work: PrepareWork): Promise<void> => writeApart(writer, release, work)
+  const write = (release: Release, work: PrepareWork): Promise<void> => writeInChild(writer, release, work)
   const look = (): Promise<HealthBaseline> => healthBefore(root, socketPath)
   const config = configPartOfMachine(root, look, installer)
-  const shelf = new ChunkSource(installer, root)
-  const restart = new MachineRestart(installer.run, root)
+  const chunkSource = new ChunkSource(installer, root)
+  const restart = new MachineReboot(installer.run, root)
   // The previous agent process may have exited in the middle of a reboot.
-  if (await restart.isUnderWay()) void restart.carryOut()
+  if (await restart.isUnderWay()) void restart.perform()
   return {
     ...releasesOfMachine({
       image: imagePartOfMachine(root, { write, look, say }, installer),
@@ -49,17 +49,17 @@ export async function createInstallations({
       restart,
       say,
     }),
-    readPiece: async (piece) => (await config.readPiece(piece)) ?? shelf.read(piece),
+    readPiece: async (piece) => (await config.readPiece(piece)) ?? chunkSource.read(piece),
     running: () => runningOn(root, installer),
   }
 }
 
 /** How often the agent is queried for its health. On a slow machine, a query can time out. */
-const looksMax = 5
+const attemptsMax = 5
 
 /** Health is compared with the previous boot, so an unhealthy baseline would let any image pass: retry, then give up. */
 async function healthBefore(root: string, socketPath: string): Promise<HealthBaseline> {
-  for (let looks = 0; looks < looksMax; looks++) {
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const baseline = await healthBaseline(root, socketPath)
     if (baseline['agent'] === true) return baseline
   }

@@ -10,10 +10,10 @@ import { deriveKeys } from '../core/token/key-schedule.ts'
  */
 export function linkKeys(secret: Uint8Array, networkId: Hash): HandshakeKeys {
   const keys = deriveKeys(secret, tokenPrimitives)
-  const isFounding = keys.networkId === networkId
+  const isOriginal = keys.networkId === networkId
   return {
     discoveryTag: keys.discoveryTag,
-    noiseProtocol: isFounding ? plainNoise : `${plainNoise}/${keys.discoveryTag}`,
+    noiseProtocol: isOriginal ? plainNoise : `${plainNoise}/${keys.discoveryTag}`,
     noisePrologue: keys.prologue,
     rendezvous: Buffer.from(keys.rendezvous).toString('hex'),
     admissionKey: keys.admissionKey,

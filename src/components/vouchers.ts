@@ -7,7 +7,7 @@ import { formatVoucher, parseVoucher } from '../core/token/voucher.ts'
 import { MusterError } from '../errors/index.ts'
 
 /** The terms of a new voucher. */
-export interface VoucherWish {
+export interface VoucherTerms {
   readonly networkId: Hash
   readonly machines: number
   /** When it expires. */
@@ -17,7 +17,7 @@ export interface VoucherWish {
 }
 
 /** Makes a voucher for the files of a site. */
-export function newVoucher({ networkId, machines, until, operator }: VoucherWish): string {
+export function newVoucher({ networkId, machines, until, operator }: VoucherTerms): string {
   const seed = generateSeed()
   const claim = {
     key: operatorKeyFromSeed(seed).publicKey,

@@ -46,7 +46,7 @@ export async function receiveConfig(
   { fetch, onProgress }: Pick<PrepareWork, 'fetch' | 'onProgress'>,
 ): Promise<void> {
   if (release.bytes > configBytesMax) throw unusable(`it is larger than ${configBytesMax} bytes`)
-  const { id } = onlyPiece(await fetch(release.pieces))
+  const { id } = onlyChunk(await fetch(release.pieces))
   await site.prepare(release, await fetch(id))
   onProgress(1)
 }
@@ -54,19 +54,19 @@ export async function receiveConfig(
 /** A chunk of a configuration that this node can serve; undefined if it has no such chunk. */
 export async function readConfigChunk(
   site: Pick<SiteConfig, 'texts'>,
-  piece: Hash,
+  chunk: Hash,
 ): Promise<Uint8Array | undefined> {
   for (const text of await site.texts()) {
-    const found = configRelease(text, '').pieces.get(piece)
+    const found = configRelease(text, '').pieces.get(chunk)
     if (found !== undefined) return found
   }
   return undefined
 }
 
-function onlyPiece(list: Uint8Array): { readonly id: Hash } {
+function onlyChunk(list: Uint8Array): { readonly id: Hash } {
   try {
-    const [piece, ...others] = decodeChunkList(list).files.flatMap(({ pieces }) => pieces)
-    if (piece !== undefined && others.length === 0) return piece
+    const [chunk, ...others] = decodeChunkList(list).files.flatMap(({ pieces }) => pieces)
+    if (chunk !== undefined && others.length === 0) return chunk
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
   }

@@ -228,7 +228,7 @@ export class SiteConfig {
         `it changes ${lost}, which is a per-node setting: move that key from ${basename(own.path)} to another file on the node`,
       )
     const next = readConfig(withSiteFile(sources, { path: own?.path ?? path, text }), reader)
-    if (next.config === undefined) throw refused(placesOfErrors(next.diagnostics))
+    if (next.config === undefined) throw refused(errorLocations(next.diagnostics))
     const before = readConfig(sources, reader).config
     if (before === undefined) return false
     const { token, tokenFile, stateDirectory } = next.config
@@ -245,7 +245,7 @@ export class SiteConfig {
 }
 
 /** The locations of a configuration's errors. Every node gets this text, so it must not quote the content. */
-export function placesOfErrors(diagnostics: readonly Diagnostic[]): string {
+export function errorLocations(diagnostics: readonly Diagnostic[]): string {
   const places = diagnostics
     .filter(({ severity }) => severity === 'error')
     .map(({ path, line, file }) => `${path === '' ? 'the file' : path} at line ${line} of ${basename(file)}`)

@@ -46,7 +46,7 @@ export interface AccountProblem {
 }
 
 /** What has to be known of the machine to create users. */
-export interface AccountsMeans {
+export interface AccountsEnvironment {
   readonly hash: (password: string) => string
   /** Whether the machine has a program, or will have it when the configuration is applied. */
   readonly hasProgram: (path: string) => boolean
@@ -71,7 +71,7 @@ const lastSystemId = 999
 export function planAccounts(
   files: AccountFiles,
   users: readonly WantedUser[],
-  means: AccountsMeans,
+  environment: AccountsEnvironment,
 ): AccountsPlan {
   const tables: Tables = {
     passwd: parse(files.passwd),
@@ -90,7 +90,7 @@ export function planAccounts(
   const reserved = new Set(
     wanted.flatMap(({ uid }) => (uid === undefined || uid === '' ? [] : [Number(uid)])),
   )
-  for (const user of wanted) addUser(tables, user, reserved, means, homes, problems)
+  for (const user of wanted) addUser(tables, user, reserved, environment, homes, problems)
   return {
     files: {
       passwd: format(tables.passwd),
@@ -107,10 +107,10 @@ export function planAccounts(
 function oneOfEachName(users: readonly WantedUser[]): readonly WantedUser[] {
   const byName = new Map<string, WantedUser>()
   for (const user of users) {
-    const former = byName.get(user.name)
-    const said = Object.fromEntries(Object.entries(user).filter(([, value]) => value !== undefined))
-    const groups = [...listOf(former?.groups), ...listOf(user.groups)]
-    byName.set(user.name, { ...former, ...said, name: user.name, groups })
+    const previous = byName.get(user.name)
+    const defined = Object.fromEntries(Object.entries(user).filter(([, value]) => value !== undefined))
+    const groups = [...listOf(previous?.groups), ...listOf(user.groups)]
+    byName.set(user.name, { ...previous, ...defined, name: user.name, groups })
   }
   return [...byName.values()]
 }
@@ -130,12 +130,12 @@ function addUser(
   tables: Tables,
   user: WantedUser,
   reserved: ReadonlySet<number>,
-  { hash, hasProgram }: AccountsMeans,
+  { hash, hasProgram }: AccountsEnvironment,
   homes: Home[],
   problems: AccountProblem[],
 ): void {
   const { name } = user
-  const tell = (message: string, severity: AccountProblem['severity'] = 'error'): void =>
+  const report = (message: string, severity: AccountProblem['severity'] = 'error'): void =>
     void problems.push({ user: name, message, severity })
   const held = tables.passwd.get(name)
   const wantedUid = user.uid === undefined || user.uid === '' ? undefined : Number(user.uid)
@@ -143,10 +143,10 @@ function addUser(
   const given = owner === undefined ? wantedUid : undefined
   const uid = held?.[2] ?? String(given ?? freeId(tables.passwd, user.system === true, reserved))
   if (held !== undefined && wantedUid !== undefined && Number(uid) !== wantedUid)
-    tell(`keeps uid ${uid}, which is set by the image`)
+    report(`keeps uid ${uid}, which is set by the image`)
   else if (owner !== undefined && owner !== name)
     // Two names with the same uid are the same user, and would share all permissions.
-    tell(`gets uid ${uid}, because ${wantedUid} belongs to ${owner}`)
+    report(`gets uid ${uid}, because ${wantedUid} belongs to ${owner}`)
   const ownGroup = user.no_user_group === true ? 'users' : name
   const primary = user.primary_group ?? (held === undefined ? ownGroup : undefined)
   const gid =
@@ -157,13 +157,13 @@ function addUser(
   const usual = held?.[6] ?? (user.system === true ? '/usr/sbin/nologin' : defaultShell)
   // sshd refuses a user whose shell is missing.
   const lacksShell = user.shell !== undefined && !hasProgram(user.shell)
-  if (lacksShell) tell(`gets the shell ${defaultShell}: ${user.shell} is not installed`, 'warning')
+  if (lacksShell) report(`gets the shell ${defaultShell}: ${user.shell} is not installed`, 'warning')
   const shell = lacksShell ? defaultShell : (user.shell ?? usual)
   tables.passwd.set(name, [name, 'x', uid, gid, user.gecos ?? held?.[4] ?? '', home, shell])
   tables.shadow.set(name, shadowLine(tables.shadow.get(name), user, hash))
   for (const wanted of listOf(user.groups)) {
     const group = nameOfGroup(tables, wanted)
-    if (group === undefined) tell(`was not added to group ${wanted}: no group has this gid`)
+    if (group === undefined) report(`was not added to group ${wanted}: no group has this gid`)
     if (group === undefined || group === primary) continue
     groupId(tables, group, undefined, true)
     const line = tables.group.get(group)!

@@ -4,7 +4,7 @@ export interface Owner {
   readonly group?: string | number
 }
 
-/** One thing to do on the machine, as data, and why. A plan is a list of these; `carryOut` does them in order. */
+/** One thing to do on the machine, as data, and why. A plan is a list of these; `applyAction` does them in order. */
 export type Action = { readonly reason: string } & (
   | {
       readonly kind: 'file'

@@ -9,7 +9,7 @@ import type { Machine, MachineMode } from './machine.ts'
 import { readFacts } from './machine.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import { makeMounts } from './mounts.ts'
-import type { Wishes } from './run-stages.ts'
+import type { MachineSettings } from './run-stages.ts'
 import { StageRunner } from './run-stages.ts'
 import { exists, writeWhole } from './rooted-files.ts'
 import type { StageProblem, StageResult } from './stage-report.ts'
@@ -26,7 +26,7 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   const gathered = await gatherConfig(machine, mode)
   const notes = [...gathered.notes, ...gathered.leftOut]
   const problems: StageProblem[] = [
-    ...tellDiagnostics(machine, gathered.diagnostics),
+    ...logDiagnostics(machine, gathered.diagnostics),
     ...notes.map((message): StageProblem => ({ where: 'configuration', message, severity: 'warning' })),
   ]
   for (const note of notes) say(`configuration: ${note}`)
@@ -50,7 +50,7 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   await attempt('install', () => makeMounts(machine, mode, planMounts(config?.machine.install)))
   let result: StageResult = { stage: 'early', done: 0, durationMs: 0, problems: [] }
   if (config !== undefined) {
-    const runner = new StageRunner(machine, wishesOf(config))
+    const runner = new StageRunner(machine, settingsOf(config))
     await attempt('early', async () => {
       result = await runner.early()
     })
@@ -99,17 +99,17 @@ export async function applyStage(machine: Machine, stage: string): Promise<Stage
             { where: 'configuration', message: 'no valid configuration was found', severity: 'error' },
           ],
         }
-      : await new StageRunner(machine, wishesOf(config)).stage(stage)
+      : await new StageRunner(machine, settingsOf(config)).stage(stage)
   noteResult(machine.root, result)
   return result
 }
 
-function wishesOf(config: AgentConfig): Wishes {
+function settingsOf(config: AgentConfig): MachineSettings {
   return { ...config.machine, hostname: config.hostname }
 }
 
 /** Prints the errors and warnings of the configuration, and returns them with their places. */
-function tellDiagnostics(machine: Machine, diagnostics: readonly Diagnostic[]): readonly StageProblem[] {
+function logDiagnostics(machine: Machine, diagnostics: readonly Diagnostic[]): readonly StageProblem[] {
   return diagnostics.map((diagnostic) => {
     machine.say(formatDiagnostic(diagnostic, { colour: false }))
     const { file, line, column, path, message, severity } = diagnostic

@@ -139,7 +139,7 @@ function field(label: string, text: string): readonly string[] {
   let line = ''
   for (const word of printable(text)
     .split(' ')
-    .flatMap((each) => pieces(each, width))) {
+    .flatMap((each) => splitWord(each, width))) {
     if (line === '') line = word
     else if (line.length + 1 + word.length <= width) line = `${line} ${word}`
     else {
@@ -151,7 +151,7 @@ function field(label: string, text: string): readonly string[] {
   return lines.map((each, index) => `${(index === 0 ? label : '').padEnd(labelColumns)}${each}`)
 }
 
-function pieces(word: string, width: number): readonly string[] {
+function splitWord(word: string, width: number): readonly string[] {
   return word.length <= width ? [word] : (word.match(new RegExp(`.{1,${width}}`, 'g')) ?? [])
 }
 

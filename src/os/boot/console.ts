@@ -9,7 +9,7 @@ import { version } from '../../version.ts'
 import type { ConsoleView, InstallProgress } from './console-view.ts'
 import { consoleMarkers, consoleScreen } from './console-view.ts'
 import { readBoot, readFacts } from './machine.ts'
-import { ownLink } from './network-look.ts'
+import { ownLink } from './observe-network.ts'
 import { readIfThere } from './rooted-files.ts'
 import { readReport } from './stage-report.ts'
 
@@ -34,7 +34,7 @@ export function serialLine(root: string): string | undefined {
 }
 
 /** Longest time between two updates. A measured time may be too long, because the process was stopped meanwhile. */
-const restMsMax = 60_000
+const idleMsMax = 60_000
 
 /** Shows the machine until the signal aborts. */
 export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promise<void> {
@@ -43,7 +43,7 @@ export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promis
   let drawnAt = 0
   while (!signal.aborted) {
     const startedAt = performance.now()
-    const view = await lookAt(init)
+    const view = await readView(init)
     for (const line of consoleMarkers(before, view)) writeTo(init.log, `${line}\r\n`)
     const screen = consoleScreen(view).join('\r\n')
     // Overwrites the screen line by line and clears the rest: no flicker, and the kernel's messages disappear.
@@ -54,12 +54,12 @@ export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promis
     }
     before = view
     // On a slow machine, updates are less frequent, and take at most a tenth of the time.
-    const restMs = Math.max(init.intervalMs, Math.min(9 * (performance.now() - startedAt), restMsMax))
-    await sleep(restMs, undefined, { signal }).catch(() => undefined)
+    const idleMs = Math.max(init.intervalMs, Math.min(9 * (performance.now() - startedAt), idleMsMax))
+    await sleep(idleMs, undefined, { signal }).catch(() => undefined)
   }
 }
 
-async function lookAt({ root, socketPath }: ConsoleInit): Promise<ConsoleView> {
+async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView> {
   const agent = await callAgent<StatusResource>(socketPath, 'GET', '/v1/status', undefined, {
     timeoutMs: 5_000,
   }).catch(() => undefined)

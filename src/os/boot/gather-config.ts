@@ -4,7 +4,7 @@ import { configPaths, imageFiles, kernelParameters, systemPaths } from '../model
 import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/index.ts'
 import { asWarnings, readConfig, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../../site-config/site-config.ts'
-import { placesOfErrors, siteConfigOfMachine } from '../../site-config/site-config.ts'
+import { errorLocations, siteConfigOfMachine } from '../../site-config/site-config.ts'
 import { errorText } from '../../errors/index.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { siteFilesRule } from './checks/site-files-rule.ts'
@@ -99,7 +99,7 @@ async function gatherTrial({ root }: Machine): Promise<Gathered> {
     const found = installedSources(root, { ...tried, path: tried.path.slice(root.length) })
     const { config, diagnostics } = readConfig(found.sources, 'machine', bootRules)
     if (config !== undefined) return { ...found, notes: [...notes, ...found.notes], config, diagnostics }
-    const reason = placesOfErrors(diagnostics)
+    const reason = errorLocations(diagnostics)
     await site.refuse(reason)
     return { ...nothing, notes: [`reverted to the previous configuration: ${reason}`] }
   } catch (error) {
@@ -161,13 +161,15 @@ async function liveSources(machine: Machine): Promise<Found> {
   const saved = savedIfThere(root, mediumPath)
   // Padded with line feeds to its fixed size.
   const medium = { ...saved, text: saved?.text.trimEnd() ?? '' }
-  const isSaid = medium.text !== '' || medium.remark !== undefined
+  const hasContent = medium.text !== '' || medium.remark !== undefined
   const seed = await cidataSources(machine)
   const line = commandLineSource(root)
   return {
     sources: [
       ...imageSources(root),
-      ...(isSaid ? [{ ...medium, name: '20_medium.yaml', path: mediumPath, text: `${medium.text}\n` }] : []),
+      ...(hasContent
+        ? [{ ...medium, name: '20_medium.yaml', path: mediumPath, text: `${medium.text}\n` }]
+        : []),
       ...seed.sources,
       ...line.sources,
     ],

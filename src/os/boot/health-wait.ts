@@ -16,7 +16,7 @@ export interface HealthWait {
 }
 
 /** Time between two checks. It is longer on a slow machine, where each check costs the agent seconds. */
-const lookIntervalMs = { min: 2_000, max: 10_000, perLook: 4 } as const
+const pollIntervalMs = { min: 2_000, max: 10_000, perPoll: 4 } as const
 /** A boot must stay good for this long. An agent that keeps restarting does not. */
 const holdMs = 10_000
 
@@ -37,7 +37,7 @@ export async function waitForHealth(wait: HealthWait): Promise<HealthOutcome> {
   const begunAt = wait.now()
   let excusedAt = begunAt
   let goodSince: number | undefined
-  let said = ''
+  let lastLine = ''
   for (;;) {
     const startedAt = wait.now()
     const verdict = judgeHealth(await wait.look(), wait.baseline)
@@ -50,13 +50,13 @@ export async function waitForHealth(wait: HealthWait): Promise<HealthOutcome> {
       verdict.verdict === 'good'
         ? 'healthy; checking that it stays healthy'
         : `waiting for ${verdict.awaited}`
-    if (line !== said) wait.say(line)
-    said = line
+    if (line !== lastLine) wait.say(line)
+    lastLine = line
     if (wait.signal.aborted) return { ...verdict, end: 'open' }
     const waitedMs = now - (isExcused ? begunAt : excusedAt)
     if (verdict.verdict !== 'good' && waitedMs >= wait.timeoutMs)
       return { ...verdict, end: ends[verdict.verdict] }
-    const { min, max, perLook } = lookIntervalMs
-    await wait.sleep(Math.max(min, Math.min(max, perLook * (now - startedAt))))
+    const { min, max, perPoll } = pollIntervalMs
+    await wait.sleep(Math.max(min, Math.min(max, perPoll * (now - startedAt))))
   }
 }

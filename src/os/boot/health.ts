@@ -4,7 +4,7 @@ import type { HealthVerdict } from '../model/health.ts'
 import { baselineOf, bestOf, forConfig, judgeHealth } from '../model/health.ts'
 import type { HealthBaseline } from '../model/records.ts'
 import { blessRunning, recordUnhealthy, recordUnjudged, runningRecords } from '../install/running.ts'
-import { observeHealth } from './health-look.ts'
+import { observeHealth } from './observe-health.ts'
 import type { HealthOutcome } from './health-wait.ts'
 import { waitForHealth } from './health-wait.ts'
 

@@ -51,14 +51,14 @@ async function bind(machine: Machine, path: string): Promise<void> {
     // The copy is made under another name and then moved, so that one that a power loss interrupted is never used.
     const seed = `${bindsPath}/.seed`
     rmSync(under(root, seed), { recursive: true, force: true })
-    await told(machine, ['cp', '-a', under(root, path), under(root, seed)])
-    await told(machine, ['sync', '-f', under(root, seed)])
+    await runChecked(machine, ['cp', '-a', under(root, path), under(root, seed)])
+    await runChecked(machine, ['sync', '-f', under(root, seed)])
     makeDirectory(root, source.slice(0, source.lastIndexOf('/')), { mode: 0o755 })
     moveAbsent(under(root, seed), under(root, source))
     rmSync(under(root, seed), { recursive: true, force: true })
     writeWhole(root, seededPath, `${[...seeded, path].join('\n')}\n`, { mode: 0o600, durable: true })
   }
-  await told(machine, ['mount', '--bind', under(root, source), under(root, path)])
+  await runChecked(machine, ['mount', '--bind', under(root, source), under(root, path)])
 }
 
 /** Moves a tree into another one, which keeps what it has. */
@@ -78,7 +78,7 @@ function refuseLink(root: string, path: string): void {
 async function mountTmpfs(machine: Machine, path: string): Promise<void> {
   if (!exists(machine.root, path)) makeDirectory(machine.root, path, { mode: 0o755 })
   refuseLink(machine.root, path)
-  await told(machine, [
+  await runChecked(machine, [
     'mount',
     '-t',
     'tmpfs',
@@ -89,7 +89,7 @@ async function mountTmpfs(machine: Machine, path: string): Promise<void> {
   ])
 }
 
-async function told(machine: Machine, argv: readonly string[]): Promise<void> {
+async function runChecked(machine: Machine, argv: readonly string[]): Promise<void> {
   const { exitCode, stderr } = await machine.run(argv, { timeoutMs: 120_000 })
   if (exitCode !== 0) throw new Error(`\`${argv.join(' ')}\` exited with code ${exitCode}: ${stderr.trim()}`)
 }

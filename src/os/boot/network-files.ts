@@ -7,7 +7,7 @@ import { embeddedText } from '../../system/embedded-text.ts'
 export const defaultNetworkName = '~muster.network'
 
 /** The default's name in images of version 0.1. Sites may have replaced, masked or changed it by this name. */
-export const formerDefaultName = '80-muster.network'
+export const legacyDefaultName = '80-muster.network'
 
 /** Metric of default routes that networkd uses where a file says nothing: those of a site's own files come first. */
 const usualMetric = 1_024

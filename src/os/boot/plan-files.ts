@@ -180,10 +180,10 @@ function isForK3s(path: string): boolean {
 export function ownerIn(file: Pick<StepFile, 'owner' | 'group' | 'owner_string' | 'ownerstring'>): {
   owner?: Owner
 } {
-  const said = file.owner_string ?? file.ownerstring ?? file.owner
+  const written = file.owner_string ?? file.ownerstring ?? file.owner
   const owner: Owner = {
     ...(file.group === undefined || file.group === '' ? {} : { group: file.group }),
-    ...(typeof said === 'number' ? { user: said } : ownerOf(said ?? '')),
+    ...(typeof written === 'number' ? { user: written } : ownerOf(written ?? '')),
   }
   return Object.keys(owner).length === 0 ? {} : { owner }
 }

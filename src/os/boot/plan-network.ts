@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs'
 import type { Action } from './actions.ts'
 import type { SiteNetwork } from './network-files.ts'
-import { defaultNetworkName, formerDefaultName, networkFiles } from './network-files.ts'
+import { defaultNetworkName, legacyDefaultName, networkFiles } from './network-files.ts'
 import { exists, namesIn, readIfThere, under } from './rooted-files.ts'
 
 const siteDirectory = '/etc/systemd/network'
@@ -40,10 +40,10 @@ function siteNetworkOf(root: string): SiteNetwork {
   return {
     replaced: isThere(defaultNetworkName)
       ? 'by its name'
-      : isThere(formerDefaultName)
+      : isThere(legacyDefaultName)
         ? 'by its former name'
         : 'no',
-    formerAdditions: additionsTo(formerDefaultName),
+    formerAdditions: additionsTo(legacyDefaultName),
     additions: additionsTo(defaultNetworkName),
   }
 }

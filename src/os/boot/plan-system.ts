@@ -100,8 +100,8 @@ export function planDns(step: StageStep, where: string): readonly Action[] {
   if (dns === undefined) return []
   // As on Kairos, no file is written: it would have no name server at all.
   if ((dns.nameservers ?? []).length === 0) {
-    const isSaid = (dns.search ?? dns.options ?? []).length > 0
-    return isSaid ? [warning(`${where}.dns`, 'has no effect without `nameservers`')] : []
+    const isConfigured = (dns.search ?? dns.options ?? []).length > 0
+    return isConfigured ? [warning(`${where}.dns`, 'has no effect without `nameservers`')] : []
   }
   const lines = [
     ...(dns.search === undefined || dns.search.length === 0 ? [] : [`search ${dns.search.join(' ')}`]),
@@ -123,10 +123,10 @@ export function planTimesyncd(
   const entries = Object.entries(step.timesyncd ?? {})
   if (entries.length === 0) return []
   const path = '/etc/systemd/timesyncd.conf.d/50-muster.conf'
-  const former = read(path)
+  const previous = read(path)
     .split('\n')
     .filter((line) => line.includes('=') && !entries.some(([key]) => line.startsWith(`${key}=`)))
-  const lines = ['[Time]', ...former, ...entries.map(([key, value]) => `${key}=${String(value)}`)]
+  const lines = ['[Time]', ...previous, ...entries.map(([key, value]) => `${key}=${String(value)}`)]
   return [{ kind: 'file', reason: `${where}.timesyncd`, path, content: `${lines.join('\n')}\n`, mode: 0o644 }]
 }
 

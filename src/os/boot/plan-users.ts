@@ -1,6 +1,6 @@
 import type { User } from '../../config/index.ts'
 import { listOf, planAccounts } from './accounts.ts'
-import type { AccountFiles, AccountsMeans } from './accounts.ts'
+import type { AccountFiles, AccountsEnvironment } from './accounts.ts'
 import type { Action } from './actions.ts'
 import { problem, warning } from './actions.ts'
 import { isHashed } from './password.ts'
@@ -14,7 +14,7 @@ const accountPaths: Readonly<Record<keyof AccountFiles, { readonly path: string;
 }
 
 /** What `planUsers` has to know of the machine. */
-export interface AccountsSituation extends AccountsMeans {
+export interface AccountsSituation extends AccountsEnvironment {
   readonly files: AccountFiles
 }
 

@@ -4,11 +4,11 @@ import { errorText } from '../../errors/index.ts'
 import { parse } from './accounts.ts'
 import type { Action } from './actions.ts'
 import { problem } from './actions.ts'
-import { carryOut, earlySearchPath, judgeCondition, runShared } from './carry-out.ts'
+import { applyAction, earlySearchPath, runCondition, runShared } from './apply-action.ts'
 import { changeEntity } from './entities.ts'
 import { followUps } from './follow-ups.ts'
 import { isBelowLocalMount } from './fstab.ts'
-import { fetchKeys, keptKeys, rememberKeys, rememberedKeys } from './kept-keys.ts'
+import { fetchKeys, cachedKeys, rememberKeys, rememberedKeys } from './fetch-keys.ts'
 import type { Machine, MachineFacts } from './machine.ts'
 import { readFacts } from './machine.ts'
 import { hashPassword, saltFrom } from './password.ts'
@@ -32,10 +32,10 @@ import { planSshPasswords, planUsers, readAccounts, writeAccounts } from './plan
 import type { AccountsSituation } from './plan-users.ts'
 import { exists, readIfThere } from './rooted-files.ts'
 import type { StageProblem, StageResult } from './stage-report.ts'
-import { passedOver, stepsOf } from './steps.ts'
+import { skipReason, stepsOf } from './steps.ts'
 
 /** What the configuration says about the machine, with its host name. */
-export type Wishes = MachineConfig & { readonly hostname: string | undefined }
+export type MachineSettings = MachineConfig & { readonly hostname: string | undefined }
 
 /** Stages that have a unit of their own. They run when there is a network. */
 const laterStages: readonly string[] = ['network', 'reconcile']
@@ -46,15 +46,15 @@ const laterStages: readonly string[] = ['network', 'reconcile']
  */
 export class StageRunner {
   readonly #machine: Machine
-  readonly #wishes: Wishes
+  readonly #settings: MachineSettings
   readonly #problems: StageProblem[] = []
   readonly #written: string[] = []
   #done = 0
   #searchPath: string | undefined
 
-  constructor(machine: Machine, wishes: Wishes) {
+  constructor(machine: Machine, settings: MachineSettings) {
     this.#machine = machine
-    this.#wishes = wishes
+    this.#settings = settings
   }
 
   /**
@@ -63,26 +63,28 @@ export class StageRunner {
    */
   async early(): Promise<StageResult> {
     return this.#measured('early', async () => {
-      const wishes = this.#wishes
+      const settings = this.#settings
       this.#searchPath = earlySearchPath
       const has = (path: string): boolean => exists(this.#machine.root, path)
-      await this.#do('timezone', () => planTimeZone(wishes.timeZone, has))
-      await this.#do('locale', () => planLocale(wishes.locale, has))
-      await this.#do('hostname', () => planHostname(wishes.hostname, this.#facts(), this.#read('/etc/hosts')))
-      await this.#do('users', () => planUsers(wishes.users, this.#accounts()))
-      await this.#giveKeys(topKeys(wishes), 'ssh_authorized_keys')
-      await this.#do('ssh_pwauth', () => planSshPasswords(wishes.sshPasswords))
+      await this.#do('timezone', () => planTimeZone(settings.timeZone, has))
+      await this.#do('locale', () => planLocale(settings.locale, has))
+      await this.#do('hostname', () =>
+        planHostname(settings.hostname, this.#facts(), this.#read('/etc/hosts')),
+      )
+      await this.#do('users', () => planUsers(settings.users, this.#accounts()))
+      await this.#giveKeys(topKeys(settings), 'ssh_authorized_keys')
+      await this.#do('ssh_pwauth', () => planSshPasswords(settings.sshPasswords))
       await this.#writeFiles()
       for (const stage of ['initramfs', 'fs', 'boot']) await this.#runSteps(stage)
-      await this.#do('write_files', () => planWriteFiles(wishes.writeFiles, true))
+      await this.#do('write_files', () => planWriteFiles(settings.writeFiles, true))
       await this.#followUp()
-      await this.#runTogether(wishes.runCommands)
+      await this.#runTogether(settings.runCommands)
     })
   }
 
   /** `write_files` without `defer`. Files below a mount point of their /etc/fstab are written once it is mounted. */
   async #writeFiles(): Promise<void> {
-    const actions = planWriteFiles(this.#wishes.writeFiles, false)
+    const actions = planWriteFiles(this.#settings.writeFiles, false)
     const fstab = actions
       .map((each) =>
         each.kind === 'file' && each.path === '/etc/fstab' ? Buffer.from(each.content).toString() : '',
@@ -96,7 +98,7 @@ export class StageRunner {
   }
 
   /** The commands of `runcmd`. */
-  async #runTogether(commands: Wishes['runCommands']): Promise<void> {
+  async #runTogether(commands: MachineSettings['runCommands']): Promise<void> {
     if (commands.length === 0) return
     try {
       const failures = await runShared(this.#machine, commands, this.#searchPath)
@@ -119,7 +121,7 @@ export class StageRunner {
   wantedLater(): readonly string[] {
     const fetches = rememberedKeys(this.#machine.root).some((each) => remoteKeys([each]).length > 0)
     return laterStages.filter((name) => {
-      const { steps, problems } = stepsOf(this.#wishes.stages, name)
+      const { steps, problems } = stepsOf(this.#settings.stages, name)
       return fetches || steps.length > 0 || problems.length > 0
     })
   }
@@ -137,11 +139,11 @@ export class StageRunner {
   }
 
   async #runSteps(stage: string): Promise<void> {
-    const { steps, problems } = stepsOf(this.#wishes.stages, stage)
+    const { steps, problems } = stepsOf(this.#settings.stages, stage)
     for (const { where, message } of problems) this.#note(where, message)
     for (const { where, step } of steps) {
       const facts = this.#facts()
-      const reason = passedOver(step, { facts, exists: (path) => exists(this.#machine.root, path) })
+      const reason = skipReason(step, { facts, exists: (path) => exists(this.#machine.root, path) })
       if (reason !== undefined) this.#machine.say(`${where}: skipped: ${reason}`)
       else if (await this.#holds(step, where)) await this.#runStep(step, where)
     }
@@ -150,7 +152,7 @@ export class StageRunner {
   async #holds(step: StageStep, where: string): Promise<boolean> {
     if (step.if === undefined) return true
     try {
-      const exitCode = await judgeCondition(this.#machine, step.if)
+      const exitCode = await runCondition(this.#machine, step.if)
       if (exitCode !== 0) this.#machine.say(`${where}: skipped: \`if\` exited with code ${exitCode}`)
       return exitCode === 0
     } catch (error) {
@@ -252,13 +254,13 @@ export class StageRunner {
         this.#note(action.reason, action.message, action.severity)
         continue
       }
-      if (action.kind === 'file' && action.path === '/etc/fstab' && this.#isGuest) {
+      if (action.kind === 'file' && action.path === '/etc/fstab' && this.#isLiveOrRecovery) {
         this.#machine.say(`${action.reason}: /etc/fstab is not written in a ${this.#facts().mode} system`)
         continue
       }
       try {
         const isNews = action.kind === 'file' && !this.#holdsAlready(action.path, action.content)
-        await carryOut(this.#machine, action, this.#searchPath)
+        await applyAction(this.#machine, action, this.#searchPath)
         this.#done++
         if (isNews) this.#written.push(action.path)
       } catch (error) {
@@ -300,7 +302,7 @@ export class StageRunner {
    * Whether this system does not run from its disk. It mounts none by /etc/fstab: the installer would take a mounted disk
    * for one in use, and what recovery has to repair may be that disk.
    */
-  get #isGuest(): boolean {
+  get #isLiveOrRecovery(): boolean {
     return ['live', 'recovery'].includes(this.#facts().mode)
   }
 
@@ -309,7 +311,7 @@ export class StageRunner {
   }
 
   #accounts(): AccountsSituation {
-    const written = writtenPaths(this.#wishes)
+    const written = writtenPaths(this.#settings)
     return {
       files: readAccounts((path) => this.#read(path)),
       hash: (password) => hashPassword(password, saltFrom(randomBytes(16))),
@@ -321,7 +323,7 @@ export class StageRunner {
     const users = parse(this.#read('/etc/passwd'))
     return {
       hasUser: (user) => users.has(user),
-      kept: (form) => keptKeys(this.#machine.root, form),
+      kept: (form) => cachedKeys(this.#machine.root, form),
     }
   }
 }
@@ -330,7 +332,7 @@ export class StageRunner {
  * Keys of the users at the top level of a configuration. As on Kairos, the top-level `ssh_authorized_keys` belong to
  * each of them, or to root if there are none.
  */
-function topKeys({ users, sshAuthorizedKeys }: Wishes): readonly UserKeys[] {
+function topKeys({ users, sshAuthorizedKeys }: MachineSettings): readonly UserKeys[] {
   const all: readonly User[] = users.length === 0 ? [{ name: 'root' }] : users
   return all
     .map(({ name, ssh_authorized_keys: own = [] }) => ({ user: name, keys: [...sshAuthorizedKeys, ...own] }))

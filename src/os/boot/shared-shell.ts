@@ -18,19 +18,19 @@ export interface SharedShellReport {
  * command follows.
  */
 export function sharedScript(commands: readonly (string | readonly string[])[], secondsMax: number): string {
-  const tell = (...words: readonly (number | string)[]): string =>
+  const report = (...words: readonly (number | string)[]): string =>
     `printf '\\036muster %s\\n' "${words.join(' ')}" >&2`
   return commands
     .map((command, index) => {
       const line = typeof command === 'string' ? command : command.map((word) => quoted(word)).join(' ')
       // In a session of its own, and not a child of this shell: a `wait` of a command must not wait for it.
-      const guard = `sleep ${secondsMax}; ${tell('late', index)}; pkill -TERM -P $$`
+      const guard = `sleep ${secondsMax}; ${report('late', index)}; pkill -TERM -P $$`
       return [
         `muster_guard=$(setsid /bin/sh -c ${quoted(guard).replace('$$', () => `'$$'`)} >/dev/null & echo $!)`,
-        tell('begin', index),
+        report('begin', index),
         // `command` keeps the shell alive if the text is no command at all.
         `command eval ${quoted(line)}`,
-        tell('end', index, '$?'),
+        report('end', index, '$?'),
         'kill -- "-$muster_guard" 2>/dev/null',
       ].join('\n')
     })
@@ -44,20 +44,20 @@ export function readSharedReport(count: number, stderr: string, exitCode: number
   const failures: { index: number; message: string }[] = []
   let running: number | undefined
   let isLate = false
-  let said = ''
+  let lastOutput = ''
   for (const line of stderr.split('\n')) {
     const [, before = '', verb, place, status] =
       new RegExp(`^(.*)${mark} (begin|late|end) (\\d+) ?(\\d*)$`).exec(line) ?? []
     const text = verb === undefined ? line : before
     if (text !== '') output.push(text)
-    if (text.trim() !== '') said = `: ${text.trim()}`
+    if (text.trim() !== '') lastOutput = `: ${text.trim()}`
     if (verb === 'late') isLate = true
-    if (verb === 'begin') [running, isLate, said] = [Number(place), false, '']
+    if (verb === 'begin') [running, isLate, lastOutput] = [Number(place), false, '']
     if (verb !== 'end') continue
     running = undefined
     if (isLate) failures.push({ index: Number(place), message: 'the command timed out and was killed' })
     else if (status !== '0')
-      failures.push({ index: Number(place), message: `the command exited with code ${status}${said}` })
+      failures.push({ index: Number(place), message: `the command exited with code ${status}${lastOutput}` })
   }
   if (running !== undefined) {
     const rest =
@@ -65,7 +65,7 @@ export function readSharedReport(count: number, stderr: string, exitCode: number
     if (exitCode !== 0 || rest !== '')
       failures.push({
         index: running,
-        message: `the command exited the shell with code ${exitCode}${said}${rest}`,
+        message: `the command exited the shell with code ${exitCode}${lastOutput}${rest}`,
       })
   }
   return { output: output.join('\n'), failures }

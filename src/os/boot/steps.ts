@@ -89,7 +89,7 @@ export interface ConditionSituation {
  * Why a step is skipped; undefined if it runs. The caller checks `if` last, because it is a command. A step whose
  * pattern is no regular expression is skipped, and the reason says so.
  */
-export function passedOver(step: StageStep, { facts, exists }: ConditionSituation): string | undefined {
+export function skipReason(step: StageStep, { facts, exists }: ConditionSituation): string | undefined {
   const node = step.node === facts.machineId ? undefined : step.node
   const patterns = [
     // Kairos compares it with a name such as `Debian GNU/Linux 12`, so upper and lower case count as equal.

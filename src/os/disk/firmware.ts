@@ -56,9 +56,9 @@ export function createFirmware({ run }: { readonly run: RunProgram }, { variable
         (await efibootmgr('--quiet', how, ...place, ...loader)) !== undefined
       // Create the new entry first. If there was no room for it, try again without the old ones.
       let isMade = await create()
-      const former = entriesNamed(listing, label)
-      for (const number of former) await efibootmgr('--quiet', '--bootnum', number, '--delete-bootnum')
-      isMade ||= former.length > 0 && (await create())
+      const previous = entriesNamed(listing, label)
+      for (const number of previous) await efibootmgr('--quiet', '--bootnum', number, '--delete-bootnum')
+      isMade ||= previous.length > 0 && (await create())
       if (isMade && behind !== undefined) await putBehind(label, behind)
       return isMade
     },

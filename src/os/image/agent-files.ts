@@ -21,8 +21,8 @@ const program = '/usr/lib/muster/muster.js'
 export async function agentFiles(cache: string, work: string): Promise<readonly NewEntry[]> {
   const bundler = join(repository, 'scripts/bundle.ts')
   const node = nodeOf('linux-x64')
-  const lacking = [bundler, node].find((path) => !existsSync(path))
-  if (lacking !== undefined) throw new MusterError('ERR_IMAGE_CHECKOUT', { path: lacking })
+  const missing = [bundler, node].find((path) => !existsSync(path))
+  if (missing !== undefined) throw new MusterError('ERR_IMAGE_CHECKOUT', { path: missing })
   const bundle = join(work, 'muster.js')
   await runProgram([process.execPath, bundler, bundle])
   const command = embeddedText(new URL('launcher.sh', import.meta.url))

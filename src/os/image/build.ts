@@ -22,11 +22,11 @@ import { MusterError } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { agentFiles, repository } from './agent-files.ts'
 import { lateUnits, readUnits, unitsAmong } from './late-units.ts'
-import { handOut } from './hand-out.ts'
-import { paddedConfig } from './media-config.ts'
+import { writeOutputs } from './write-outputs.ts'
+import { paddedConfig } from './media.ts'
 import { openSecrets } from './open-secrets.ts'
 import type { KernelFlavour } from './packages.ts'
-import { withBeat } from './progress.ts'
+import { withHeartbeat } from './progress.ts'
 import { runProgram } from './run.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
 import { openBase, provideBase } from './stages/base.ts'
@@ -92,7 +92,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const stages: { name: string; ms: number }[] = []
   const stage = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
     const begin = performance.now()
-    const result = await withBeat(name, options.say, work)
+    const result = await withHeartbeat(name, options.say, work)
     const ms = Math.round(performance.now() - begin)
     stages.push({ name, ms })
     options.say(`${name.padEnd(12)}${(ms / 1_000).toFixed(1).padStart(6)} s`)
@@ -145,7 +145,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
   const iso = join(options.output, 'muster.iso')
   await stage('iso', () =>
-    handOut(
+    writeOutputs(
       { directory: work, loader: efiFiles.loader, live, imageId: verity.imageId },
       { iso, image },
       { config: options.config, epochSeconds },
@@ -166,8 +166,8 @@ function refuseForeign(image: string): void {
 
 /** What a k3s says of itself; `unknown` if it does not run here, because it is for another processor. */
 async function versionOfK3s(program: string): Promise<string> {
-  const said = await runProgram([program, '--version']).catch(() => '')
-  return /k3s version (\S+)/.exec(said)?.[1] ?? 'unknown'
+  const output = await runProgram([program, '--version']).catch(() => '')
+  return /k3s version (\S+)/.exec(output)?.[1] ?? 'unknown'
 }
 
 /** Files that are added to the Debian root. If two have the same path, the later one counts. */
@@ -218,8 +218,8 @@ export const defaultImageVersion: string = musterVersion
 
 /** Time of all files in an image: SOURCE_DATE_EPOCH, or else the time of the last commit. */
 function sourceDateEpoch(): number {
-  const told = process.env['SOURCE_DATE_EPOCH']
-  if (told !== undefined && /^\d{1,10}$/.test(told)) return Number(told)
+  const configured = process.env['SOURCE_DATE_EPOCH']
+  if (configured !== undefined && /^\d{1,10}$/.test(configured)) return Number(configured)
   // root may build another user's checkout, which git refuses otherwise.
   const trust = ['-c', `safe.directory=${repository}`]
   const log = ['-C', repository, 'log', '-1', '--format=%ct']

@@ -11,8 +11,7 @@ import {
 } from 'node:fs'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
-import { fileOf, openMedia } from './media.ts'
-import { paddedConfig } from './media-config.ts'
+import { fileOf, openMedia, paddedConfig } from './media.ts'
 
 /**
  * Puts a cloud-config into a finished ISO by overwriting the file of fixed size that holds it. The caller has checked

@@ -23,7 +23,7 @@ import {
   planUnitStarts,
 } from '../boot/plan-system.ts'
 import { planUsers } from '../boot/plan-users.ts'
-import { badPattern, passedOver, stepsOf } from '../boot/steps.ts'
+import { badPattern, skipReason, stepsOf } from '../boot/steps.ts'
 import { imageAccounts } from './image-accounts.ts'
 import { hasShell, installsPackages, missingPrograms } from './missing-programs.ts'
 
@@ -66,41 +66,41 @@ class Rehearsal {
 
   constructor({ machine, hostname }: AgentConfig) {
     this.#written = writtenPaths(machine)
-    this.#judge([], planHostname(hostname, facts, ''))
-    this.#judge([], planTimeZone(machine.timeZone, hasTimeZone))
-    this.#judge(
+    this.#check([], planHostname(hostname, facts, ''))
+    this.#check([], planTimeZone(machine.timeZone, hasTimeZone))
+    this.#check(
       [],
       planLocale(machine.locale, () => false),
     )
     this.#addUsers(machine.users, (index) => ['users', String(index)])
-    this.#judge([], planWriteFiles(machine.writeFiles, false))
+    this.#check([], planWriteFiles(machine.writeFiles, false))
     for (const stage of stages) this.#runStage(machine, stage)
-    this.#judge([], planWriteFiles(machine.writeFiles, true))
+    this.#check([], planWriteFiles(machine.writeFiles, true))
     for (const [index, command] of machine.runCommands.entries())
-      this.#judgeCommand(['runcmd', String(index)], [command].flat().join(' '))
+      this.#checkCommand(['runcmd', String(index)], [command].flat().join(' '))
   }
 
   /** Notes what plans could not do, and files whose owner will not be there. `where` begins the reasons of the plans. */
-  #judge(path: Path, actions: readonly Action[], where = ''): void {
+  #check(path: Path, actions: readonly Action[], where = ''): void {
     for (const action of actions) {
       const rest = action.reason.slice(where.length).split('.').filter(Boolean)
       const place = [...path, ...rest]
-      if (action.kind === 'problem') this.#tell(place, action.message, action.severity)
+      if (action.kind === 'problem') this.#report(place, action.message, action.severity)
       else if ('owner' in action && action.owner !== undefined) {
         const { user, group } = action.owner
-        this.#judgeOwner(place, 'user', user, this.#accounts.passwd)
-        this.#judgeOwner(place, 'group', group, this.#accounts.group)
+        this.#checkOwner(place, 'user', user, this.#accounts.passwd)
+        this.#checkOwner(place, 'group', group, this.#accounts.group)
       }
     }
   }
 
-  #judgeOwner(path: Path, kind: string, name: string | number | undefined, file: string): void {
+  #checkOwner(path: Path, kind: string, name: string | number | undefined, file: string): void {
     if (name === undefined || /^\d+$/.test(String(name)) || parse(file).has(String(name))) return
     const message = `will be skipped: neither the configuration nor the image has the ${kind} ${name}`
-    this.#tell(path, message, 'warning')
+    this.#report(path, message, 'warning')
   }
 
-  #tell(path: Path, message: string, severity: 'error' | 'warning', suggestion?: string): void {
+  #report(path: Path, message: string, severity: 'error' | 'warning', suggestion?: string): void {
     this.faults.push({ path, message, suggestion, ...(severity === 'error' ? {} : { severity }) })
   }
 
@@ -113,24 +113,24 @@ class Rehearsal {
       // Problems that are not tied to one user, such as a clear-text password, do not block a login.
       const index = Number(action.reason.split('.')[1])
       if (action.kind === 'problem' && !Number.isNaN(index))
-        this.#tell(placeOf(index), action.message, action.severity)
+        this.#report(placeOf(index), action.message, action.severity)
     }
     this.#accounts = planAccounts(this.#accounts, users, means).files
   }
 
   #runStage({ stages: all }: MachineConfig, stage: string): void {
     const { steps, problems } = stepsOf(all, stage)
-    for (const { where, message } of problems) this.#tell([], `${where} ${message}`, 'error')
+    for (const { where, message } of problems) this.#report([], `${where} ${message}`, 'error')
     for (const { step } of steps) {
       const [name, index] = placeOf(all, step)
       const path = ['stages', name, String(index)]
       const pattern = badPattern(step)
       if (pattern !== undefined)
-        this.#tell([...path, pattern], 'is not a valid regular expression: the step never runs', 'error')
+        this.#report([...path, pattern], 'is not a valid regular expression: the step never runs', 'error')
       // Steps for other systems, and what only a machine knows.
       const { only_os, only_os_version, only_service_manager } = step
       const known = { only_os, only_os_version, only_service_manager }
-      if (passedOver(known, { facts, exists: () => true }) === undefined) this.#runStep(step, path)
+      if (skipReason(known, { facts, exists: () => true }) === undefined) this.#runStep(step, path)
     }
   }
 
@@ -141,39 +141,39 @@ class Rehearsal {
     for (const user of Object.keys(step.authorized_keys ?? {})) {
       const known = parse(this.#accounts.passwd)
       const situation = { hasUser: (name: string) => known.has(name), kept: () => '' }
-      this.#judge([...path, 'authorized_keys', user], planKeys([{ user, keys: [] }], situation, ''))
+      this.#check([...path, 'authorized_keys', user], planKeys([{ user, keys: [] }], situation, ''))
     }
     const where = 'step'
     for (const plan of [planDirectories, planStepFiles, planDownloads, planSysctl, planDns])
-      this.#judge(path, plan(step, where), where)
-    this.#judge(
+      this.#check(path, plan(step, where), where)
+    this.#check(
       path,
       planEnvironment(step, where, () => ''),
       where,
     )
-    this.#judge(path, [...planUnits(step.systemctl, where), ...planUnitStarts(step.systemctl, where)], where)
+    this.#check(path, [...planUnits(step.systemctl, where), ...planUnitStarts(step.systemctl, where)], where)
     for (const [index, command] of (step.commands ?? []).entries())
-      this.#judgeCommand([...path, 'commands', String(index)], command)
+      this.#checkCommand([...path, 'commands', String(index)], command)
     this.#changeEntities(step.delete_entities, 'delete', [...path, 'delete_entities'])
   }
 
   #changeEntities(entities: StageStep['ensure_entities'], change: 'ensure' | 'delete', path: Path): void {
     for (const [index, { entity }] of (entities ?? []).entries()) {
       const changed = changeEntity(this.#accounts, entity, change)
-      if ('problem' in changed) this.#tell([...path, String(index)], changed.problem, 'error')
+      if ('problem' in changed) this.#report([...path, String(index)], changed.problem, 'error')
       else this.#accounts = changed.files
     }
   }
 
-  #judgeCommand(path: Path, command: string): void {
+  #checkCommand(path: Path, command: string): void {
     if (installsPackages(command)) {
       const message = 'installs packages, but the OS image is immutable'
-      this.#tell(path, message, 'warning', 'Add them to the image: `npm run image -- --packages NAME`.')
+      this.#report(path, message, 'warning', 'Add them to the image: `npm run image -- --packages NAME`.')
     }
     for (const { program, package: name } of missingPrograms(command)) {
       if ([...this.#written].some((file) => file.endsWith(`/${program}`))) continue
       const suggestion = `Build it with \`npm run image -- --packages ${name}\`, unless you already did.`
-      this.#tell(path, `the image has no \`${program}\``, 'warning', suggestion)
+      this.#report(path, `the image has no \`${program}\``, 'warning', suggestion)
     }
   }
 }

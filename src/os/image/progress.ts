@@ -2,7 +2,7 @@
 const beatMs = 15_000
 
 /** Runs `work`, and logs periodically that it is still running. */
-export async function withBeat<T>(
+export async function withHeartbeat<T>(
   name: string,
   say: (line: string) => void,
   work: () => Promise<T>,

@@ -26,11 +26,11 @@ export async function runProgram(
     stdio: ['pipe', 'pipe', 'pipe'],
     env: { ...process.env, LC_ALL: 'C.UTF-8', TZ: 'UTC', ...options.environment },
   })
-  const heard: Buffer[] = []
-  let said = ''
-  child.stdout.on('data', (chunk: Buffer) => heard.push(chunk))
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (said = (said + text).slice(-4_000)))
-  if (options.onProgress !== undefined) tellProgress(child.stderr, options.onProgress)
+  const stdoutChunks: Buffer[] = []
+  let stderr = ''
+  child.stdout.on('data', (chunk: Buffer) => stdoutChunks.push(chunk))
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr = (stderr + text).slice(-4_000)))
+  if (options.onProgress !== undefined) forwardProgress(child.stderr, options.onProgress)
   const ended = new Promise<string>((resolve) => {
     child.on('error', (error) => resolve(error.message))
     child.on('close', (code, signal) => resolve(code === 0 ? '' : `exit ${code ?? signal ?? '?'}`))
@@ -44,21 +44,21 @@ export async function runProgram(
   }
   const failure = await ended
   if (sourceError !== undefined) throw sourceError
-  const stdout = Buffer.concat(heard).toString('utf8')
+  const stdout = Buffer.concat(stdoutChunks).toString('utf8')
   if (failure === '') return stdout
-  const lines = (said.trim() === '' ? stdout : said).trim().split('\n')
+  const lines = (stderr.trim() === '' ? stdout : stderr).trim().split('\n')
   // mmdebstrap ends with lines about itself. The reason is what apt said before.
   const reasons = lines.filter((line) => /^(E|W): (?!mmdebstrap|apt-get .* failed|setup failed)/.test(line))
-  const lastWords = (reasons.length > 0 ? reasons.slice(0, 3) : lines.slice(-3)).join(' ')
+  const lastLines = (reasons.length > 0 ? reasons.slice(0, 3) : lines.slice(-3)).join(' ')
   throw new MusterError('ERR_IMAGE_COMMAND', {
     command: command.slice(0, 4).join(' '),
-    detail: lastWords === '' ? failure : `${failure}: ${lastWords}`,
+    detail: lastLines === '' ? failure : `${failure}: ${lastLines}`,
   })
 }
 
-function tellProgress(stream: Readable, tell: (line: string) => void): void {
+function forwardProgress(stream: Readable, onProgress: (line: string) => void): void {
   createInterface({ input: stream }).on('line', (line) => {
     const [, step] = /^I: (.*)\.\.\.$/.exec(line) ?? []
-    if (step !== undefined) tell(step)
+    if (step !== undefined) onProgress(step)
   })
 }

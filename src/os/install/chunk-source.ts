@@ -27,12 +27,12 @@ export class ChunkSource {
   }
 
   /** Undefined: it is not here. */
-  async read(piece: Hash): Promise<Uint8Array | undefined> {
+  async read(chunk: Hash): Promise<Uint8Array | undefined> {
     clearTimeout(this.#idle)
     this.#readers += 1
     this.#opened ??= this.#open()
     try {
-      return await (await this.#opened).pieces.read(piece)
+      return await (await this.#opened).pieces.read(chunk)
     } catch (error) {
       // The disk may be another one the next time.
       this.#close()

@@ -19,19 +19,19 @@ import { readSavedText } from '../../system/saved-text.ts'
 import { rollback } from './boot-records.ts'
 import type { RollbackResult } from './boot-records.ts'
 import { inspectMachine } from './inspect.ts'
-import { forgetLoaderChoices, loaderOfMachine } from './loader-choices.ts'
+import { clearLoaderOverrides, loaderOfMachine } from './loader-choices.ts'
 import type { CloudConfigFile } from './install-image.ts'
 import type { InstallMachineInit, InstallOutcome } from './install-machine.ts'
 import { installMachine, installOnPath } from './install-machine.ts'
 import type { InstallOptions } from './install-options.ts'
 import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine, openInstalled, readRelease, readRunningSystem } from './machine-facts.ts'
-import { systemctlOf } from './machine-restart.ts'
+import { systemctlOf } from './machine-reboot.ts'
 import { openImage } from './open-image.ts'
 import { renewRecovery } from './renew-recovery.ts'
 import { requireMedia } from './require-media.ts'
 import type { ResetLevel } from './reset.ts'
-import { hasEtcdData, orderReset } from './reset.ts'
+import { hasEtcdData, requestReset } from './reset.ts'
 import type { OnProgress } from './steps.ts'
 import type { UpgradeResult } from './upgrade-image.ts'
 import { upgradeImage } from './upgrade-image.ts'
@@ -247,7 +247,7 @@ export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult
           onProgress,
         },
       )
-      await forgetChoices(installer, request)
+      await clearOverrides(installer, request)
       return result
     } finally {
       await source.close()
@@ -258,11 +258,11 @@ export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult
 }
 
 /** Clears boot loader overrides, so that the next boot is the one that the command announced. */
-async function forgetChoices(
+async function clearOverrides(
   installer: InstallerComponents,
   { root, say }: Pick<UpgradeRequest, 'root' | 'say'>,
 ): Promise<void> {
-  for (const note of await forgetLoaderChoices(installer, root, { once: true })) say(note)
+  for (const note of await clearLoaderOverrides(installer, root, { once: true })) say(note)
 }
 
 /** Returns to the previous image at the next boot. */
@@ -275,7 +275,7 @@ export async function runRollback(
   const machine = await openInstalled(installer, root, 'write')
   try {
     const result = await rollback(machine, machine.running.boot, reason)
-    await forgetChoices(installer, { root, say })
+    await clearOverrides(installer, { root, say })
     return result
   } finally {
     await machine.close()
@@ -356,9 +356,9 @@ export async function runReset(
   if (level !== 'soft' && !left && !force && (await hasEtcdData(root)))
     throw new MusterError('ERR_RESET_MEMBER', { level })
   await checkReset({ root, level, force }, installer)
-  await orderReset(installer, root, { level, left })
+  await requestReset(installer, root, { level, left })
   // The next boot performs the reset, so it must not wait in the boot menu.
-  await forgetLoaderChoices(installer, root, { once: true })
+  await clearLoaderOverrides(installer, root, { once: true })
 }
 
 /** Whether a reset has to leave the cluster first. */

@@ -3,7 +3,7 @@ import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import { progressOf } from '../model/slots.ts'
 import { inspectMachine } from './inspect.ts'
-import { forgetLoaderChoices } from './loader-choices.ts'
+import { clearLoaderOverrides } from './loader-choices.ts'
 import type { OpenedMachine } from './machine-facts.ts'
 import { openInstalled } from './machine-facts.ts'
 import type { ReleasePart } from './release-parts.ts'
@@ -18,7 +18,7 @@ export interface ImagePartInit {
   /** Measures the health baseline that the next boot is compared with. */
   readonly look: StartInit['look']
   /** Clears boot loader overrides, so that the newest image boots. */
-  readonly forgetChoices: () => Promise<void>
+  readonly clearOverrides: () => Promise<void>
 }
 
 /** The image as a part of a rollout: it is staged in the free slot, and starts on trial. */
@@ -40,7 +40,7 @@ export class ImagePart implements ReleasePart {
   start: ReleasePart['start'] = ({ id }) =>
     this.#with('write', async (machine) => {
       await startImage(machine, id, { boot: machine.running.boot, look: this.#init.look })
-      await this.#init.forgetChoices()
+      await this.#init.clearOverrides()
     })
 
   async #with<T>(mode: 'read' | 'write', use: (machine: OpenedMachine) => Promise<T>): Promise<T> {
@@ -62,8 +62,8 @@ export function imagePartOfMachine(
   return new ImagePart({
     ...init,
     open: (mode) => openInstalled(installer, root, mode),
-    forgetChoices: async () => {
-      for (const note of await forgetLoaderChoices(installer, root, { once: true })) say(note)
+    clearOverrides: async () => {
+      for (const note of await clearLoaderOverrides(installer, root, { once: true })) say(note)
     },
   })
 }

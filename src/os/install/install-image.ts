@@ -6,14 +6,14 @@ import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
 import { configPaths, espPaths, imageFiles, partitionNames } from '../model/layout.ts'
 import { loaderConfig } from '../model/loader-settings.ts'
 import type { Architecture, FileDigest, ImageManifest } from '../model/manifest.ts'
-import type { ExtraPartition, PartitionWishes, PlannedPartition } from '../model/partitions.ts'
+import type { ExtraPartition, RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
 import { asGptPartitions, planPartitions } from '../model/partitions.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
-import { eraseEdges, eraseSignatures, eraseTables } from './erase-disk.ts'
+import { eraseEdges, eraseSignatures, eraseTables } from './partition-table.ts'
 import type { OpenImage } from './open-image.ts'
 import {
   checkDigest,
@@ -43,7 +43,7 @@ export interface CloudConfigFile {
 
 export interface InstallInit {
   readonly architecture: Architecture
-  readonly wishes: PartitionWishes
+  readonly wishes: RequestedPartitions
   /** Files of the configuration, as they are in its directory. */
   readonly cloudConfig: readonly CloudConfigFile[]
   /** 32 random hex digits. */

@@ -16,7 +16,7 @@ import type { InstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
 import type { OpenImage } from './open-image.ts'
 import { openImage } from './open-image.ts'
-import { repairTable } from './repair-table.ts'
+import { repairTable } from './partition-table.ts'
 import type { OnProgress } from './steps.ts'
 
 /** Name of the loader in the firmware's list. */
@@ -147,10 +147,12 @@ async function factsOf(installer: InstallerComponents): Promise<readonly DiskFac
   const facts: DiskFacts[] = []
   for (const disk of await installer.readDisks()) {
     const isReadable = disk.type === 'disk' && disk.sizeBytes > 0
-    const found = isReadable ? await lookAt(installer, disk.path, findInstallation) : undefined
+    const found = isReadable ? await inspectDisk(installer, disk.path, findInstallation) : undefined
     const showsNothing = isReadable && disk.signatures.length === 0 && disk.table === ''
     const unmarked = showsNothing
-      ? await lookAt(installer, disk.path, async (target) => unmarkedData(await target.read(0, headBytes)))
+      ? await inspectDisk(installer, disk.path, async (target) =>
+          unmarkedData(await target.read(0, headBytes)),
+        )
       : undefined
     facts.push({
       ...disk,
@@ -162,16 +164,16 @@ async function factsOf(installer: InstallerComponents): Promise<readonly DiskFac
   return facts
 }
 
-/** The result of `look`; undefined if the disk cannot be read. */
-async function lookAt<T>(
+/** The result of `inspect`; undefined if the disk cannot be read. */
+async function inspectDisk<T>(
   installer: InstallerComponents,
   path: string,
-  look: (disk: DiskTarget) => Promise<T>,
+  inspect: (disk: DiskTarget) => Promise<T>,
 ): Promise<T | undefined> {
   try {
     const disk = await installer.openDisk(path, 'read')
     try {
-      return await look(disk)
+      return await inspect(disk)
     } finally {
       await disk.close()
     }
@@ -207,7 +209,7 @@ export async function registerLoaders(firmware: Firmware, disk: string): Promise
   return true
 }
 
-async function makeWhole(installer: InstallerComponents, path: string): Promise<boolean> {
+async function repairDisk(installer: InstallerComponents, path: string): Promise<boolean> {
   const disk = await installer.openDisk(path, 'claim')
   try {
     return await repairTable(disk)
@@ -226,7 +228,7 @@ async function bootInstalled(
   // An existing entry of that name may belong to a disk that was replaced, so it is always written again.
   const start = async (): Promise<boolean> =>
     (await registerLoaders(firmware, disk.path)) && (await firmware.startNext(loaderLabel))
-  if (await makeWhole(installer, disk.path)) {
+  if (await repairDisk(installer, disk.path)) {
     say(`the partition table of ${disk.path} was incomplete and has been restored from its backup`)
     // Now the firmware finds the disk even without being told. No count is needed: nothing is repaired twice.
     await start()

@@ -1,4 +1,4 @@
-import type { ExtraPartition, PartitionWishes } from '../model/partitions.ts'
+import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import type { ReinstallPolicy, WipePolicy } from '../model/disk-choice.ts'
@@ -14,7 +14,7 @@ export interface InstallOptions {
   readonly source: string | undefined
   readonly wipe: WipePolicy
   readonly reinstall: ReinstallPolicy
-  readonly partitions: PartitionWishes
+  readonly partitions: RequestedPartitions
   /** What the machine does after the installation. */
   readonly afterwards: 'reboot' | 'poweroff' | 'nothing'
 }
@@ -45,7 +45,7 @@ const known = new Set([
 ])
 
 /** Kairos' names of the partitions, each with our setting for its size. */
-const sizes: readonly (readonly [name: string, wish: keyof Omit<PartitionWishes, 'extra'>])[] = [
+const sizes: readonly (readonly [name: string, wish: keyof Omit<RequestedPartitions, 'extra'>])[] = [
   ['efi', 'espBytes'],
   ['state', 'slotBytes'],
   ['recovery', 'recoveryBytes'],
@@ -154,9 +154,9 @@ function readImage(
   return { source: textOf(value['source']) ?? textOf(value['uri']), bytes: bytesOf(value['size']) }
 }
 
-function readSizes(value: unknown, no: Refuse): Omit<PartitionWishes, 'extra'> {
+function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra'> {
   if (!isObject(value)) return {}
-  const wishes: Partial<Record<keyof Omit<PartitionWishes, 'extra'>, number | undefined>> = {}
+  const wishes: Partial<Record<keyof Omit<RequestedPartitions, 'extra'>, number | undefined>> = {}
   for (const [name, partition] of Object.entries(value)) {
     if (!isObject(partition)) continue
     const wish = sizes.find(([known]) => known === name)?.[1]

@@ -19,7 +19,7 @@ export function loaderOfMachine(installer: InstallerComponents, root: string): L
  * upgrade, the previous one after a bad boot, the recovery when nothing else is left. Returns one sentence for each.
  * `once`: also clear one-shot overrides. Never throws: without UEFI variables there is nothing to clear.
  */
-export async function forgetLoaderChoices(
+export async function clearLoaderOverrides(
   installer: InstallerComponents,
   root: string,
   { once }: { readonly once: boolean },
@@ -42,7 +42,10 @@ export async function forgetLoaderChoices(
 }
 
 /** Says that a key opened the loader's menu before this start: without a person, the machine would still wait there. */
-export async function tellMenu(installer: InstallerComponents, root: string): Promise<readonly string[]> {
+export async function reportMenuWait(
+  installer: InstallerComponents,
+  root: string,
+): Promise<readonly string[]> {
   const settings = await loaderOfMachine(installer, root).read()
   const seconds = menuSeconds(settings)
   // With a time-out, the menu opens by itself.

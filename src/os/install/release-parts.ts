@@ -1,7 +1,7 @@
 import type { Release, ReleaseState } from '../../core/model/rollout.ts'
 import type { Installations, Installed, PrepareWork, Releases } from '../../core/ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
-import type { MachineRestart } from './machine-restart.ts'
+import type { MachineReboot } from './machine-reboot.ts'
 
 /** One kind of release on this machine. What it knows, it reads from the disk, so that every step can be repeated. */
 export interface ReleasePart {
@@ -22,12 +22,20 @@ export interface ReleasePartsInit {
   readonly config: ReleasePart
   /** Whether the running image or configuration is on trial, and may still be rolled back automatically. */
   readonly isOnTrial: () => Promise<boolean>
-  readonly restart: Pick<MachineRestart, 'isUnderWay' | 'begin' | 'cancel' | 'carryOut'>
+  readonly restart: Pick<MachineReboot, 'isUnderWay' | 'begin' | 'cancel' | 'perform'>
   readonly say: (line: string) => void
 }
 
 /** The state of two releases is the first of their states in this list: `done` only if both are. */
-const order: readonly ReleaseState[] = ['foreign', 'refused', 'unable', 'trial', 'getting', 'ready', 'done']
+const statePrecedence: readonly ReleaseState[] = [
+  'foreign',
+  'refused',
+  'unable',
+  'trial',
+  'getting',
+  'ready',
+  'done',
+]
 
 /** Treats an image and a configuration as one release that a node stages and reboots into. */
 export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, 'readPiece'> {
@@ -41,7 +49,9 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
       if ((await init.restart.isUnderWay()) || (await init.isOnTrial())) return { state: 'trial', detail: '' }
       const found: Installed[] = []
       for (const { part, release } of wanted(releases)) found.push(await part.look(release))
-      const [first] = found.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state))
+      const [first] = found.toSorted(
+        (a, b) => statePrecedence.indexOf(a.state) - statePrecedence.indexOf(b.state),
+      )
       return first ?? { state: 'done', detail: '' }
     },
     async prepare(releases, work) {
@@ -62,7 +72,7 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
         await init.restart.cancel()
         throw error
       }
-      await init.restart.carryOut()
+      await init.restart.perform()
     },
   }
 

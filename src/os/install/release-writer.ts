@@ -8,11 +8,11 @@ import type { PrepareWork } from '../../core/ports.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { createChunkStore } from '../releases/machine-chunks.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
-import { gentleDisk } from './gentle.ts'
+import { throttledDisk } from './throttled-disk.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenedMachine } from './machine-facts.ts'
 import { architectureOfMachine, openInstalled, readRelease } from './machine-facts.ts'
-import { serveWriter } from './write-apart.ts'
+import { serveWriter } from './writer-process.ts'
 import { writeRelease } from './write-release.ts'
 
 /** The process that writes images for the agent of this machine. */
@@ -31,7 +31,7 @@ async function writeOnMachine(
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   const opened = await openInstalled(installer, root, 'write')
-  const machine = { ...opened, disk: gentleDisk(opened.disk) }
+  const machine = { ...opened, disk: throttledDisk(opened.disk) }
   try {
     const pieces = await chunksOf(machine, root)
     await pieces.keepOnly([release.pieces])

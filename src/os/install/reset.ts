@@ -4,7 +4,7 @@ import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
-import { eraseTables } from './erase-disk.ts'
+import { eraseTables } from './partition-table.ts'
 import { requireMounted } from './mounted.ts'
 
 // A reset is requested by a flag in /config, and performed at the beginning of the next boot, before anything uses
@@ -29,7 +29,7 @@ export type ResetLevel =
 
 const resetLevels = ['soft', 'data', 'factory', 'reinstall', 'erase'] as const satisfies readonly ResetLevel[]
 
-interface ResetOrder {
+interface ResetFlag {
   readonly format: 1
   readonly level: ResetLevel
   /** The machine has left the cluster, so its etcd data is no longer needed. */
@@ -59,14 +59,14 @@ export async function hasIdentity(root: string): Promise<boolean> {
 }
 
 /** Requests a reset at the next boot. The flag is durable when this resolves. */
-export async function orderReset(
+export async function requestReset(
   installer: InstallerComponents,
   root: string,
-  order: Omit<ResetOrder, 'format'>,
+  request: Omit<ResetFlag, 'format'>,
 ): Promise<void> {
   await installer
     .openText(join(root, systemPaths.config, configPaths.reset))
-    .save(`${JSON.stringify({ format: 1, ...order })}\n`)
+    .save(`${JSON.stringify({ format: 1, ...request })}\n`)
 }
 
 /** Called after each change of the disk. Tests simulate a power loss there. */
@@ -76,7 +76,7 @@ export type OnChange = () => void
  * Performs the requested reset, if there is one. If it is interrupted, it starts again at the next boot. Throws
  * ERR_NOT_MOUNTED if the partition with the data is not mounted; the reset then stays requested.
  */
-export async function carryOutReset(
+export async function performReset(
   installer: InstallerComponents,
   root: string,
   disk: string,
@@ -85,30 +85,30 @@ export async function carryOutReset(
   const flag = join(root, systemPaths.config, configPaths.reset)
   const text = await installer.openText(flag).load()
   if (text === undefined) return { restart: false, notes: [] }
-  const order = parseOrder(text)
+  const request = parseFlag(text)
   const notes: string[] = []
-  if (order === undefined) notes.push('the reset request is unreadable: nothing was reset')
-  else if (order.level === 'erase') notes.push('this image did not erase the disk: nothing was reset')
-  else if (order.level === 'reinstall') {
+  if (request === undefined) notes.push('the reset request is unreadable: nothing was reset')
+  else if (request.level === 'erase') notes.push('this image did not erase the disk: nothing was reset')
+  else if (request.level === 'reinstall') {
     await eraseInstallation(installer, disk)
     return {
       restart: true,
       notes: ['the partition tables are erased: the install media will reinstall this machine'],
     }
   } else {
-    if (order.level === 'data' || order.level === 'factory') {
+    if (request.level === 'data' || request.level === 'factory') {
       await requireMounted(root, systemPaths.persistent)
-      await removeData(root, order, notes, onChange)
+      await removeData(root, request, notes, onChange)
     }
-    if (order.level === 'factory') await removeIdentity(root, onChange)
-    if (order.level === 'data') await letJoinAgain(installer, root, onChange)
-    notes.push(`reset ${order.level}: done`)
+    if (request.level === 'factory') await removeIdentity(root, onChange)
+    if (request.level === 'data') await letJoinAgain(installer, root, onChange)
+    notes.push(`reset ${request.level}: done`)
   }
   await rm(flag)
   await syncDirectory(dirname(flag))
   onChange()
   // The reboot lets the initrd recreate what was removed: the links to container images, and the machine id.
-  return { restart: order?.level === 'data' || order?.level === 'factory', notes }
+  return { restart: request?.level === 'data' || request?.level === 'factory', notes }
 }
 
 /** Cancels a requested reset that has not been performed yet. */
@@ -119,10 +119,10 @@ export async function cancelReset(root: string): Promise<void> {
   await syncDirectory(dirname(flag))
 }
 
-function parseOrder(text: string): ResetOrder | undefined {
+function parseFlag(text: string): ResetFlag | undefined {
   try {
-    const order = JSON.parse(text) as ResetOrder
-    return order.format === 1 && resetLevels.includes(order.level) ? order : undefined
+    const request = JSON.parse(text) as ResetFlag
+    return request.format === 1 && resetLevels.includes(request.level) ? request : undefined
   } catch {
     return undefined
   }
@@ -130,7 +130,7 @@ function parseOrder(text: string): ResetOrder | undefined {
 
 async function removeData(
   root: string,
-  { level, left }: ResetOrder,
+  { level, left }: ResetFlag,
   notes: string[],
   onChange: OnChange,
 ): Promise<void> {

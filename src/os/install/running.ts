@@ -12,8 +12,8 @@ import { bless, countTry, forgetBaseline, giveLastChance, recordBoot, recordFail
 import { readEntries, readRecords } from './inspect.ts'
 import { readMount, requireMounted } from './mounted.ts'
 import { readRelease, readRunningSystem, recordsOfMachine } from './machine-facts.ts'
-import { forgetLoaderChoices, tellMenu } from './loader-choices.ts'
-import { carryOutReset } from './reset.ts'
+import { clearLoaderOverrides, reportMenuWait } from './loader-choices.ts'
+import { performReset } from './reset.ts'
 
 // Functions for a boot of an installed machine: at its beginning, when it is healthy, and when it is not.
 
@@ -41,12 +41,12 @@ export async function beginBoot(
   // This comes first, because a reset reboots the machine, and its install media may start next.
   const firmware = [
     ...(await forgetHandovers(installer)),
-    ...(await tellMenu(installer, root)),
-    ...(await forgetLoaderChoices(installer, root, { once: false })),
+    ...(await reportMenuWait(installer, root)),
+    ...(await clearLoaderOverrides(installer, root, { once: false })),
   ]
   if (running.boot.mode === 'recovery') return beginRecovery(root, installer, firmware)
   // A failed reset is tried again at the next boot. It must not keep the boot entries from being checked now.
-  const reset = await carryOutReset(installer, root, running.disk).catch((error: unknown) => ({
+  const reset = await performReset(installer, root, running.disk).catch((error: unknown) => ({
     restart: false,
     notes: [`the reset failed: ${errorText(error)}`],
   }))

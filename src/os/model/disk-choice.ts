@@ -55,7 +55,7 @@ export type ReinstallPolicy =
   /** Replace it, with `/config` and data, unless this install media installed it. */
   | 'wipe'
 
-export interface DiskWishes {
+export interface DiskCriteria {
   /** `auto`, a path of /dev, or one below /dev/disk/by-*. */
   readonly device: string
   readonly minimumBytes: number
@@ -99,11 +99,11 @@ const ownDiskMissing =
   'this machine was installed before, but its disk is missing: to erase a different disk, run `muster install --force`'
 
 /** Ranks the disks and chooses one, or none. */
-export function chooseDisk(disks: readonly DiskFacts[], wishes: DiskWishes): DiskChoice {
-  const table = rankDisks(disks, wishes)
-  if (wishes.device !== 'auto') return chooseNamed(table, wishes)
-  const installed = table.find((row) => staysInstalled(row, wishes))
-  if (installed !== undefined) return bootInstalled(table, installed.disk, wishes)
+export function chooseDisk(disks: readonly DiskFacts[], criteria: DiskCriteria): DiskChoice {
+  const table = rankDisks(disks, criteria)
+  if (criteria.device !== 'auto') return chooseNamed(table, criteria)
+  const installed = table.find((row) => staysInstalled(row, criteria))
+  if (installed !== undefined) return bootInstalled(table, installed.disk, criteria)
   const best = table.find(({ eligible }) => eligible)
   const alike = table.filter(({ eligible, content }) => eligible && content === best?.content)
   if (best !== undefined && best.content !== 'empty' && alike.length > 1) {
@@ -112,23 +112,23 @@ export function chooseDisk(disks: readonly DiskFacts[], wishes: DiskWishes): Dis
     return { kind: 'none', cause: 'ambiguous', table, reason }
   }
   if (best !== undefined) return { kind: 'install', disk: best.disk, table, reason: best.reason }
-  const holdsData = table.some(({ content, disk }) => content === 'foreign' && !isUnusable(disk, wishes))
+  const holdsData = table.some(({ content, disk }) => content === 'foreign' && !isUnusable(disk, criteria))
   return holdsData
     ? {
         kind: 'none',
         cause: 'has-data',
         table,
-        reason: wishes.wasInstalled && wishes.wipe === 'foreign' ? ownDiskMissing : dataOnly,
+        reason: criteria.wasInstalled && criteria.wipe === 'foreign' ? ownDiskMissing : dataOnly,
       }
     : { kind: 'none', cause: 'no-disk', table, reason: 'this machine has no suitable disk' }
 }
 
 /** Every disk with its verdict, the best first. */
-function rankDisks(disks: readonly DiskFacts[], wishes: DiskWishes): readonly RankedDisk[] {
+function rankDisks(disks: readonly DiskFacts[], criteria: DiskCriteria): readonly RankedDisk[] {
   return disks
     .map((disk): RankedDisk => {
       const content = contentOf(disk)
-      const refusal = refusalOf(disk, content, wishes)
+      const refusal = refusalOf(disk, content, criteria)
       return {
         disk,
         content,
@@ -142,51 +142,51 @@ function rankDisks(disks: readonly DiskFacts[], wishes: DiskWishes): readonly Ra
 /** How to get a second installation. */
 const nameAnother = 'to install on another disk, give its /dev/disk/by-id path'
 
-function chooseNamed(table: readonly RankedDisk[], wishes: DiskWishes): DiskChoice {
-  const found = table.filter(({ disk }) => isNamed(disk, wishes))
+function chooseNamed(table: readonly RankedDisk[], criteria: DiskCriteria): DiskChoice {
+  const found = table.filter(({ disk }) => isNamed(disk, criteria))
   const no = (cause: 'no-disk' | 'has-data' | 'unsafe' | 'ambiguous', reason: string): DiskChoice => ({
     kind: 'none',
     cause,
     table,
     reason,
   })
-  if (found.length > 1) return no('ambiguous', `${wishes.device} matches ${found.length} disks`)
+  if (found.length > 1) return no('ambiguous', `${criteria.device} matches ${found.length} disks`)
   const named = found[0]
-  if (named === undefined) return no('no-disk', `${wishes.device} is not a disk on this machine`)
+  if (named === undefined) return no('no-disk', `${criteria.device} is not a disk on this machine`)
   const { disk, content, eligible, reason } = named
-  if (staysInstalled(named, wishes)) return bootInstalled(table, disk, wishes)
-  if (!isNamedForGood(disk, wishes) && wishes.medium !== undefined) {
+  if (staysInstalled(named, criteria)) return bootInstalled(table, disk, criteria)
+  if (!hasStableName(disk, criteria) && criteria.medium !== undefined) {
     // The kernel may have given this name to another disk when the machine was installed.
-    const installed = table.find((row) => staysInstalled(row, wishes))
+    const installed = table.find((row) => staysInstalled(row, criteria))
     if (installed !== undefined) {
-      const choice = bootInstalled(table, installed.disk, wishes)
+      const choice = bootInstalled(table, installed.disk, criteria)
       return { ...choice, reason: `${choice.reason}; ${nameAnother}` }
     }
     const holdData = table.filter((row) => row.content === 'foreign' && row.eligible)
     if (content === 'foreign' && eligible && holdData.length > 1) {
-      const which = `${holdData.length} disks contain data and may be wiped, and ${wishes.device} can be a different disk at each boot`
+      const which = `${holdData.length} disks contain data and may be wiped, and ${criteria.device} can be a different disk at each boot`
       return no('ambiguous', `${which}: select one by its /dev/disk/by-id path`)
     }
   }
-  if (eligible) return { kind: 'install', disk, table, reason: `${wishes.device} is configured; ${reason}` }
-  const holdsData = content === 'foreign' && !isUnusable(disk, wishes) && wishes.wipe !== 'foreign'
-  return no(holdsData ? 'has-data' : 'unsafe', `${wishes.device}: ${reason}`)
+  if (eligible) return { kind: 'install', disk, table, reason: `${criteria.device} is configured; ${reason}` }
+  const holdsData = content === 'foreign' && !isUnusable(disk, criteria) && criteria.wipe !== 'foreign'
+  return no(holdsData ? 'has-data' : 'unsafe', `${criteria.device}: ${reason}`)
 }
 
 /** Whether a disk carries an installation that is to be started, not replaced. */
-function staysInstalled({ content, disk }: RankedDisk, wishes: DiskWishes): boolean {
-  if (content !== 'muster' || isUnusable(disk, wishes) !== undefined) return false
-  return wishes.reinstall === 'never' || isDone(disk, wishes)
+function staysInstalled({ content, disk }: RankedDisk, criteria: DiskCriteria): boolean {
+  if (content !== 'muster' || isUnusable(disk, criteria) !== undefined) return false
+  return criteria.reinstall === 'never' || isDone(disk, criteria)
 }
 
 /** Whether the disk carries what this install media would install on it. */
-function isDone({ receipt }: DiskFacts, { medium }: DiskWishes): boolean {
+function isDone({ receipt }: DiskFacts, { medium }: DiskCriteria): boolean {
   return medium !== undefined && isFrom(receipt, medium)
 }
 
-function bootInstalled(table: readonly RankedDisk[], disk: DiskFacts, wishes: DiskWishes): DiskChoice {
+function bootInstalled(table: readonly RankedDisk[], disk: DiskFacts, criteria: DiskCriteria): DiskChoice {
   const reason =
-    wishes.reinstall === 'wipe'
+    criteria.reinstall === 'wipe'
       ? `${nameOf(disk)} was already installed from this install media with this configuration: not reinstalling`
       : `${nameOf(disk)} has a muster installation`
   return { kind: 'boot-installed', disk, table, reason }
@@ -201,50 +201,54 @@ function contentOf(disk: DiskFacts): RankedDisk['content'] {
 }
 
 /** Why a disk is not taken; undefined: it may be. */
-function refusalOf(disk: DiskFacts, content: RankedDisk['content'], wishes: DiskWishes): string | undefined {
-  const unusable = isUnusable(disk, wishes)
+function refusalOf(
+  disk: DiskFacts,
+  content: RankedDisk['content'],
+  criteria: DiskCriteria,
+): string | undefined {
+  const unusable = isUnusable(disk, criteria)
   if (unusable !== undefined) return unusable
-  if (disk.sizeBytes < wishes.minimumBytes) {
-    return `has ${gibibytes(disk.sizeBytes)}, needs ${gibibytes(wishes.minimumBytes)}`
+  if (disk.sizeBytes < criteria.minimumBytes) {
+    return `has ${gibibytes(disk.sizeBytes)}, needs ${gibibytes(criteria.minimumBytes)}`
   }
-  if (content === 'muster' && wishes.reinstall === 'never') return 'has a muster installation'
-  if (content === 'muster' && isDone(disk, wishes)) return 'was already installed from this install media'
+  if (content === 'muster' && criteria.reinstall === 'never') return 'has a muster installation'
+  if (content === 'muster' && isDone(disk, criteria)) return 'was already installed from this install media'
   if (content !== 'foreign') return undefined
   const found = [...disk.signatures, ...(disk.table === '' ? [] : [`a ${disk.table} table`])].join(', ')
-  if (wishes.wipe !== 'foreign') return `contains ${found}`
-  if (wishes.wasInstalled && !isNamedForGood(disk, wishes))
+  if (criteria.wipe !== 'foreign') return `contains ${found}`
+  if (criteria.wasInstalled && !hasStableName(disk, criteria))
     return `contains ${found}, and is not the disk on which this machine was installed`
   // It is unclear which of the two is in use, so replacing both must be allowed.
-  return disk.hasInstallation && wishes.reinstall === 'never'
+  return disk.hasInstallation && criteria.reinstall === 'never'
     ? `contains ${found}, and a muster installation that must not be replaced`
     : undefined
 }
 
 /** What forbids a disk, even if it may be wiped. */
-function isUnusable(disk: DiskFacts, wishes: DiskWishes): string | undefined {
+function isUnusable(disk: DiskFacts, criteria: DiskCriteria): string | undefined {
   if (disk.type !== 'disk') return `is of type ${disk.type}`
   if (disk.isBootMedium) return 'is the install media that this system booted from'
   // Some controllers report this of every disk.
-  if (disk.removable && !isNamedForGood(disk, wishes)) return `is removable: ${unlessNamed}`
+  if (disk.removable && !hasStableName(disk, criteria)) return `is removable: ${unlessNamed}`
   if (disk.readOnly) return 'is read-only'
   if (disk.sizeBytes === 0) return 'has no media inserted'
   if (disk.mounts.length > 0) return `is in use at ${disk.mounts.join(', ')}`
   if (disk.holders.length > 0) return `is held by ${disk.holders.join(', ')}`
   if (disk.lateDriver !== '') return `needs the driver ${disk.lateDriver}, which is not in the initrd`
   // Such a disk often holds a backup, and may be unplugged at the next boot.
-  if ((disk.hotplug || disk.transport === 'usb') && !isNamedForGood(disk, wishes))
+  if ((disk.hotplug || disk.transport === 'usb') && !hasStableName(disk, criteria))
     return `${disk.transport === 'usb' ? 'is a USB disk' : 'is hot-pluggable'}: ${unlessNamed}`
   return undefined
 }
 
-function isNamed(disk: DiskFacts, { device }: DiskWishes): boolean {
+function isNamed(disk: DiskFacts, { device }: DiskCriteria): boolean {
   return disk.path === device || disk.aliases.includes(device)
 }
 
 const unlessNamed = 'it is used only if install.device gives its /dev/disk/by-id path'
 
 /** Whether a permanent name was configured: `/dev/sda` can be another disk on the next machine. */
-function isNamedForGood(disk: DiskFacts, { device }: DiskWishes): boolean {
+function hasStableName(disk: DiskFacts, { device }: DiskCriteria): boolean {
   return disk.aliases.includes(device)
 }
 

@@ -190,7 +190,7 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
   if (baseline === null) {
     return { tier: 'network', state: 'good', reasons: ['no known peers to compare with'] }
   }
-  if (known.length === 0) return judgeLonely(observation, baseline)
+  if (known.length === 0) return judgeWithoutPeers(observation, baseline)
   const seen = known.filter((id) => agent?.connected.includes(id))
   if (seen.length > 0) {
     const reason = `${seen.length} of ${known.length} known peers are connected`
@@ -207,8 +207,8 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
     const state = agent.connected.length > 0 ? 'enough' : baseline['config'] === true ? 'waiting' : 'excused'
     return { tier: 'network', state, reasons: [reason] }
   }
-  if (answering.length === 0 && isWayUnplugged(observation, baseline))
-    return { tier: 'network', state: 'excused', reasons: [wayUnplugged] }
+  if (answering.length === 0 && isUplinkUnplugged(observation, baseline))
+    return { tier: 'network', state: 'excused', reasons: [uplinkUnplugged] }
   const reason = `none of the ${known.length} known peers is connected`
   const more = [
     ...(answering.length > 0 ? [`${answering.length} of them reachable`] : []),
@@ -218,15 +218,15 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
 }
 
 /** For a machine that was alone before: its own links must have what they had. */
-function judgeLonely(observation: HealthObservation, baseline: HealthBaseline): TierVerdict {
+function judgeWithoutPeers(observation: HealthObservation, baseline: HealthBaseline): TierVerdict {
   const lost = lostLinks(observation, baseline)
   if (lost.length === 0) {
     const reason = 'the node had no peers before, and its network interfaces are unchanged'
     return { tier: 'network', state: 'good', reasons: [reason] }
   }
   if (isUnplugged(observation, baseline)) return { tier: 'network', state: 'excused', reasons: [unplugged] }
-  return isWayUnplugged(observation, baseline)
-    ? { tier: 'network', state: 'excused', reasons: [wayUnplugged] }
+  return isUplinkUnplugged(observation, baseline)
+    ? { tier: 'network', state: 'excused', reasons: [uplinkUnplugged] }
     : { tier: 'network', state: 'waiting', reasons: lost }
 }
 
@@ -268,7 +268,8 @@ function judgeK3s(observation: HealthObservation, baseline: HealthBaseline | nul
 }
 
 const unplugged = 'no interface has a carrier: check the cable and the switch'
-const wayUnplugged = 'the interfaces with the default route have no carrier: check the cable and the switch'
+const uplinkUnplugged =
+  'the interfaces with the default route have no carrier: check the cable and the switch'
 
 /** The links are there and switched on, but have no carrier: another image would not help. */
 function isUnplugged(
@@ -279,7 +280,7 @@ function isUnplugged(
 }
 
 /** The same for links with a default route: one to a BMC or a storage switch may keep its carrier. */
-function isWayUnplugged({ dark }: HealthObservation, baseline: HealthBaseline): boolean {
+function isUplinkUnplugged({ dark }: HealthObservation, baseline: HealthBaseline): boolean {
   const ways = listOf(baseline, 'ways')
   return ways.length > 0 && ways.every((link) => dark.includes(link))
 }

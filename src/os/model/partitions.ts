@@ -36,7 +36,7 @@ export interface ExtraPartition {
 }
 
 /** Sizes that the configuration may set; undefined: what suits the image and the disk. */
-export interface PartitionWishes {
+export interface RequestedPartitions {
   readonly espBytes?: number | undefined
   readonly slotBytes?: number | undefined
   readonly recoveryBytes?: number | undefined
@@ -62,11 +62,11 @@ export type PartitionPlan =
 export function planPartitions(
   disk: DiskGeometry,
   image: { readonly rootBytes: number; readonly entryBytes: number },
-  wishes: PartitionWishes,
+  requested: RequestedPartitions,
 ): PartitionPlan {
-  const slotBytes = align(wishes.slotBytes ?? Math.max(slotBytesMin, 2 * image.rootBytes))
-  const recoveryBytes = align(wishes.recoveryBytes ?? slotBytes)
-  const espBytes = align(wishes.espBytes ?? espBytesDefault)
+  const slotBytes = align(requested.slotBytes ?? Math.max(slotBytesMin, 2 * image.rootBytes))
+  const recoveryBytes = align(requested.recoveryBytes ?? slotBytes)
+  const espBytes = align(requested.espBytes ?? espBytesDefault)
   const { first, last } = usableSectors(disk)
   const sizes: { name: string; type: string; bytes: number }[] = [
     { name: partitionNames.esp, type: partitionTypes.esp, bytes: espBytes },
@@ -76,16 +76,16 @@ export function planPartitions(
     {
       name: partitionNames.config,
       type: partitionTypes.linux,
-      bytes: align(wishes.configBytes ?? configBytesDefault),
+      bytes: align(requested.configBytes ?? configBytesDefault),
     },
-    ...wishes.extra.map(({ name, bytes }) => ({ name, type: partitionTypes.linux, bytes: align(bytes) })),
+    ...requested.extra.map(({ name, bytes }) => ({ name, type: partitionTypes.linux, bytes: align(bytes) })),
   ]
   const start = Math.max(alignmentBytes, align(first * disk.sectorBytes))
   const end = Math.floor(((last + 1) * disk.sectorBytes) / alignmentBytes) * alignmentBytes
   const fixed = sizes.reduce((sum, { bytes }) => sum + bytes, 0)
-  const persistent = wishes.persistentBytes ? align(wishes.persistentBytes) : end - start - fixed
+  const persistent = requested.persistentBytes ? align(requested.persistentBytes) : end - start - fixed
   const neededBytes =
-    start + fixed + Math.max(persistentBytesMin, wishes.persistentBytes ?? 0) + 2 * alignmentBytes
+    start + fixed + Math.max(persistentBytesMin, requested.persistentBytes ?? 0) + 2 * alignmentBytes
   const no = (detail: string): PartitionPlan => ({ ok: false, neededBytes, detail })
   if (Math.min(slotBytes, recoveryBytes) < image.rootBytes) return no('a slot is smaller than the image')
   // Entries for two slots and the recovery, and one being written.
@@ -93,7 +93,7 @@ export function planPartitions(
     return no('the boot partition has no room for four boot entries')
   if (espBytes < (fat32ClustersMin + fat32TableSectorsMax) * disk.sectorBytes)
     return no(`the boot partition is too small for FAT32 with sectors of ${disk.sectorBytes} bytes`)
-  if (wishes.extra.some(({ bytes }) => bytes <= 0)) return no('an extra partition needs a size')
+  if (requested.extra.some(({ bytes }) => bytes <= 0)) return no('an extra partition needs a size')
   if (persistent < persistentBytesMin || start + fixed + persistent > end) return no('the disk is too small')
   let offset = start
   const partitions = [

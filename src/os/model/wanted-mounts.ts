@@ -50,7 +50,7 @@ const refused: readonly { readonly path: string; readonly reason: string }[] = [
   ),
 ]
 
-interface Wish {
+interface RequestedMount {
   readonly kind: WantedMount['kind']
   readonly key: MountProblem['key']
   readonly index: number
@@ -61,12 +61,12 @@ interface Wish {
 export function planMounts(install: Readonly<Record<string, unknown>> | undefined): MountsPlan {
   const mounts: WantedMount[] = []
   const problems: MountProblem[] = []
-  const wishesOf = (kind: WantedMount['kind']): readonly Wish[] => {
+  const requestedMounts = (kind: WantedMount['kind']): readonly RequestedMount[] => {
     const key = `${kind}_mounts` as const
     const list = install?.[key]
     return Array.isArray(list) ? list.map((path, index) => ({ kind, key, index, wanted: String(path) })) : []
   }
-  for (const { kind, key, index, wanted } of [...wishesOf('bind'), ...wishesOf('ephemeral')]) {
+  for (const { kind, key, index, wanted } of [...requestedMounts('bind'), ...requestedMounts('ephemeral')]) {
     const path = wanted.length > 1 ? wanted.replace(/\/+$/, '') : wanted
     const refuse = (message: string, severity: MountProblem['severity'] = 'error'): void => {
       problems.push({ key, index, path: wanted, message, severity })

@@ -88,5 +88,5 @@ function encodeRows(pieces: readonly Chunk[]): Uint8Array {
 }
 
 export function bytesOfFile({ pieces }: ChunkFile): number {
-  return pieces.reduce((sum, piece) => sum + piece.bytes, 0)
+  return pieces.reduce((sum, chunk) => sum + chunk.bytes, 0)
 }

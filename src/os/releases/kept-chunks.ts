@@ -48,7 +48,7 @@ export class KeptChunks {
     const kept = new Set(
       ids.flatMap((id) => [
         `${id}${listEnding}`,
-        ...(lists.get(id)?.files ?? []).flatMap(({ pieces }) => pieces.map((piece) => piece.id)),
+        ...(lists.get(id)?.files ?? []).flatMap(({ pieces }) => pieces.map((chunk) => chunk.id)),
       ]),
     )
     for (const name of await namesIn(this.#directory))

@@ -19,10 +19,10 @@ const keptBytesMax = 2 * 1_024 * 1_024
 
 /** The chunks of an installed machine: those in its slots and boot entries, and the few that it keeps besides. */
 export function createChunkStore(init: ChunkStoreInit): ChunkStore {
-  return new MachinePieces(init)
+  return new MachineChunks(init)
 }
 
-class MachinePieces implements ChunkStore {
+class MachineChunks implements ChunkStore {
   readonly #kept: KeptChunks
   readonly #written: WrittenChunks
 
@@ -46,9 +46,9 @@ class MachinePieces implements ChunkStore {
     const stream = (file: ChunkFile, part?: DiskRegion): AsyncIterable<Uint8Array> =>
       pipe(
         partsOf(file, part),
-        ahead(fetchesMax, async ({ piece, from, to }: PiecePart) => {
+        ahead(fetchesMax, async ({ chunk, from, to }: ChunkPart) => {
           work.signal.throwIfAborted()
-          return (await this.#get(piece.id, work)).subarray(from, to)
+          return (await this.#get(chunk.id, work)).subarray(from, to)
         }),
       )
     return {
@@ -85,8 +85,8 @@ class MachinePieces implements ChunkStore {
         source: 'the release',
         detail: 'its small files are too large',
       })
-    for (const piece of files.flatMap(({ pieces }) => pieces))
-      await this.#kept.add(piece.id, await this.#get(piece.id, work), 'piece')
+    for (const chunk of files.flatMap(({ pieces }) => pieces))
+      await this.#kept.add(chunk.id, await this.#get(chunk.id, work), 'piece')
     await this.#kept.add(id, encoded, 'list')
     return list
   }
@@ -102,8 +102,8 @@ class MachinePieces implements ChunkStore {
 }
 
 /** What is needed of a chunk. */
-interface PiecePart {
-  readonly piece: Chunk
+interface ChunkPart {
+  readonly chunk: Chunk
   readonly from: number
   readonly to: number
 }
@@ -112,12 +112,12 @@ interface PiecePart {
 function partsOf(
   { pieces }: ChunkFile,
   part: DiskRegion = { offset: 0, bytes: Number.MAX_SAFE_INTEGER },
-): readonly PiecePart[] {
+): readonly ChunkPart[] {
   let offset = 0
-  return pieces.flatMap((piece) => {
+  return pieces.flatMap((chunk) => {
     const from = Math.max(0, part.offset - offset)
-    const to = Math.min(piece.bytes, part.offset + part.bytes - offset)
-    offset += piece.bytes
-    return from < to ? [{ piece, from, to }] : []
+    const to = Math.min(chunk.bytes, part.offset + part.bytes - offset)
+    offset += chunk.bytes
+    return from < to ? [{ chunk, from, to }] : []
   })
 }

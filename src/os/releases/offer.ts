@@ -23,12 +23,12 @@ export interface OfferedFile {
 const averageBytesMin = 64 * 1_024
 
 /** Bytes of a list for each chunk, and some room, since the average is not exact. */
-const listBytesPerPiece = 48
+const listBytesPerChunk = 48
 
 /** How files of so many bytes together are cut: in small chunks, as long as their list is not too long. */
 export function sizesFor(totalBytes: number): ChunkSizes {
   let average = averageBytesMin
-  while ((totalBytes / average) * listBytesPerPiece > chunkBytesMax) average *= 2
+  while ((totalBytes / average) * listBytesPerChunk > chunkBytesMax) average *= 2
   return { min: average / 4, average, max: average * 4 }
 }
 
@@ -43,9 +43,9 @@ export async function offerFiles(
   for (const file of offered) {
     const pieces: Chunk[] = []
     let offset = 0
-    for await (const piece of pipe(file.open(), cut(sizesFor(bytes)))) {
-      const id = idOf(piece)
-      const part = { offset, bytes: piece.byteLength }
+    for await (const chunk of pipe(file.open(), cut(sizesFor(bytes)))) {
+      const id = idOf(chunk)
+      const part = { offset, bytes: chunk.byteLength }
       pieces.push({ id, bytes: part.bytes })
       if (!places.has(id)) places.set(id, { file, part })
       offset += part.bytes
@@ -61,17 +61,17 @@ export async function offerFiles(
       if (id === release.pieces) return list
       const place = places.get(id)
       if (place === undefined) return undefined
-      const piece = await collect(place.file.open(place.part))
-      if (idOf(piece) !== id)
+      const chunk = await collect(place.file.open(place.part))
+      if (idOf(chunk) !== id)
         throw new MusterError('ERR_IMAGE_DAMAGED', { file: place.file.name, detail: 'it has changed' })
-      return piece
+      return chunk
     },
   }
 }
 
 /** The name of a chunk: the SHA-256 of its bytes. */
-export function idOf(piece: Uint8Array): Hash {
-  return createHash('sha256').update(piece).digest('hex')
+export function idOf(chunk: Uint8Array): Hash {
+  return createHash('sha256').update(chunk).digest('hex')
 }
 
 export async function collect(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

@@ -18,14 +18,14 @@ const scanBytes = 1_024 * 1_024
 const blockBytes = 4_096
 
 /** Where a chunk may be: in a slot, or in any boot entry. */
-interface Spot extends DiskRegion {
+interface ChunkLocation extends DiskRegion {
   readonly slot: SlotName | undefined
 }
 
 interface Index {
   /** The lists that it follows from. Another process may be getting a release ready meanwhile. */
   readonly of: string
-  readonly spots: Promise<ReadonlyMap<Hash, readonly Spot[]>>
+  readonly spots: Promise<ReadonlyMap<Hash, readonly ChunkLocation[]>>
 }
 
 /** Whether a file of a release is in a slot or in a boot entry as soon as it is installed. */
@@ -100,7 +100,7 @@ export class WrittenChunks {
   }
 
   /** Reads the candidates at a location. Read errors are ignored: entries get renamed, and peers have copies of bad blocks. */
-  async *#readSpot({ slot, offset, bytes }: Spot): AsyncGenerator<Uint8Array> {
+  async *#readSpot({ slot, offset, bytes }: ChunkLocation): AsyncGenerator<Uint8Array> {
     const { disk, entries, places } = this.#init
     const nothing = (): undefined => undefined
     if (slot !== undefined) {
@@ -115,7 +115,7 @@ export class WrittenChunks {
     }
   }
 
-  async #spots(): Promise<ReadonlyMap<Hash, readonly Spot[]>> {
+  async #spots(): Promise<ReadonlyMap<Hash, readonly ChunkLocation[]>> {
     const of = (await this.#kept.listNames()).join(' ')
     if (this.#index?.of === of) return this.#index.spots
     const spots = this.#findSpots()
@@ -125,8 +125,8 @@ export class WrittenChunks {
   }
 
   /** Indexes the possible locations of each chunk. The running slot comes first, because it is never written. */
-  async #findSpots(): Promise<ReadonlyMap<Hash, readonly Spot[]>> {
-    const spots = new Map<Hash, Spot[]>()
+  async #findSpots(): Promise<ReadonlyMap<Hash, readonly ChunkLocation[]>> {
+    const spots = new Map<Hash, ChunkLocation[]>()
     const add = (list: ChunkList, slot: SlotName): void => {
       for (const { name, pieces } of list.files) {
         let offset = 0
@@ -160,7 +160,7 @@ async function cutWhole(
     }
   }
   const pieces: Chunk[] = []
-  for await (const piece of pipe(whole(), cut(sizes)))
-    pieces.push({ id: idOf(piece), bytes: piece.byteLength })
+  for await (const chunk of pipe(whole(), cut(sizes)))
+    pieces.push({ id: idOf(chunk), bytes: chunk.byteLength })
   return pieces
 }

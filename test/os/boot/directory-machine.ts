@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, wr
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { ProgramOptions, ProgramResult } from '../../../src/core/ports.ts'
-import { commandVariable } from '../../../src/os/boot/carry-out.ts'
+import { commandVariable } from '../../../src/os/boot/apply-action.ts'
 import type { Machine, MachineMode } from '../../../src/os/boot/machine.ts'
 
 /** A directory that looks like a machine, with programs that do nothing but to be noted. */

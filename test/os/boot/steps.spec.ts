@@ -1,7 +1,7 @@
 // Proves on which machines a step runs.
 import { expect, it } from 'vitest'
 import type { MachineFacts } from '../../../src/os/boot/machine.ts'
-import { passedOver } from '../../../src/os/boot/steps.ts'
+import { skipReason } from '../../../src/os/boot/steps.ts'
 
 const facts: MachineFacts = {
   mode: 'installed',
@@ -25,7 +25,7 @@ it.each([
   ['abc', false],
   ['(', false],
 ])('`node: %s`', (node, runs) => {
-  const reason = passedOver({ node }, { facts, exists: () => false })
+  const reason = skipReason({ node }, { facts, exists: () => false })
   expect(reason === undefined).toBe(runs)
 })
 
@@ -34,5 +34,5 @@ it.each([
   ['(?i)DEBIAN', true],
   ['fedora', false],
 ])('`only_os: %s`', (only_os, runs) => {
-  expect(passedOver({ only_os }, { facts, exists: () => false }) === undefined).toBe(runs)
+  expect(skipReason({ only_os }, { facts, exists: () => false }) === undefined).toBe(runs)
 })

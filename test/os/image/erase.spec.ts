@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
-import { carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
+import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 
 const mebibyte = 1_048_576
 const scriptOf = (name: string): string =>
@@ -105,11 +105,11 @@ erase() { echo erase; exit; }`
   mkdirSync(join(top, 'config'))
   const installer = createInstaller()
   expect(boot()).toEqual(['muster-config', 'muster-persistent'])
-  await orderReset(installer, top, { level: 'factory', left: true })
+  await requestReset(installer, top, { level: 'factory', left: true })
   expect(boot()).toEqual(['muster-config', 'muster-persistent'])
-  await orderReset(installer, top, { level: 'erase', left: true })
+  await requestReset(installer, top, { level: 'erase', left: true })
   expect(boot()).toEqual(['muster-config', 'erase'])
   // An image of before knows nothing of it, and does not take it for another reset.
-  const { restart, notes } = await carryOutReset(installer, top, '/dev/x')
+  const { restart, notes } = await performReset(installer, top, '/dev/x')
   expect([restart, notes]).toEqual([false, ['this image did not erase the disk: nothing was reset']])
 })

@@ -68,7 +68,10 @@ describe('what a machine would leave out', () => {
     ['users: [{name: a, sudo: ALL}]', 'users.0: user a: "ALL" is not a valid sudo rule'],
     ['stages: {boot: [{users: {b c: {}}}]}', 'stages.boot.0.users.b c: user "b c" was not created'],
     ['write_files: [{path: /a, permissions: ‘0644’}]', 'write_files.0: "‘0644’" is not a valid file mode'],
-    ['write_files: [{path: /a, permissions: "u=rw,go=r"}]', 'write_files.0: "u=rw,go=r" is not a valid file mode'],
+    [
+      'write_files: [{path: /a, permissions: "u=rw,go=r"}]',
+      'write_files.0: "u=rw,go=r" is not a valid file mode',
+    ],
     ['write_files: [{path: “/etc/c”}]', 'write_files.0: "“/etc/c”" is not an absolute path'],
     ['write_files: [{path: etc/d}]', 'write_files.0: "etc/d" is not an absolute path'],
     [

@@ -1,7 +1,7 @@
 // Proves that a long build of an image is not silent.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { withBeat } from '../../../src/os/image/progress.ts'
+import { withHeartbeat } from '../../../src/os/image/progress.ts'
 import { runProgram } from '../../../src/os/image/run.ts'
 
 it('says that a stage goes on, until it ends', async () => {
@@ -10,7 +10,7 @@ it('says that a stage goes on, until it ends', async () => {
     while (said.length < 2) await sleep(1)
     return 7
   }
-  expect(await withBeat('base', (line) => said.push(line), work, 2)).toBe(7)
+  expect(await withHeartbeat('base', (line) => said.push(line), work, 2)).toBe(7)
   const count = said.length
   await sleep(10)
   expect(said).toHaveLength(count)

@@ -1,10 +1,10 @@
 // A program for tests: an agent that has a release written, and never gets a piece.
 import { fileURLToPath } from 'node:url'
-import { writeApart } from '../../../src/os/install/write-apart.ts'
+import { writeInChild } from '../../../src/os/install/writer-process.ts'
 
 const writer = fileURLToPath(new URL('writer-child.ts', import.meta.url))
 const release = { id: '', version: '', pieces: 'a', bytes: 1, k3sVersion: '' }
-await writeApart([process.execPath, writer, process.argv[2]!], release, {
+await writeInChild([process.execPath, writer, process.argv[2]!], release, {
   fetch: () => new Promise(() => undefined),
   onProgress: () => undefined,
   signal: new AbortController().signal,

@@ -6,9 +6,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { OpenedState } from '../../../src/adapters/store/open-state.ts'
 import { openState } from '../../../src/adapters/store/open-state.ts'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
-import { cancelLeave } from '../../../src/components/joins-again.ts'
+import { cancelLeave } from '../../../src/components/cancel-leave.ts'
 import { unknownBirth } from '../../../src/core/identity/birth.ts'
-import { carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
+import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 
 let root = ''
 beforeEach(() => {
@@ -36,8 +36,8 @@ it.each(['soft', 'data'] as const)('a goodbye and a reset of level %s', async (l
     store.persist([{ op: 'put', key: 'leaving', value: leaving(true) }])
   await start(sayGoodbye)
   const installer = createInstaller()
-  await orderReset(installer, root, { level, left: true })
-  await carryOutReset(installer, root, '/dev/x')
+  await requestReset(installer, root, { level, left: true })
+  await performReset(installer, root, '/dev/x')
   expect(await start()).toEqual(leaving(level === 'soft'))
   expect(existsSync(join(root, 'config/state/joins-again'))).toBe(false)
   // A later goodbye stays.

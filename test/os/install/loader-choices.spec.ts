@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
-import { forgetLoaderChoices } from '../../../src/os/install/loader-choices.ts'
+import { clearLoaderOverrides } from '../../../src/os/install/loader-choices.ts'
 import { beginBoot } from '../../../src/os/install/running.ts'
 import { encodeRecords, noRecords, withBlessing } from '../../../src/os/model/records.ts'
 import { fakeImage } from './support/fake-image.ts'
@@ -95,7 +95,7 @@ it('a boot does not wonder about a menu that was asked for', async () => {
 it('a command also takes back what would have counted once', async () => {
   runs('installed')
   choose('LoaderEntryOneShot', 'muster-recovery.efi')
-  expect(await forgetLoaderChoices(installer, root, { once: false })).toEqual([])
-  expect(await forgetLoaderChoices(installer, root, { once: true })).toHaveLength(1)
+  expect(await clearLoaderOverrides(installer, root, { once: false })).toEqual([])
+  expect(await clearLoaderOverrides(installer, root, { once: true })).toHaveLength(1)
   expect(isSet('LoaderEntryOneShot')).toBe(false)
 })

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { tableRegions } from '../../../src/os/model/gpt.ts'
 import { MusterError } from '../../../src/errors/index.ts'
-import { repairTable } from '../../../src/os/install/repair-table.ts'
+import { repairTable } from '../../../src/os/install/partition-table.ts'
 import { fakeImage } from './support/fake-image.ts'
 import type { FakeFirmware } from './support/media.ts'
 import { insertMedia, obedientFirmware, pathOf, writeMagic } from './support/media.ts'
@@ -116,20 +116,28 @@ describe('a medium left in an installed machine', () => {
       await insert(new MemoryMachine(whole), firmware)
       expect(firmware.counter).toBe(handovers)
     }
-    await expect(insert(new MemoryMachine(whole), firmware)).rejects.toThrow('handed over to the disk 6 times')
+    await expect(insert(new MemoryMachine(whole), firmware)).rejects.toThrow(
+      'handed over to the disk 6 times',
+    )
   })
 
   it('stays where the firmware cannot be told to start the disk', async () => {
     const deaf: FakeFirmware = { counter: undefined, startsNext: false, registered: 0 }
-    await expect(insert(new MemoryMachine(whole), deaf)).rejects.toThrow('cannot be set to boot from the disk')
+    await expect(insert(new MemoryMachine(whole), deaf)).rejects.toThrow(
+      'cannot be set to boot from the disk',
+    )
     const forgetful: FakeFirmware = { counter: 0, startsNext: false, registered: 0 }
-    await expect(insert(new MemoryMachine(whole), forgetful)).rejects.toThrow('cannot be set to boot from the disk')
+    await expect(insert(new MemoryMachine(whole), forgetful)).rejects.toThrow(
+      'cannot be set to boot from the disk',
+    )
     expect(forgetful).toEqual({ counter: 0, startsNext: false, registered: 1 })
   })
 
   it('stays where the firmware keeps no count: it would go on for ever', async () => {
     const worn: FakeFirmware = { counter: 0, startsNext: true, registered: 0, isWorn: true }
-    await expect(insert(new MemoryMachine(whole), worn)).rejects.toThrow('cannot store the count of handovers')
+    await expect(insert(new MemoryMachine(whole), worn)).rejects.toThrow(
+      'cannot store the count of handovers',
+    )
   })
 
   it('mends the table and starts the disk, however often it was given back', async () => {

@@ -12,7 +12,7 @@ import { partitionNames } from '../../../src/os/model/layout.ts'
 import { encodeRecords, noRecords, parseRecords, withBlessing } from '../../../src/os/model/records.ts'
 import { bless, countTry, recordBoot, rollback } from '../../../src/os/install/boot-records.ts'
 import { readTable, regionOf } from '../../../src/os/install/inspect.ts'
-import { carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
+import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 import type { Step } from '../../../src/os/install/steps.ts'
 import type { UpgradeInit } from '../../../src/os/install/upgrade-image.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
@@ -125,8 +125,8 @@ async function eraseByReset(machine: MemoryMachine): Promise<void> {
   machine.disk.close = async () => undefined
   const installer = { ...createInstaller(), openDisk: async () => machine.disk }
   try {
-    await orderReset(installer, root, { level: 'reinstall', left: true })
-    await carryOutReset(installer, root, machine.disk.path)
+    await requestReset(installer, root, { level: 'reinstall', left: true })
+    await performReset(installer, root, machine.disk.path)
   } finally {
     rmSync(root, { recursive: true })
   }

@@ -59,7 +59,7 @@ function partOf(
         ...init,
       }),
     look: async () => ({ peers: 2 }),
-    forgetChoices: async () => undefined,
+    clearOverrides: async () => undefined,
   })
 }
 

@@ -41,7 +41,7 @@ function machine(image: ReleaseState, config: ReleaseState, fault?: 'i' | 'c', i
     isUnderWay: async () => isRestarting,
     begin: async () => void (isRestarting = true),
     cancel: async () => void (isRestarting = false),
-    carryOut: async () => void done.push('reboot') as never,
+    perform: async () => void done.push('reboot') as never,
   }
   const releases = releasesOfMachine({
     image: part,

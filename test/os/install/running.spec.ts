@@ -30,7 +30,7 @@ import {
 import { MusterError } from '../../../src/errors/index.ts'
 import { checkReset, isMember, runReset } from '../../../src/os/install/commands.ts'
 import { architectureOfMachine, openInstalled } from '../../../src/os/install/machine-facts.ts'
-import { cancelReset, carryOutReset, orderReset } from '../../../src/os/install/reset.ts'
+import { cancelReset, performReset, requestReset } from '../../../src/os/install/reset.ts'
 import {
   beginBoot,
   blessRunning,
@@ -330,7 +330,7 @@ describe('a running machine', () => {
           const { restart } = await carryOutReset(createInstaller(), ${JSON.stringify(root)}, '/dev/x')
           const kept = readFileSync(${persist} + '/backup/etcd-1/etcd/member/snap/db', 'utf8')
           console.log(JSON.stringify([code, restart, kept]))`
-        await orderReset(installer, root, { level: 'data', left: false })
+        await requestReset(installer, root, { level: 'data', left: false })
         cpSync(join(root, 'persist'), join(root, 'persist.full'), { recursive: true })
         // The mount lives in the child's own mount namespace and ends with it.
         const mount = 'mount -t tmpfs -o nr_inodes=100 none "$1" && exec "$2" --input-type=module -e "$3"'
@@ -354,7 +354,7 @@ describe('a running machine', () => {
     })
 
     it('that fails is told and stays asked for, and the boot is recorded all the same', async () => {
-      await orderReset(installer, root, { level: 'reinstall', left: true })
+      await requestReset(installer, root, { level: 'reinstall', left: true })
       const trial = { imageId: two.manifest.imageId, version: '2', from: one.manifest.imageId }
       write('config/images.json', encodeRecords(withTrial(noRecords, trial, null)))
       write('efi/EFI/Linux/muster_2+0-3.efi', two.files['installed.efi'])
@@ -372,7 +372,7 @@ describe('a running machine', () => {
     it.each(['data', 'factory'] as const)(
       '%s waits until its data can be seen: it is not done where they are not mounted',
       async (level) => {
-        await orderReset(installer, root, { level, left: true })
+        await requestReset(installer, root, { level, left: true })
         const before = files()
         write('proc/self/mountinfo', mountinfo({ '/config': 'ext4', '/efi': 'vfat' }))
         const { restart, notes } = await beginBoot(root, installer)
@@ -443,10 +443,10 @@ describe('a running machine', () => {
       await disk.write(512, Buffer.from('EFI PART'))
       await disk.write(diskBytes - 512, Buffer.from('EFI PART'))
       await disk.flush()
-      await orderReset(installer, root, { level: 'reinstall', left: true })
-      expect(await carryOutReset({ ...installer, openDisk: async () => disk }, root, '/dev/x')).toMatchObject(
-        { restart: true },
-      )
+      await requestReset(installer, root, { level: 'reinstall', left: true })
+      expect(await performReset({ ...installer, openDisk: async () => disk }, root, '/dev/x')).toMatchObject({
+        restart: true,
+      })
       expect(disk.peek(512, 8).every((byte) => byte === 0)).toBe(true)
       expect(disk.peek(diskBytes - 512, 8).every((byte) => byte === 0)).toBe(true)
     })
@@ -459,11 +459,11 @@ describe('a running machine', () => {
     ] as const)(
       '%s (left: %s) cut at every change comes to the same end, and never loses a member',
       async (level, left) => {
-        await orderReset(installer, root, { level, left })
+        await requestReset(installer, root, { level, left })
         const start = `${root}-start`
         cpSync(root, start, { recursive: true })
         try {
-          await carryOutReset(installer, root, '/dev/x')
+          await performReset(installer, root, '/dev/x')
           const end = files()
           let changes = 0
           for (let cutAt = 1; ; cutAt++) {
@@ -473,7 +473,7 @@ describe('a running machine', () => {
             const cut = (): void => {
               if (++seen === cutAt) throw new Error('the power went')
             }
-            const done = await carryOutReset(installer, root, '/dev/x', cut).then(
+            const done = await performReset(installer, root, '/dev/x', cut).then(
               () => true,
               () => false,
             )
@@ -481,7 +481,7 @@ describe('a running machine', () => {
             changes++
             const kept = files().some((path) => path.endsWith('etcd/member/snap/db'))
             if (!left) expect(kept).toBe(true)
-            await carryOutReset(installer, root, '/dev/x')
+            await performReset(installer, root, '/dev/x')
             expect(files()).toEqual(end)
           }
           expect(changes).toBeGreaterThan(3)

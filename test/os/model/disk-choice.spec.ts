@@ -1,7 +1,7 @@
 // Proves that the choice of a disk fails closed: every reason to leave a disk alone, every preference, random machines.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { DiskFacts, DiskWishes } from '../../../src/os/model/disk-choice.ts'
+import type { DiskFacts, DiskCriteria } from '../../../src/os/model/disk-choice.ts'
 import type { InstallReceipt } from '../../../src/os/model/receipt.ts'
 import { chooseDisk } from '../../../src/os/model/disk-choice.ts'
 
@@ -34,7 +34,7 @@ const disk = (path: string, facts: Partial<DiskFacts> = {}): DiskFacts => ({
   aliases: [`/dev/disk/by-id/${path.slice(5)}`],
   ...facts,
 })
-const wishes: DiskWishes = {
+const wishes: DiskCriteria = {
   device: 'auto',
   minimumBytes: 8 * gibibyte,
   wipe: 'none',
@@ -132,7 +132,7 @@ describe('chooseDisk', () => {
   })
 
   it.each([
-    ['on USB', { transport: 'usb' }, 'usb'],
+    ['on USB', { transport: 'usb' }, 'is a USB disk'],
     ['that can be pulled out', { hotplug: true }, 'hot-pluggable'],
   ] as const)('takes and boots a disk %s only by a name that stays, and says so', (_, facts, reason) => {
     for (const content of [{}, foreign, installed]) {

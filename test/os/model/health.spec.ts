@@ -214,8 +214,7 @@ describe('a boot after an upgrade', () => {
     for (const baseline of [null, before]) {
       expect(judgeHealth(lost, baseline)).toMatchObject({
         verdict: 'waiting',
-        awaited:
-          'machine: /persist is not mounted: nothing is mounted there; see `journalctl -k -g muster`',
+        awaited: 'machine: /persist is not mounted: nothing is mounted there; see `journalctl -k -g muster`',
       })
     }
   })

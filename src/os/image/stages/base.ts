@@ -203,8 +203,8 @@ async function pack(root: string, tarball: string): Promise<void> {
       '.',
     ],
   ])
-  let said = ''
-  tar.stderr.setEncoding('utf8').on('data', (text: string) => (said += text))
+  let stderr = ''
+  tar.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text))
   const ended = new Promise<number>((resolve) => {
     tar.on('error', () => resolve(127))
     tar.on('close', (code) => resolve(code ?? 128))
@@ -212,7 +212,7 @@ async function pack(root: string, tarball: string): Promise<void> {
   await pipeline(Readable.from(wanted(tar.stdout)), createWriteStream(`${tarball}.part`))
   const code = await ended
   if (code !== 0)
-    throw new MusterError('ERR_IMAGE_COMMAND', { command: 'tar', detail: `exit ${code}: ${said}` })
+    throw new MusterError('ERR_IMAGE_COMMAND', { command: 'tar', detail: `exit ${code}: ${stderr}` })
   renameSync(`${tarball}.part`, tarball)
 }
 

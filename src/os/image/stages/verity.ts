@@ -27,7 +27,7 @@ export async function addVerity(file: string): Promise<Verity> {
   const blocks = size / blockBytes
   const salt = await sha256Of(file)
   const uuid = createHash('sha256').update(`muster verity ${salt}`).digest('hex')
-  const said = await runProgram([
+  const output = await runProgram([
     'veritysetup',
     'format',
     ...['--hash=sha256', `--data-block-size=${blockBytes}`, `--hash-block-size=${blockBytes}`],
@@ -35,9 +35,9 @@ export async function addVerity(file: string): Promise<Verity> {
     file,
     file,
   ])
-  const imageId = /^Root hash:\s+([0-9a-f]{64})$/m.exec(said)?.[1]
+  const imageId = /^Root hash:\s+([0-9a-f]{64})$/m.exec(output)?.[1]
   if (imageId === undefined)
-    throw new MusterError('ERR_IMAGE_COMMAND', { command: 'veritysetup format', detail: said })
+    throw new MusterError('ERR_IMAGE_COMMAND', { command: 'veritysetup format', detail: output })
   return { imageId, blocks, salt }
 }
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { skipNote } from '../../support/skip-note.ts'
-import { handOut } from '../../../src/os/image/hand-out.ts'
+import { writeOutputs } from '../../../src/os/image/write-outputs.ts'
 import { openSecrets } from '../../../src/os/image/open-secrets.ts'
 import { treeEntries } from '../../../src/os/image/system-files.ts'
 import { imageFiles } from '../../../src/os/model/layout.ts'
@@ -47,7 +47,7 @@ describe.skipIf(imageToolsLacking !== '')(`what a build hands out${skipNote(imag
       live: join(work, 'live.efi'),
       imageId: 'cafe0001'.repeat(8),
     }
-    await handOut(parts, { iso, image: at('image') }, { config: site, epochSeconds: 1_700_000_000 })
+    await writeOutputs(parts, { iso, image: at('image') }, { config: site, epochSeconds: 1_700_000_000 })
   }
 
   it('is an ISO with the configuration, and an image without', async () => {

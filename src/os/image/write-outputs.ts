@@ -2,7 +2,7 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { injectConfig } from './inject.ts'
-import { paddedConfig } from './media-config.ts'
+import { paddedConfig } from './media.ts'
 import { emptyDirectory, makeEsp, makeIso } from './stages/iso.ts'
 
 /** What a build made, in its own directory. */
@@ -17,7 +17,7 @@ export interface BuiltParts {
 }
 
 /** Files of an image that its machines get as well. The configuration belongs to the ISO alone. */
-const handedOn = Object.values(imageFiles).filter(
+const imageFileNames = Object.values(imageFiles).filter(
   (name) => name !== imageFiles.directory && name !== imageFiles.config,
 )
 
@@ -26,7 +26,7 @@ const handedOn = Object.values(imageFiles).filter(
  * its token and passwords. It gets that last, and no other file of the build ever holds it: an interrupted build leaves
  * no secret.
  */
-export async function handOut(
+export async function writeOutputs(
   parts: BuiltParts,
   to: { readonly iso: string; readonly image: string },
   { config, epochSeconds }: { readonly config: string | undefined; readonly epochSeconds: number },
@@ -39,10 +39,10 @@ export async function handOut(
   const unfinished = `${to.iso}.part`
   try {
     const mode = config === undefined ? 0o644 : 0o600
-    const medium = [...handedOn, imageFiles.config].map(at)
+    const medium = [...imageFileNames, imageFiles.config].map(at)
     await makeIso(medium, at('esp.img'), unfinished, { epochSeconds, volume: 'MUSTER', mode })
     emptyDirectory(to.image)
-    for (const name of handedOn) renameSync(at(name), join(to.image, name))
+    for (const name of imageFileNames) renameSync(at(name), join(to.image, name))
     if (config !== undefined) injectConfig(unfinished, config)
     renameSync(unfinished, to.iso)
   } finally {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { writeApart } from '../../../src/os/install/write-apart.ts'
+import { writeInChild } from '../../../src/os/install/writer-process.ts'
 
 const agentChild = fileURLToPath(new URL('agent-child.ts', import.meta.url))
 const writerChild = fileURLToPath(new URL('writer-child.ts', import.meta.url))
@@ -46,7 +46,7 @@ it('a writer ends when its agent is killed', async () => {
 
 it('a writer that is killed is told as such, and not as a fault of the image', async () => {
   const file = join(directory, 'pid')
-  const written = writeApart([process.execPath, writerChild, file], release, {
+  const written = writeInChild([process.execPath, writerChild, file], release, {
     fetch: async () => {
       process.kill(writerIn(file)!, 'SIGKILL')
       return new Uint8Array(1)
@@ -55,7 +55,7 @@ it('a writer that is killed is told as such, and not as a fault of the image', a
     signal: new AbortController().signal,
   })
   await expect(written).rejects.toThrow('exited early (SIGKILL)')
-  const missing = writeApart(['/nowhere'], release, {
+  const missing = writeInChild(['/nowhere'], release, {
     fetch: () => Promise.reject(new Error()),
     onProgress: () => undefined,
     signal: new AbortController().signal,

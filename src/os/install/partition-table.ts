@@ -1,6 +1,7 @@
 import { tableRegions } from '../model/gpt.ts'
 import { edgeBytes } from '../model/partitions.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
+import { lookForTable } from './inspect.ts'
 
 /**
  * Erases both copies of the partition table. Write nothing else to the disk before this resolves: an interruption
@@ -38,4 +39,20 @@ export async function eraseEdges(disk: DiskTarget, { offset, bytes }: DiskRegion
 async function erase(disk: DiskTarget, { offset, bytes }: DiskRegion): Promise<void> {
   await disk.write(offset, new Uint8Array(bytes))
   await disk.flush()
+}
+
+/**
+ * Completes the first partition table from its copy at the end of the disk. An installation writes the copy when
+ * everything else is on the disk, and the table itself last: a power loss between the two leaves a complete system that
+ * no firmware finds. This writes only to empty sectors. If they hold anything else, another system may have taken the
+ * disk and left the old copy behind. Returns whether there was something to repair.
+ */
+export async function repairTable(disk: DiskTarget): Promise<boolean> {
+  const found = await lookForTable(disk)
+  if (found.kind !== 'cut') return false
+  for (const batch of found.missing) {
+    for (const { offset, bytes } of batch) await disk.write(offset, bytes)
+    await disk.flush()
+  }
+  return true
 }

@@ -27,7 +27,7 @@ const conditionTimeoutMs = 60_000
 const moduleTimeoutMs = 60_000
 
 /** Applies one action. Throws with a readable message if it fails. `path` is where programs are searched for. */
-export async function carryOut(
+export async function applyAction(
   machine: Machine,
   action: Exclude<Action, { kind: 'problem' }>,
   path: string = searchPath,
@@ -53,13 +53,13 @@ export async function carryOut(
       writeKernel(root, parameterPath(action.name), action.value)
       return
     case 'module':
-      await runTold(machine, ['modprobe', ...action.words], moduleTimeoutMs, path)
+      await runLogged(machine, ['modprobe', ...action.words], moduleTimeoutMs, path)
       return
     case 'program':
-      await runTold(machine, action.argv, commandTimeoutMs, path)
+      await runLogged(machine, action.argv, commandTimeoutMs, path)
       return
     case 'shell':
-      await runTold(machine, shellOfVariable, commandTimeoutMs, path, { [commandVariable]: action.command })
+      await runLogged(machine, shellOfVariable, commandTimeoutMs, path, { [commandVariable]: action.command })
       return
     case 'link':
       writeLink(root, action.path, action.target)
@@ -127,23 +127,23 @@ export async function runShared(
   const timeoutMs = (commands.length + 1) * commandTimeoutMs
   const { stdout, stderr, exitCode } = await machine.run(shellOfVariable, { timeoutMs, environment })
   const { output, failures } = readSharedReport(commands.length, stderr, exitCode)
-  tellLines(machine, `${stdout}${output}`)
+  logLines(machine, `${stdout}${output}`)
   return failures
 }
 
-function tellLines(machine: Machine, output: string): void {
+function logLines(machine: Machine, output: string): void {
   for (const line of output.split('\n')) if (line !== '') machine.say(`  ${line}`)
 }
 
 /** The exit code of a step's condition. */
-export async function judgeCondition(machine: Machine, command: string): Promise<number> {
+export async function runCondition(machine: Machine, command: string): Promise<number> {
   const environment = { [commandVariable]: command }
   const { exitCode } = await machine.run(shellOfVariable, { timeoutMs: conditionTimeoutMs, environment })
   return exitCode
 }
 
 /** Runs a program, and prints its output line by line. Throws if it fails. */
-async function runTold(
+async function runLogged(
   machine: Machine,
   argv: readonly string[],
   timeoutMs: number,
@@ -152,7 +152,7 @@ async function runTold(
 ): Promise<void> {
   const environment = { PATH: path, HOME: '/root', ...variables }
   const result = await machine.run(argv, { timeoutMs, environment })
-  tellLines(machine, `${result.stdout}${result.stderr}`)
+  logLines(machine, `${result.stdout}${result.stderr}`)
   if (result.exitCode === 0) return
   const last = result.stderr.trim().split('\n').at(-1) ?? ''
   // Everybody can read the report, and a command may contain a password. Its place in the configuration identifies it.

@@ -10,7 +10,7 @@ const shutdownMsMax = 10 * 60_000
 const retryMs = 10_000
 
 /** A reboot of this machine. Once begun, it continues even if this process is restarted. */
-export class MachineRestart {
+export class MachineReboot {
   readonly #run: RunProgram
   readonly #mark: string
   readonly #program: string
@@ -35,7 +35,7 @@ export class MachineRestart {
   }
 
   /** Reboots, and never returns. Forces the reboot if services do not stop. */
-  async carryOut(): Promise<never> {
+  async perform(): Promise<never> {
     for (let options: readonly string[] = []; ; options = ['--force']) {
       const isAccepted = await this.#run([this.#program, 'reboot', ...options]).then(
         ({ exitCode }) => exitCode === 0,

@@ -2,14 +2,14 @@
 import { chmodSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { carryOut } from '../../../src/os/boot/carry-out.ts'
+import { applyAction } from '../../../src/os/boot/apply-action.ts'
 import { DirectoryMachine } from './directory-machine.ts'
 
 it('appends to a file, and not to what a link leads to', async () => {
   const machine = new DirectoryMachine()
   try {
     const append = (path: string): Promise<void> =>
-      carryOut(machine, { kind: 'file', path, content: 'more\n', append: true, mode: 0o644, reason: '' })
+      applyAction(machine, { kind: 'file', path, content: 'more\n', append: true, mode: 0o644, reason: '' })
     machine.file('/home/alice/.profile', 'here\n')
     await append('/home/alice/.profile')
     expect(machine.read('/home/alice/.profile')).toBe('here\nmore\n')
@@ -17,7 +17,7 @@ it('appends to a file, and not to what a link leads to', async () => {
     machine.file('/etc/secret', 'token\n')
     chmodSync(join(machine.root, 'etc/secret'), 0o600)
     symlinkSync('../../etc/secret', join(machine.root, 'home/alice/.bashrc'))
-    await carryOut(machine, {
+    await applyAction(machine, {
       ...{ kind: 'file', path: '/etc/secret', content: 'more\n', append: true, mode: undefined, reason: '' },
       owner: { user: process.getuid?.() ?? 0, group: String(process.getgid?.() ?? 0) },
     })

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { DiskTarget } from '../ports.ts'
 
 /** Shortest pause: timers are not more precise than this. */
-const restMsMin = 5
+const pauseMsMin = 5
 
 /** Sync after this many bytes. A larger backlog would block other users of the disk for seconds. */
 const unsyncedBytesMax = 8 * 1_024 * 1_024
@@ -11,33 +11,33 @@ const unsyncedBytesMax = 8 * 1_024 * 1_024
  * Throttles a long write. The process pauses for as long as it worked, so that k3s and etcd always keep half of the
  * CPU and the disk, whatever their priority.
  */
-export function gentleDisk(disk: DiskTarget): DiskTarget {
+export function throttledDisk(disk: DiskTarget): DiskTarget {
   let used = process.cpuUsage()
   let owedMs = 0
   let unsyncedBytes = 0
-  let resting: Promise<void> | undefined
-  const rest = async (diskMs: number): Promise<void> => {
+  let pausing: Promise<void> | undefined
+  const pause = async (diskMs: number): Promise<void> => {
     const { user, system } = process.cpuUsage(used)
     used = process.cpuUsage()
     owedMs += diskMs + (user + system) / 1_000
-    if (owedMs < restMsMin) return
-    const restMs = owedMs
+    if (owedMs < pauseMsMin) return
+    const pauseMs = owedMs
     owedMs = 0
-    resting = sleep(restMs)
-    await resting
+    pausing = sleep(pauseMs)
+    await pausing
   }
   return {
     path: disk.path,
     sizeBytes: disk.sizeBytes,
     sectorBytes: disk.sectorBytes,
     async read(offset, bytes) {
-      await resting
+      await pausing
       const read = await disk.read(offset, bytes)
-      await rest(0)
+      await pause(0)
       return read
     },
     async write(offset, bytes) {
-      await resting
+      await pausing
       const begunAt = performance.now()
       await disk.write(offset, bytes)
       unsyncedBytes += bytes.byteLength
@@ -45,7 +45,7 @@ export function gentleDisk(disk: DiskTarget): DiskTarget {
         await disk.flush()
         unsyncedBytes = 0
       }
-      await rest(performance.now() - begunAt)
+      await pause(performance.now() - begunAt)
     },
     flush: () => disk.flush(),
     makeFileSystem: (region, options) => disk.makeFileSystem(region, options),

@@ -11,7 +11,7 @@ import { multiaddrHost } from '../../core/overlay/path.ts'
 import { parseToken } from '../../core/token/text.ts'
 import { readMount } from '../install/mounted.ts'
 import { placedSources } from './gather-config.ts'
-import { observeNetwork } from './network-look.ts'
+import { observeNetwork } from './observe-network.ts'
 import { exists, readIfThere, under } from './rooted-files.ts'
 
 /** Partitions that must be mounted and writable when installed. The boot partition is checked without writing. */
@@ -39,12 +39,12 @@ export async function observeHealth(root: string, socketPath: string): Promise<H
         })),
       )),
       ...writablePaths.map((path) => tryToWrite(root, path)),
-      await lookAtBootPartition(root),
+      await observeBootPartition(root),
     ],
     sshd: isSshdUp(root),
     wallClock: Date.now(),
     ...observeNetwork(root),
-    agent: await askAgent(socketPath),
+    agent: await queryAgent(socketPath),
   }
 }
 
@@ -81,13 +81,13 @@ function tryToWrite(root: string, path: string): MountHealth {
 }
 
 /** Writes nothing, because FAT has no journal. Only an upgrade needs free space there, and checks it itself. */
-async function lookAtBootPartition(root: string): Promise<MountHealth> {
+async function observeBootPartition(root: string): Promise<MountHealth> {
   const path = systemPaths.esp
   const { fault, readOnly } = await readMount(root, path)
   return { path, fault, writable: exists(root, path) && !readOnly, freeShare: 1 }
 }
 
-async function askAgent(socketPath: string): Promise<AgentHealth | undefined> {
+async function queryAgent(socketPath: string): Promise<AgentHealth | undefined> {
   const ask = <T>(path: string): Promise<T> =>
     callAgent<T>(socketPath, 'GET', path, undefined, { timeoutMs: answerTimeoutMs })
   try {
@@ -100,7 +100,7 @@ async function askAgent(socketPath: string): Promise<AgentHealth | undefined> {
     const connected = peers.items.filter((peer) => peer.connected).map(({ nodeId }) => nodeId)
     return {
       connected,
-      answering: connected.length > 0 ? [] : await whoListens(peers.items.slice(0, probedPeersMax)),
+      answering: connected.length > 0 ? [] : await listeningPeers(peers.items.slice(0, probedPeersMax)),
       k3sReady: status.conditions.some(({ type, status: state }) => type === 'K3sReady' && state === 'true'),
       servers: servers.length,
       serversAlive: servers.filter(({ liveness }) => liveness === 'alive').length,
@@ -112,7 +112,7 @@ async function askAgent(socketPath: string): Promise<AgentHealth | undefined> {
 }
 
 /** Ids of the peers where something listens: they are switched on and can be reached. */
-async function whoListens(peers: readonly PeerItem[]): Promise<readonly string[]> {
+async function listeningPeers(peers: readonly PeerItem[]): Promise<readonly string[]> {
   const listen = await Promise.all(peers.map(({ endpoint }) => isListening(endpoint)))
   return peers.filter((_, index) => listen[index]).map(({ nodeId }) => nodeId)
 }

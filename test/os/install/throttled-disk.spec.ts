@@ -1,7 +1,7 @@
 // Proves that long work leaves half of the disk and of the processor to others, and never floods the disk.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { gentleDisk } from '../../../src/os/install/gentle.ts'
+import { throttledDisk } from '../../../src/os/install/throttled-disk.ts'
 import type { DiskTarget } from '../../../src/os/ports.ts'
 import { MemoryDiskTarget } from '../../../src/testing/memory-disk.ts'
 
@@ -12,7 +12,7 @@ async function share(
   work: (disk: DiskTarget) => Promise<unknown>,
   change: Partial<DiskTarget>,
 ): Promise<number> {
-  const disk = gentleDisk(Object.assign(new MemoryDiskTarget({ sizeBytes: 2 ** 30 }), change))
+  const disk = throttledDisk(Object.assign(new MemoryDiskTarget({ sizeBytes: 2 ** 30 }), change))
   const begunAt = performance.now()
   const used = process.cpuUsage()
   let busyMs = 0
@@ -38,7 +38,7 @@ it('rests for as long as it worked', async () => {
 it('hands over what it wrote every few megabytes', async () => {
   let unsynced = 0
   let most = 0
-  const disk = gentleDisk(
+  const disk = throttledDisk(
     Object.assign(new MemoryDiskTarget({ sizeBytes: 2 ** 30 }), {
       write: async (_: number, bytes: Uint8Array) => void (most = Math.max(most, (unsynced += bytes.length))),
       flush: async () => void (unsynced = 0),

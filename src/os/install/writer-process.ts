@@ -34,7 +34,7 @@ type FromWriter =
  * Writes a release in a child process, which `command` starts and which calls `serveWriter`. Rethrows the child's error.
  * When `signal` is aborted, the process is killed, which leaves the disk as a power cut does.
  */
-export async function writeApart(
+export async function writeInChild(
   command: readonly string[],
   release: Release,
   { fetch, onProgress, signal }: PrepareWork,
@@ -53,7 +53,7 @@ export async function writeApart(
       (bytes): ToWriter => ({ kind: 'piece', id, bytes }),
       (error: unknown): ToWriter => ({ kind: 'lacking', id, reason: textOf(error) }),
     )
-    tell(child, piece)
+    sendToWriter(child, piece)
   }
   child.on('message', (message: FromWriter) => {
     if (message.kind === 'wanted') void answer(message.id)
@@ -61,7 +61,7 @@ export async function writeApart(
     else end = message
   })
   try {
-    tell(child, { kind: 'release', release })
+    sendToWriter(child, { kind: 'release', release })
     // The lock is free once the child has exited, and all its messages have arrived once the channel is closed.
     const [[code, killedBy]] = (await Promise.all([once(child, 'exit'), once(child, 'disconnect')])) as [
       [number | null, string | null],
@@ -83,7 +83,7 @@ export async function serveWriter(
 ): Promise<void> {
   if (agent.send === undefined)
     throw new MusterError('ERR_USAGE', { detail: 'this command is only run by the agent' })
-  const tellAgent = (message: FromWriter): void => void agent.send?.(message)
+  const sendToAgent = (message: FromWriter): void => void agent.send?.(message)
   const wanted = new Map<Hash, PromiseWithResolvers<Uint8Array>>()
   agent.once('disconnect', () => agent.exit(1))
   const begun = Promise.withResolvers<Release>()
@@ -96,12 +96,12 @@ export async function serveWriter(
   })
   const fetch = (id: Hash): Promise<Uint8Array> => {
     const want = wanted.get(id) ?? Promise.withResolvers<Uint8Array>()
-    if (!wanted.has(id)) tellAgent({ kind: 'wanted', id })
+    if (!wanted.has(id)) sendToAgent({ kind: 'wanted', id })
     wanted.set(id, want)
     return want.promise
   }
   const { signal } = new AbortController()
-  const onProgress = (share: number): void => tellAgent({ kind: 'progress', share })
+  const onProgress = (share: number): void => sendToAgent({ kind: 'progress', share })
   const end = await write(await begun.promise, { fetch, onProgress, signal }).then(
     (): FromWriter => ({ kind: 'done' }),
     (error: unknown): FromWriter => ({
@@ -117,7 +117,7 @@ export async function serveWriter(
   agent.disconnect()
 }
 
-function tell(child: ChildProcess, message: ToWriter): void {
+function sendToWriter(child: ChildProcess, message: ToWriter): void {
   // It may have ended. Then its exit says so.
   child.send(message, () => undefined)
 }

@@ -13,7 +13,7 @@ const fetchTimeoutMs = 20_000
 const keysCharactersMax = 256 * 1_024
 
 /** Keys of a remote form (`github:NAME`) as they were last fetched; undefined if they never were. */
-export function keptKeys(root: string, form: string): string | undefined {
+export function cachedKeys(root: string, form: string): string | undefined {
   try {
     return readIfThere(root, pathOf(root, form))
   } catch {
@@ -40,11 +40,11 @@ export async function fetchKeys(
       if (keys.length === 0 && text.trim() !== '') throw new Error('the response contains no key')
       if (keys.length === 0) problems.push({ where: form, message: 'has no keys', severity: 'warning' })
       const content = keys.map((key) => `${key}\n`).join('')
-      if (keptKeys(machine.root, form) !== content) {
+      if (cachedKeys(machine.root, form) !== content) {
         writeWhole(machine.root, pathOf(machine.root, form), content, { mode: 0o644, durable: true })
       }
     } catch (error) {
-      const kept = keptKeys(machine.root, form) === undefined ? '' : '; using the keys fetched earlier'
+      const kept = cachedKeys(machine.root, form) === undefined ? '' : '; using the keys fetched earlier'
       problems.push({
         where: form,
         message: `cannot fetch keys: ${errorText(error)}${kept}`,
