@@ -11,7 +11,7 @@ const recordBytes = 512
 const extendedBytesMax = 64 * 1_024
 
 /**
- * Opens `dir:PATH` (the files of an image, or install media that has them below `muster/`) or `file:PATH` (a tar of them).
+ * Opens `dir:PATH` (an image's files, or install media with them below `muster/`) or `file:PATH` (a tar of them).
  * Throws ERR_IMAGE_SOURCE.
  */
 export async function openImageSource(reference: string): Promise<ImageSource> {

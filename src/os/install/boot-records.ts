@@ -42,7 +42,7 @@ export async function recordBoot(components: RecordComponents, boot: BootFacts):
   return { restart: conclusion.restart, notes, records: conclusion.records }
 }
 
-/** In the recovery: gives images that had no time to pass the health check one more try. Returns whether there are any. */
+/** In the recovery: gives one more try to images that never got to a health check. Returns whether there are any. */
 export async function giveLastChance(components: RecordComponents): Promise<boolean> {
   const { records } = await readRecords(components)
   const renames = lastChances(await readEntries(components.entries), records)

@@ -34,7 +34,7 @@ export interface InstallMachineInit {
   readonly source: string
   readonly verify: VerifySignature
   readonly cloudConfig: readonly CloudConfigFile[]
-  /** A person asked to replace any installation, even one from this install media. A configuration does that only once. */
+  /** Set by `--force`: replace any installation, even one from this install media. A configuration does so only once. */
   readonly again: boolean
   /** Only show the table and what would be done. */
   readonly dryRun: boolean

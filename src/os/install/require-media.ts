@@ -7,8 +7,8 @@ import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
 
 /**
- * Checks that attached install media would install this machine unattended: it needs an image for this architecture, and a
- * configuration with `install.auto: true`. Throws ERR_RESET_NO_MEDIUM with what is wrong with each disc.
+ * Checks that attached install media would install this machine unattended. It needs an image for this architecture and
+ * a configuration with `install.auto: true`. Throws ERR_RESET_NO_MEDIUM with what is wrong with each disc.
  */
 export async function requireMedia(
   installer: Pick<InstallerComponents, 'readDisks' | 'readMedium'>,
@@ -25,7 +25,7 @@ export async function requireMedia(
   })
 }
 
-/** Why install media would not install this machine; undefined if it would. The install media itself checks the signature. */
+/** Why install media would not install this machine; undefined if it would. The installer checks the signature. */
 function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefined): string | undefined {
   const manifestBytes = read(imageFiles.manifest, manifestBytesMax)
   if (manifestBytes === undefined) return 'has no muster image'

@@ -29,7 +29,7 @@ export interface BootBeginning {
  * Call this at the beginning of a boot, before the agent or k3s starts. It clears boot loader overrides:
  * they apply to one boot only, or upgrades and rollbacks would never boot. It performs a requested reset and then,
  * unless that reboots the machine, checks the boot entries, even if the reset failed. In a live system, or without an
- * image of muster, it does nothing. In the recovery, it resets the install media's count of handovers, and reboots the machine
+ * installed image, it does nothing. In the recovery, it resets the count of handovers, and reboots the machine
  * if an image deserves one more try.
  */
 export async function beginBoot(

@@ -19,7 +19,7 @@ export interface WriteReleaseInit extends Omit<PrepareInit, 'force'> {
 
 /**
  * Writes an image that a rollout brings beside the running one, and checks it as `muster upgrade` does. Resumes where an
- * interrupted work was: chunks that are on the disk are not fetched again. Throws an error if this machine cannot have it.
+ * interrupted download stopped: chunks that are on the disk are not fetched again. Throws if this node cannot use it.
  */
 export async function writeRelease(
   components: InstalledComponents,

@@ -192,7 +192,7 @@ export function withConfigRefused(records: ConfigRecords, reason: string): Confi
   return { ...records, candidate: null, refused: { id, version, reason: reason.slice(0, reasonMax) } }
 }
 
-/** Call this when the file of the machine's own configuration has the new text. Another one may is staged by then. */
+/** Call this when the file of the machine's own configuration has the new text. Another one may be staged by then. */
 export function withConfigProven(records: ConfigRecords, id: string): ConfigRecords {
   const { candidate } = records
   return { ...records, candidate: candidate?.id === id ? null : candidate, present: id }

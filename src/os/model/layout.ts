@@ -53,7 +53,7 @@ export const imageFiles = {
   recovery: 'recovery.efi',
   /** systemd-boot. */
   loader: 'loader.efi',
-  /** The cloud-config of this install media, padded with line feeds to a fixed size, so that it can be replaced in place. */
+  /** The cloud-config on the ISO, padded with line feeds to a fixed size so that it can be replaced in place. */
   config: 'config.yaml',
 } as const
 

@@ -72,7 +72,7 @@ export function encodeRecords(records: ImageRecords): string {
   return `${JSON.stringify(records, undefined, 2)}\n`
 }
 
-/** Reads the file. Undefined if it is damaged: then nothing is trusted, and every image must pass the health check again. */
+/** Reads the file. Undefined if it is corrupt: then every image must pass the health check again. */
 export function parseRecords(text: string): ImageRecords | undefined {
   let value: unknown
   try {

@@ -3,7 +3,7 @@ import type { Release } from '../../core/model/rollout.ts'
 import type { ImagePlace, SlotsState } from '../model/slots.ts'
 import type { BootEntries, DiskRegion, DiskTarget, ImageSource } from '../ports.ts'
 
-/** Where chunks are on an installed machine: in slots, in boot entries, and the few that are in neither in a directory. */
+/** Where an installed machine has its chunks: in slots, in boot entries, and a few small ones in a directory. */
 export interface ChunkStoreInit {
   readonly disk: Pick<DiskTarget, 'read'>
   readonly entries: Pick<BootEntries, 'list' | 'read'>

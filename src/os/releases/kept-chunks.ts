@@ -8,7 +8,7 @@ import { decodeChunkList } from './chunk-list.ts'
 
 const listEnding = '.list'
 
-/** A directory with the few chunks that are in no slot, and with the lists. Only root reads it: configurations are secret. */
+/** A directory for chunk lists and the few chunks that are in no slot. Root only: configurations are secret. */
 export class KeptChunks {
   readonly #directory: string
 

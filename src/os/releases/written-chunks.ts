@@ -99,7 +99,7 @@ export class WrittenChunks {
     return this.#init.state.boot?.place === 'b' ? ['b', 'a'] : ['a', 'b']
   }
 
-  /** Reads the candidates at a location. Read errors are ignored: entries get renamed, and peers have copies of bad blocks. */
+  /** Reads the candidates at a location. Errors are ignored: entries get renamed, and peers have copies of bad blocks. */
   async *#readSpot({ slot, offset, bytes }: ChunkLocation): AsyncGenerator<Uint8Array> {
     const { disk, entries, places } = this.#init
     const nothing = (): undefined => undefined

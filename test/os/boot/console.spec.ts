@@ -73,7 +73,7 @@ describe('the screen', () => {
       expect(screen).toContain(text)
   })
 
-  it('shows what the machine waits for in a roll-out, as long as it has to', () => {
+  it('shows what the machine waits for in a rollout, as long as it has to', () => {
     const shown = (progress: 'ready' | 'done'): string => {
       const rollout = { brings: 'image 1.1.0', progress, detail: '' }
       return consoleScreen({ ...view, agent: { ...status, rollout } }).join('\n')

@@ -38,7 +38,7 @@ const work = {
   signal: new AbortController().signal,
 }
 
-/** The image of a roll-out on a machine in memory. */
+/** The image of a rollout on a machine in memory. */
 function partOf(
   machine: MemoryMachine,
   boot: BootFacts,
