@@ -23,7 +23,7 @@ const { libp2p } = await startHost(
   },
   [keysOf(secretNamed('one'))],
   defaultLimits,
-  { onHandshakeFailure: () => undefined, announced: () => true, usable: () => true },
+  { onHandshakeFailure: () => undefined, announced: () => true, usable: () => true, mayDial: () => true },
   quiet,
 )
 const book = new PeerBook()
