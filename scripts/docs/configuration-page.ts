@@ -136,16 +136,16 @@ function typeOf(schema: JsonSchema): string {
       return `list of ${schema.items === undefined ? 'values' : typeOf(schema.items)}`
     case 'integer':
       return schema.minimum === undefined || schema.maximum === undefined
-        ? 'whole number'
+        ? 'integer'
         : `${schema.minimum} to ${schema.maximum}`
     case 'boolean':
       return 'true or false'
     case 'object':
       return 'map'
     case undefined:
-      return schema.anyOf === undefined ? 'any' : 'text'
+      return schema.anyOf === undefined ? 'any' : 'string'
     default:
-      return 'text'
+      return 'string'
   }
 }
 

@@ -129,9 +129,9 @@ describe('before anything is sent or signed', () => {
   const other = newNetwork({ name: 'other' }).token
   it.each<readonly [string, string, string]>([
     ['with a mistake', textOf(', controlplane: 3'), 'ERR_CONFIG_INVALID'],
-    ['of another network', before.replace(token, other), 'its token is of another network'],
+    ['of another network', before.replace(token, other), 'its token belongs to another network'],
     ['without a token', 'muster: {log_level: debug}', 'it is not the file that all machines share'],
-    ['with a token in a file', 'muster: {token_file: /a}', 'no such muster.token_file'],
+    ['with a token in a file', 'muster: {token_file: /a}', 'it changes muster.token_file'],
     ['with other addresses', textOf(', addresses: {ipv4: 10.99.0.0/16}'), 'addresses.ipv4 is 10.144.0.0/16'],
     ['with other networks', textOf(', k3s: {cluster_cidr: 10.99.0.0/16}'), 'k3s.clusterCidr is 10.42.0.0/16'],
     ['with the name of one machine', `hostname: h1\n${before}`, 'it changes hostname'],

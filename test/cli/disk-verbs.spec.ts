@@ -101,7 +101,7 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(ran).toMatchObject({ code: 0, stdout: '' })
     // It holds the token.
     expect(statSync(disk).mode & 0o777).toBe(0o600)
-    expect(ran.stderr).toContain('muster install: [8/8] write the partition table')
+    expect(ran.stderr).toContain('muster install: [8/8] writing the partition table')
     expect(ran.stderr).toMatch(/done: version 1 on \S+, fingerprint [0-9a-f]{16}/)
   }, 120_000)
 

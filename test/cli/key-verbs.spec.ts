@@ -57,7 +57,7 @@ describe('a passphrase', () => {
     const typed = ['wrong\u0015correct horses\u007F\r', `${second}\r`, `${second}\r`]
     expect(await atTerminal(['key', 'passphrase', key], typed)).toContain('has the new passphrase\nexit 0')
     expect(await atTerminal(['key', 'passphrase', key, '--remove'], [`${first}\r`])).toContain(
-      'it is another one.',
+      'it is incorrect.',
     )
     expect(await atTerminal(['key', 'passphrase', key, '--remove'], [`${second}\r`])).toContain(
       'has no passphrase\nexit 0',

@@ -39,7 +39,7 @@ it('who has left is told so', async () => {
 })
 
 it('what the drain waits for is told once, until the machine is leaving', async () => {
-  const draining = { ...accepted, reason: 'Draining', message: 'Draining h4: 1 pod of h4 still runs.' }
+  const draining = { ...accepted, reason: 'Draining', message: 'Draining h4: 1 pod still running.' }
   let asked = 0
   agent.answer({ '/v1/leave': () => (++asked < 3 ? draining : accepted), '/v1/status': departed('true') })
   expect(await agent.run('leave', '--drain-timeout', '90s')).toMatchObject({

@@ -109,9 +109,9 @@ describe('token', () => {
     ['10.200.1.0/33', 'is not an IPv4 network'],
     ['999.1.1.1/16', 'is not an IPv4 network'],
     ['10.144.0.0/30', 'too small'],
-    ['10.42.0.0/16', 'overlaps the network of the pods'],
-    ['10.0.0.0/8', 'overlaps the network of the pods'],
-    ['10.43.7.0/24', 'overlaps the network of the services'],
+    ['10.42.0.0/16', 'overlaps the pod network'],
+    ['10.0.0.0/8', 'overlaps the pod network'],
+    ['10.43.7.0/24', 'overlaps the service network'],
   ])(
     'with addresses %s is not made, or with a warning, and refused where another program made it',
     async (addresses, reason) => {
@@ -126,7 +126,7 @@ describe('token', () => {
       const { code, stdout } = await muster(['config', 'validate', path])
       expect(code).toBe(4)
       expect(stdout).toMatch(
-        new RegExp(`:2:3: error: muster.token: its addresses, ${addresses}: .*${reason}`),
+        new RegExp(`:2:3: error: muster.token: its overlay network ${addresses}: .*${reason}`),
       )
     },
   )
@@ -197,9 +197,11 @@ describe('config', () => {
     }
     expect(await validate(token, '  bootstrap: {expect: 3}\n')).not.toContain('error')
     expect(await validate(token, '  bootstrap: {expect: 5}\n')).toContain(
-      `${path}:4:3: error: muster.bootstrap: says expect: 5, and the token says expect: 3`,
+      `${path}:4:3: error: muster.bootstrap: is set to \`expect: 5\`, but the token has \`expect: 3\``,
     )
-    expect(await validate(token.slice(0, 99))).toContain('muster.token: cannot be read: 99 of ')
+    expect(await validate(token.slice(0, 99))).toContain(
+      'muster.token: is not a valid token: it has only 99 of ',
+    )
   })
 
   it('validate compares with the token what is said, though it is the default, at the key that says it', async () => {
@@ -212,18 +214,18 @@ describe('config', () => {
       return stdout.split('\n').filter((line) => line.includes(' error: '))
     }
     const own = `muster:\n  token: ${token}\n  control_plane: 3\n  addresses:\n    ipv4: 10.144.0.0/16\n`
-    const rest = ': leave it out here, or make another token'
+    const rest = ': remove this key, or create a new token'
     expect(await errorsOf(own)).toEqual([
-      `${path}:3:3: error: muster.control_plane: says 3, and the token says 5${rest}`,
-      `${path}:5:5: error: muster.addresses.ipv4: says 10.144.0.0/16, and the token says 10.9.0.0/16${rest}`,
+      `${path}:3:3: error: muster.control_plane: is set to \`3\`, but the token has \`5\`${rest}`,
+      `${path}:5:5: error: muster.addresses.ipv4: is set to \`10.144.0.0/16\`, but the token has \`10.9.0.0/16\`${rest}`,
     ])
     const kairos = `p2p:\n  minimum_nodes: 2\n  auto: {ha: {master_nodes: 2}}\n  network_token: ${token}`
     expect(await errorsOf(kairos)).toEqual([
-      `${path}:2:3: error: p2p.minimum_nodes: means expect: 2, and the token says expect: 4${rest}`,
-      `${path}:3:15: error: p2p.auto.ha.master_nodes: means 3, and the token says 5${rest}`,
+      `${path}:2:3: error: p2p.minimum_nodes: means \`expect: 2\`, but the token has \`expect: 4\`${rest}`,
+      `${path}:3:15: error: p2p.auto.ha.master_nodes: means \`3\`, but the token has \`5\`${rest}`,
     ])
     expect(await errorsOf(kairos.slice(0, -9))).toEqual([
-      expect.stringContaining(`${path}:4:3: error: p2p.network_token: cannot be read`),
+      expect.stringContaining(`${path}:4:3: error: p2p.network_token: is not a valid token`),
     ])
   })
 
@@ -265,7 +267,7 @@ describe('config', () => {
 
   it('who forgot the token, or left everybody out, is told so', async () => {
     const path = join(directory, 'bare.yaml')
-    const noToken = 'warning: no token: a machine with this file alone joins no network'
+    const noToken = 'warning: no token is set: with only this file, a node cannot join a cluster'
     const nobody = 'warning: no user has a key or a password: nobody can log in'
     const validate = ['config', 'validate', path]
     const inject = ['image', 'inject', 'none.iso', '--config', path]
@@ -292,7 +294,7 @@ describe('config', () => {
       ])
         expect(await said(words, `muster: {token_file: /t}\n${login}\n`), login).not.toContain(nobody)
       const onConsole = 'install: {auto: true}\nssh_pwauth: false\nusers: [{name: a, passwd: x}]\n'
-      expect(await said(words, onConsole)).toContain('people can log in on the console of the machine alone')
+      expect(await said(words, onConsole)).toContain('logins work only on the console of the machine')
     }
   })
 

@@ -171,7 +171,7 @@ describe('spec', () => {
     expect(ran.code).toBe(0)
     expect(ran.stdout).toMatch(/etcd-s3-secret-key .*\["\(hidden\)"\]/)
     expect(ran.stderr).toMatch(
-      /^warning: the value of `--etcd-s3-secret-key` is a secret.*\nWrite .*config\.yaml\.d/,
+      /^warning: the value of `--etcd-s3-secret-key` is a secret.*\nPut .*config\.yaml\.d/,
     )
     const other = await agent.run('spec', 'set', 'k3s.serverArgs.etcd-s3-config-secret=[name]', '--dry-run')
     expect(other.stderr).toBe('')

@@ -139,7 +139,7 @@ describe('an order is refused before anything is sent:', () => {
       'an untrusted signature',
       'ERR_SITE_SIGNATURE',
       () => (site.imageKeys = [otherKey()]),
-      'no key that they trust',
+      'not signed by a key that they trust',
     ],
     ['a machine without images', 'ERR_SITE_ENTRY', all({ system: null }), 'does not run a muster image'],
     ['no cluster', 'ERR_NOT_READY', () => site.change({ generation: -1 }), 'no cluster yet'],

@@ -33,21 +33,21 @@ const badImages: readonly BadImage[] = [
     what: 'that hangs',
     baseline: null,
     sign: /this image hangs/g,
-    reason: 'no boot of it was healthy',
+    reason: 'it never passed the boot health check',
   },
   {
     name: 'no-network',
     what: 'that never gets onto the network',
     baseline: { ...wellBefore, peers: '12D3KooWsomebody' },
-    sign: /this boot is not good: network: none of 1 machines known before is connected/g,
-    reason: 'none of 1 machines known before is connected',
+    sign: /this boot is not good: network: none of the 1 known peers is connected/g,
+    reason: 'none of the 1 known peers is connected',
   },
   {
     name: 'no-k3s',
     what: 'whose k3s ends at once',
     baseline: { ...wellBefore, k3sReady: true },
-    sign: /this boot is not good: k3s: k3s was ready before and is not yet/g,
-    reason: 'k3s was ready before and is not yet',
+    sign: /this boot is not good: k3s: k3s was ready before but is not ready yet/g,
+    reason: 'k3s was ready before but is not ready yet',
   },
 ]
 

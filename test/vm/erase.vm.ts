@@ -24,7 +24,7 @@ it.skipIf(isSkipped)(
       await mustExec(lab, 'm1', reset)
       await lab.exec('m1', ['systemctl', 'reboot', '--no-block']).catch(() => undefined)
       await vmUntil(lab, 'the machine is off', 600, () => (hasPower(lab.machines[0]!) ? undefined : true))
-      expect(lab.console('m1')).toMatch(/muster: \/dev\/vda is erased, and this machine switches itself off/)
+      expect(lab.console('m1')).toMatch(/muster: \/dev\/vda is erased; powering off/)
       for (const piece of pieces(disk)) expect(piece.equals(zeroes.subarray(0, piece.length))).toBe(true)
     })
   },

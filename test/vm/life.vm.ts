@@ -25,7 +25,7 @@ it.skipIf(isSkipped)(
       await mustExec(lab, 'm1', ['bootctl', 'set-default', `muster_${versionOf('a')}.efi`])
       expect(await upgrade(lab, 'm1', 'b')).toMatchObject({
         code: 0,
-        said: expect.stringContaining('(LoaderEntryDefault): taken back'),
+        said: expect.stringContaining('(LoaderEntryDefault): override cleared'),
       })
       const staged = await readSlots(lab, 'm1')
       expect(runningVersion(staged)).toBe(versionOf('a'))
@@ -35,7 +35,7 @@ it.skipIf(isSkipped)(
       await restart(lab, 'm1')
       const second = await becomesGood(lab, 'm1', 'b', 3)
       expect(lab.console('m1')).toContain(
-        'shows its menu for 1 s at each start (LoaderConfigTimeout): taken back',
+        'shows its menu for 1 s at every boot (LoaderConfigTimeout): override cleared',
       )
       expect(
         second.slots

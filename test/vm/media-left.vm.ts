@@ -38,7 +38,7 @@ it.skipIf(isSkipped)(
       closeSync(disk)
       await lab.start('m1', hardware)
       await vmUntil(lab, 'the table is made whole', 240, () =>
-        lab.console('m1').includes('was not whole: it was written anew from its copy') ? true : undefined,
+        lab.console('m1').includes('was incomplete and has been restored from its backup') ? true : undefined,
       )
       const started = (boots: number): Promise<true> =>
         vmUntil(lab, `the disk is started, after ${boots} boots`, 240, async () => {

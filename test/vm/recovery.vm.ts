@@ -27,7 +27,7 @@ it.skipIf(isSkipped)(
         mustExec(lab, 'm1', ['cat', '/run/muster/boot.json']).catch(() => undefined),
       )
       expect(JSON.parse(mode)).toMatchObject({ mode: 'recovery', partition: 'muster-recovery' })
-      expect(lab.console('m1')).toContain('was known to be good: it has one more try')
+      expect(lab.console('m1')).toContain('was marked good but failed: it gets one more try')
       expect((await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()).toBe(machineId)
       // The configuration of the machine itself.
       expect(await mustExec(lab, 'm1', ['ls', '/etc/muster'])).toContain('40_')

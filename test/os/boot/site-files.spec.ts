@@ -115,7 +115,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['a threshold with =', agent('--kubelet-arg=eviction-hard=memory.available=1Gi'), /^error: .*thresholds/],
   ['a component flag with a space', one(dropIn, 'kubelet-arg: [max-pods 200]'), /^error: .*`name=value`/],
   ['a switch that is no boolean', server('--secrets-encryption=yes'), /^error: .*`true` or `false`/],
-  ['a count with a unit', server('--etcd-snapshot-retention=7d'), /^error: .*whole number/],
+  ['a count with a unit', server('--etcd-snapshot-retention=7d'), /^error: .*an integer/],
   [
     'a file that nothing writes',
     server('--kube-apiserver-arg=audit-policy-file=/etc/audit.yaml'),

@@ -13,7 +13,7 @@ const read = (text: string): ReturnType<typeof readConfig> =>
 function told(text: string): readonly string[] {
   return read(text)
     .diagnostics.filter(
-      ({ message }) => !/nobody can log in|over SSH too|are a part of the text/.test(message),
+      ({ message }) => !/nobody can log in|SSH accepts the password|become part of the value/.test(message),
     )
     .map(
       ({ line, severity, path, message, suggestion = '' }) =>
@@ -175,10 +175,10 @@ users: [{name: a, passwd: „geheim“, gecos: the “boss”}]
 muster: {token: “x”}
 ssh_authorized_keys: [“${whole}”]
 `)
-  const quotes = diagnostics.filter(({ message }) => message.includes('are a part of the text'))
+  const quotes = diagnostics.filter(({ message }) => message.includes('become part of the value'))
   expect(quotes.map(({ path, message }) => `${path}: ${message}`)).toEqual([
-    'hostname: the quotes “” are a part of the text',
-    'users.0.passwd: the quotes „“ are a part of the text',
+    'hostname: the typographic quotes “” become part of the value',
+    'users.0.passwd: the typographic quotes „“ become part of the value',
   ])
 })
 
@@ -250,9 +250,9 @@ bootcmd: [A=1, [echo, it's]]
   })
 
   it.each([
-    ['#!/bin/sh\necho a\n', 'this file is a script|Write its commands under `runcmd:`.'],
-    ['Content-Type: multipart/mixed; boundary="x"\nMIME-Version: 1.0\n\n--x\n', 'in several parts'],
-    ['#include\nhttps://a.example/b\n', 'of another kind of cloud-init'],
+    ['#!/bin/sh\necho a\n', 'this file is a script|Put its commands under `runcmd:`.'],
+    ['Content-Type: multipart/mixed; boundary="x"\nMIME-Version: 1.0\n\n--x\n', 'a MIME multipart archive'],
+    ['#include\nhttps://a.example/b\n', 'another kind of cloud-init user-data'],
   ])('of another kind is named: %j', (text, message) => expect(told(text).join('\n')).toContain(message))
 })
 
@@ -265,7 +265,7 @@ describe('a second k3s', () => {
     'kubeadm init',
   ])('is a warning: %s', (command) => {
     expect(told(`runcmd:\n- ${command}\n`)).toEqual([
-      '2 warning runcmd.0: installs a second k3s beside the one that muster runs|Remove this line.',
+      '2 warning runcmd.0: installs a second k3s next to the one that muster manages|Remove this line.',
     ])
   })
 
