@@ -71,7 +71,7 @@ describe('what was chosen', () => {
   it('is a default, also one that fits only after a change of the counter', () => {
     for (const pattern of ['muster_1.3.efi', 'muster_1.3+2-1.efi', 'muster_1*', 'auto-efi-shell'])
       expect(chosen({ LoaderEntryDefault: pattern })).toEqual([
-        `LoaderEntryDefault: always starts ${pattern}`,
+        `LoaderEntryDefault: always boots ${pattern}`,
       ])
   })
 
