@@ -2,7 +2,7 @@ import type { AccessSettings } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
-import type { Gatekeeper } from '../world/gatekeeper.ts'
+import type { AccessOperator } from '../world/access-operator.ts'
 import { bannedIn, operatorsOf, serversOf } from './evidence.ts'
 import type { Finding } from './violations.ts'
 
@@ -13,7 +13,7 @@ const crossingMs = 30_000
 const open = { admission: 'open', secret: '' } as const
 
 /** What the operator of the site did, by its own books: they hold whatever was signed, and nothing that was not. */
-export type Books = Pick<Gatekeeper, 'leaves' | 'voucher'>
+export type Books = Pick<AccessOperator, 'tickets' | 'voucher'>
 
 /**
  * S19, S20, S21, S22: who is in a certified plan, and by whose word. Compares it with its parent and with the operator's
@@ -32,32 +32,32 @@ export class AccessViolations {
 
   /** @param now when the first machine takes the plan */
   find(before: ClusterPlan | undefined, after: ClusterPlan, now: number): readonly Finding[] {
-    const flaws: Finding[] = [
-      ...(before === undefined ? [] : orderFlaws(before, after)),
-      ...(before === undefined ? [] : banFlaws(before, after)),
-      ...this.#newcomerFlaws(before, after),
+    const violations: Finding[] = [
+      ...(before === undefined ? [] : requestViolations(before, after)),
+      ...(before === undefined ? [] : banViolations(before, after)),
+      ...this.#newcomerViolations(before, after),
     ]
     for (const { nodeId } of after.body.retired)
       if (before !== undefined && isAssigned(before, nodeId)) this.#retiredAt.set(nodeId, now)
-    return flaws
+    return violations
   }
 
-  #newcomerFlaws(before: ClusterPlan | undefined, after: ClusterPlan): readonly Finding[] {
+  #newcomerViolations(before: ClusterPlan | undefined, after: ClusterPlan): readonly Finding[] {
     if (accessSettings(after).admission === 'open') return []
     const texts: string[] = []
     for (const { nodeId, name } of after.body.assignments) {
       if (before !== undefined && isAssigned(before, nodeId)) continue
-      const leaves = this.#books.leaves.get(nodeId) ?? []
-      if (leaves.length === 0) texts.push(`${name} comes in, and nobody has let it in`)
+      const tickets = this.#books.tickets.get(nodeId) ?? []
+      if (tickets.length === 0) texts.push(`${name} comes in, and nobody has let it in`)
       const retiredAt = this.#retiredAt.get(nodeId) ?? Number.NEGATIVE_INFINITY
-      if (leaves.length > 0 && leaves.every(({ at }) => at < retiredAt - crossingMs))
+      if (tickets.length > 0 && tickets.every(({ at }) => at < retiredAt - crossingMs))
         texts.push(`${name} comes in again by the leave that it had before it was retired`)
-      texts.push(...this.#voucherFlaws(after, nodeId))
+      texts.push(...this.#voucherViolations(after, nodeId))
     }
     return texts.map((text) => ['S19', text])
   }
 
-  #voucherFlaws({ header, body }: ClusterPlan, nodeId: NodeId): readonly string[] {
+  #voucherViolations({ header, body }: ClusterPlan, nodeId: NodeId): readonly string[] {
     const { key, machines } = this.#books.voucher
     if (body.passes?.find((pass) => pass.nodeId === nodeId)?.signer !== key) return []
     const all = this.#vouched.get(header.clusterId) ?? new Set()
@@ -67,28 +67,31 @@ export class AccessViolations {
 }
 
 /** S21, S22: what only the operator changes. That its orders are genuine is checked with the other evidence. */
-function orderFlaws(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
-  const flaws: Finding[] = []
+function requestViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
+  const violations: Finding[] = []
   const { evidence, spec } = after.body
   const [was, is] = [accessSettings(before), accessSettings(after)]
   const isOrdered = evidence.some(
     ({ statement }) => statement.kind === 'access' && sameData(accessSettings(statement), is),
   )
   if (!sameData(was, is) && !isOrdered)
-    flaws.push(['S21', `who may come in or order becomes ${JSON.stringify(is)}, and nobody ordered that`])
+    violations.push([
+      'S21',
+      `who may come in or order becomes ${JSON.stringify(is)}, and nobody ordered that`,
+    ])
   const ordered = evidence.flatMap(({ statement }) => (statement.kind === 'ban' ? statement.subjects : []))
   if (bannedIn(after).some((id) => !bannedIn(before).includes(id) && !ordered.includes(id)))
-    flaws.push(['S21', 'a node is banned, and nobody ordered that'])
+    violations.push(['S21', 'a node is banned, and nobody ordered that'])
   const isWanted = evidence.some(
     ({ statement }) => statement.kind === 'spec' && sameData(statement.spec, spec),
   )
   if (!sameData(spec, before.body.spec) && !isWanted)
-    flaws.push(['S22', 'the spec changes, and nobody ordered that'])
-  return flaws
+    violations.push(['S22', 'the spec changes, and nobody ordered that'])
+  return violations
 }
 
 /** S20: a ban is for ever, and from the plan on that names it the node has no vote and gets nothing new. */
-function banFlaws(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
+function banViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   const banned = bannedIn(after)
   const servers = serversOf(before).map(({ nodeId }) => nodeId)
   const texts: string[] = []

@@ -55,15 +55,15 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
       charters.set(ballotKey(message.ballot), message.terms)
       if (message.kind === 'propose') specs.set(ballotKey(message.ballot), message.plan.body.spec)
     } else if ((message.kind === 'promise' || message.kind === 'accept') && message.generation === 0) {
-      const flaw =
-        voteFlaw(machine, message.ballot) ??
-        (message.kind === 'accept' ? specFlaw(machine, message.ballot) : undefined)
-      if (flaw !== undefined) broken(machine, flaw)
+      const violation =
+        voteViolation(machine, message.ballot) ??
+        (message.kind === 'accept' ? specViolation(machine, message.ballot) : undefined)
+      if (violation !== undefined) broken(machine, violation)
     }
   }
 
   /** Why this machine may not vote in a ballot for a charter; undefined: it may. */
-  const voteFlaw = (machine: Machine, ballot: Ballot): string | undefined => {
+  const voteViolation = (machine: Machine, ballot: Ballot): string | undefined => {
     const site = world()
     const { plan, identities, timeline } = site
     if (isLive(plan, machine.index)) return 'votes as a live system'
@@ -77,10 +77,10 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
     const ids = (known[machine.index] ?? []).filter((id) => !isLive(plan, identities.get(id)))
     if (terms?.without.some((id) => !site.operator.excluded.has(id)) === true)
       return 'votes for a charter without a machine that the operator has not excluded'
-    return settingFlaw(own, machine.identity?.id ?? '', ids, terms?.list)
+    return settingViolation(own, machine.identity?.id ?? '', ids, terms?.list)
   }
 
-  const specFlaw = ({ index }: Machine, ballot: Ballot): string | undefined => {
+  const specViolation = ({ index }: Machine, ballot: Ballot): string | undefined => {
     const spec = specs.get(ballotKey(ballot))
     const isOwn = spec === undefined || sameData(spec, specOf(world().plan, index))
     return isOwn ? undefined : 'votes for a charter with another spec than its own'
@@ -163,7 +163,7 @@ function isBelieved(from: Machine, { token, core }: Machine): boolean {
 }
 
 /** Why a machine that knows these others may not vote for a charter under its own setting; undefined: it may. */
-function settingFlaw(
+function settingViolation(
   setting: BootstrapSetting,
   self: string,
   known: readonly string[],

@@ -11,13 +11,13 @@ export function certificateViolation(
 ): string | undefined {
   const voters = certificate.votes.map((vote) => vote.voter)
   if (new Set(voters).size !== voters.length) return 'one voter is counted twice'
-  if (header.generation === 0) return charterFlaw(certificate.terms, voters)
+  if (header.generation === 0) return charterViolation(certificate.terms, voters)
   const electors = parent?.voters ?? []
   const counted = voters.filter((voter) => electors.includes(voter)).length
   return 2 * counted > electors.length ? undefined : `${counted} of ${electors.length} voters are no majority`
 }
 
-function charterFlaw(terms: CharterTerms | null, voters: readonly NodeId[]): string | undefined {
+function charterViolation(terms: CharterTerms | null, voters: readonly NodeId[]): string | undefined {
   if (terms === null) return 'a charter without terms'
   const { setting, list, without } = terms
   const lacking = (have: number, need: number): string | undefined =>

@@ -31,13 +31,13 @@ interface Step {
 export function controlPlaneViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   if (before.header.phase !== 'active') return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
   const step = stepOf(before, after)
-  const texts = [flawOfRoles(step), flawOfEnd(step), flawOfBeginning(step)]
-  const flaws: Finding[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))
+  const texts = [rolesViolation(step), endViolation(step), beginningViolation(step)]
+  const violations: Finding[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))
   const { was, is, isGivenUp } = step
   const isAsBefore = before.header.openChange === null && is.length === was.length
   if (after.header.openChange === null && is.length % 2 === 0 && !isGivenUp && !isAsBefore)
-    flaws.push(['S7', `${is.length} servers, and no change is open`])
-  return flaws
+    violations.push(['S7', `${is.length} servers, and no change is open`])
+  return violations
 }
 
 function isTeam(plan: ClusterPlan): boolean {
@@ -63,7 +63,7 @@ function stepOf(before: ClusterPlan, after: ClusterPlan): Step {
 }
 
 /** Whoever becomes a server, or is one no more, must be the node of the change. */
-function flawOfRoles(step: Step): string | undefined {
+function rolesViolation(step: Step): string | undefined {
   const { before, was, is, ended, begun, isGivenUp } = step
   // With an addition one dead server may go that somebody has deleted from etcd: there is no member to remove.
   const deleted = was.find(({ nodeId }) => !has(is, nodeId) && isDead(step, nodeId))?.nodeId
@@ -79,7 +79,7 @@ function flawOfRoles(step: Step): string | undefined {
 }
 
 /** A change ends when etcd has carried it out. The exceptions are those of docs/protocol.md. */
-function flawOfEnd(step: Step): string | undefined {
+function endViolation(step: Step): string | undefined {
   const { before, was, ended, begun, isGivenUp, lists } = step
   if (ended === null) return undefined
   const name = nameOf(before, ended.node)
@@ -116,21 +116,21 @@ function isCarriedOut({ before, was, begun }: Step, ended: Change, members: read
   )
 }
 
-function flawOfBeginning(step: Step): string | undefined {
+function beginningViolation(step: Step): string | undefined {
   if (step.begun === null) return undefined
   const name = nameOf(step.before, step.begun.node)
   switch (step.begun.kind) {
     case 'return':
-      return flawOfReturn(step, step.begun, name)
+      return returnViolation(step, step.begun, name)
     case 'add':
-      return flawOfAddition(step, step.begun, name)
+      return additionViolation(step, step.begun, name)
     case 'remove':
-      return flawOfRemoval(step, step.begun, name)
+      return removalViolation(step, step.begun, name)
   }
 }
 
 /** Only where no server is left, and by the list of the one that returns. */
-function flawOfReturn(step: Step, { node, etcdMemberId }: Of<'return'>, name: string): string | undefined {
+function returnViolation(step: Step, { node, etcdMemberId }: Of<'return'>, name: string): string | undefined {
   const { before, after, was } = step
   const own = before.body.assignments.filter(({ nodeId }) => nodeId === node)
   const isServing = memberLists(before, after, [node]).some((members) =>
@@ -143,7 +143,7 @@ function flawOfReturn(step: Step, { node, etcdMemberId }: Of<'return'>, name: st
 }
 
 /** etcd takes in nobody while it is not what the plan says. */
-function flawOfAddition({ is, lists }: Step, { node }: Of<'add'>, name: string): string | undefined {
+function additionViolation({ is, lists }: Step, { node }: Of<'add'>, name: string): string | undefined {
   const others = is.filter(({ nodeId }) => nodeId !== node)
   return lists.some((members) => isExactly(members, others))
     ? undefined
@@ -151,7 +151,11 @@ function flawOfAddition({ is, lists }: Step, { node }: Of<'add'>, name: string):
 }
 
 /** A server goes if the spec wants fewer, or if it is over; a worker that etcd still lists goes in any case. */
-function flawOfRemoval(step: Step, { node, etcdMemberId }: Of<'remove'>, name: string): string | undefined {
+function removalViolation(
+  step: Step,
+  { node, etcdMemberId }: Of<'remove'>,
+  name: string,
+): string | undefined {
   const { before, after, was, lists } = step
   const own = before.body.assignments.filter(({ nodeId }) => nodeId === node)
   if (!lists.some((members) => members.some((member) => member.id === etcdMemberId && isOf(member, own))))

@@ -34,9 +34,9 @@ export function deathChecker(world: () => World, violations: Violations): Watche
     const key = `${signer} ${statement.subject} ${statement.incarnation}`
     if (said.has(key)) return
     said.add(key)
-    const { machines, timeline, amnesiacs, gatekeeper } = world()
+    const { machines, timeline, amnesiacs, accessOperator } = world()
     // It is out by order, whatever is heard of it.
-    if (gatekeeper.ordered.has(statement.subject)) return
+    if (accessOperator.ordered.has(statement.subject)) return
     const subject = machines.find(({ identity }) => identity?.id === statement.subject)
     // If two disks hold one key, nobody can say which one is meant.
     if (subject === undefined || amnesiacs.has(statement.subject)) return

@@ -54,23 +54,23 @@ export function executionChecker(world: () => World, violations: Violations): Wa
    * Judges how k3s enters etcd. If the machine took a plan shortly before, or has tried in vain to stop k3s since, its
    * state at the start of k3s counts.
    */
-  const judgeEntry = (machine: Machine, flawsOf: (held: Held) => readonly Finding[]): void => {
+  const judgeEntry = (machine: Machine, violationsOf: (held: Held) => readonly Finding[]): void => {
     const takenAt = planTakenAt.get(machine.index) ?? -Infinity
     const triedAt = triedToStopAt.get(machine.index)
     const hasTried = triedAt !== undefined && triedAt >= takenAt
     const isExcused = hasTried || world().timeline.now <= takenAt + overtakenMs
     const started = isExcused ? startedWith.get(machine.index) : undefined
-    judge(machine, started ?? [heldBy(machine)], flawsOf)
+    judge(machine, started ?? [heldBy(machine)], violationsOf)
   }
 
   /** It is enough that one state allows it; otherwise the flaws of the first one are reported. */
   const judge = (
     machine: Machine,
     states: readonly Held[],
-    flawsOf: (held: Held) => readonly Finding[],
+    violationsOf: (held: Held) => readonly Finding[],
   ): void => {
-    const verdicts = states.map(flawsOf)
-    if (verdicts.some((flaws) => flaws.length === 0)) return
+    const verdicts = states.map(violationsOf)
+    if (verdicts.some((findings) => findings.length === 0)) return
     for (const [invariant, text] of verdicts[0] ?? []) broken(invariant, machine.index, text)
   }
 
@@ -87,15 +87,15 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     const self = machine.identity?.id ?? ''
     judgeEntry(machine, ({ plan, record }) => {
       const grant = plan?.header.grant
-      const flaws: Finding[] = []
-      if (grant?.team[0] !== self) flaws.push(['S3', 'makes a cluster without a grant to it'])
+      const findings: Finding[] = []
+      if (grant?.team[0] !== self) findings.push(['S3', 'makes a cluster without a grant to it'])
       if (record?.grant !== grant?.number || record?.initialised !== true)
-        flaws.push(['S3', 'makes a cluster that its record does not announce'])
+        findings.push(['S3', 'makes a cluster that its record does not announce'])
       // A restored disk has forgotten its statement, but the servers that joined its cluster have not.
       const isBound = !world().amnesiacs.has(self) || (hasOthers(machine, etcd) && premiseOf(world()))
       if (stated.has(`${machine.index} ${self} ${grant?.number}`) && isBound)
-        flaws.push(['S3', `makes the cluster of grant ${grant?.number} again after its statement`])
-      return flaws
+        findings.push(['S3', `makes the cluster of grant ${grant?.number} again after its statement`])
+      return findings
     })
   }
 
@@ -110,11 +110,11 @@ export function executionChecker(world: () => World, violations: Violations): Wa
         const isOfTeam = teamOf(record, chain, plan)?.includes(self) === true
         return isOfTeam ? [] : [['S5', 'joins before active and is not of the team']]
       }
-      const flaws: Finding[] = []
-      if (plan.body.caHash !== etcd.authority) flaws.push(['S5', 'joins a cluster with another CA'])
+      const findings: Finding[] = []
+      if (plan.body.caHash !== etcd.authority) findings.push(['S5', 'joins a cluster with another CA'])
       if (assignmentOf(plan.body, self)?.role !== 'control-plane')
-        flaws.push(['S5', 'joins etcd as a worker'])
-      return flaws
+        findings.push(['S5', 'joins etcd as a worker'])
+      return findings
     })
   }
 
@@ -155,12 +155,12 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     })
     if (plan?.header.phase === 'active') return
     judgeEntry(machine, (held) =>
-      doorFlaws(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
+      firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
     )
   }
 
   /** S5: the token of k3s pins the CA of the active plan, or before that the CA that the initialiser stated. */
-  const secretsFlaws = (machine: Machine, { plan, record }: Held): readonly Finding[] => {
+  const secretsViolations = (machine: Machine, { plan, record }: Held): readonly Finding[] => {
     const grant = plan?.header.grant
     if (plan === undefined || grant === null || grant === undefined) return []
     if (plan.header.phase !== 'active' && grant.team[0] === machine.identity?.id) return []
@@ -172,7 +172,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     return isKnown ? [] : [['S5', 'starts k3s with the secrets of another CA']]
   }
 
-  const doorFlaws = (
+  const firewallViolations = (
     access: unknown,
     plan: Held['plan'],
     members: readonly string[] = plan?.header.grant?.team ?? [],
@@ -229,10 +229,10 @@ export function executionChecker(world: () => World, violations: Violations): Wa
         broken('S3', machine.index, 'starts k3s with cluster-init again after its statement')
       if (step.kind === 'start') startedWith.set(machine.index, states)
       judge(machine, states, (held) => [
-        ...(step.kind === 'start' ? secretsFlaws(machine, held) : []),
+        ...(step.kind === 'start' ? secretsViolations(machine, held) : []),
         ...(step.role === 'agent' || held.plan?.header.phase === 'active'
           ? []
-          : doorFlaws(step.allow, held.plan)),
+          : firewallViolations(step.allow, held.plan)),
       ])
     },
     settled: (machine) => heldBefore.delete(machine.index),

@@ -77,9 +77,9 @@ export function lineageChecker(world: () => World, violations: Violations): Line
         `moves to generation ${header.generation}, which does not descend`,
       )
     }
-    const flaw = certificateViolation(link, last?.header)
-    if (flaw !== undefined)
-      violations.add('S1', now, machine.index, `generation ${header.generation}: ${flaw}`)
+    const violation = certificateViolation(link, last?.header)
+    if (violation !== undefined)
+      violations.add('S1', now, machine.index, `generation ${header.generation}: ${violation}`)
   }
 
   const hold = (machine: Machine, { header }: CertifiedHeader): void => {

@@ -20,9 +20,9 @@ export type HealedCore = { readonly kind: 'core'; readonly machines: readonly nu
  * live system, which has no place, and the door is closed.
  */
 export function isOut(world: World, index: number): boolean {
-  const { operator, gatekeeper, machines, plan } = world
+  const { operator, accessOperator, machines, plan } = world
   const id = machines[index]?.disk.document?.identity.id ?? ''
-  if (operator.leaving.has(index) || gatekeeper.banned.has(id)) return true
+  if (operator.leaving.has(index) || accessOperator.banned.has(id)) return true
   return isLive(plan, index) && (newestPlan(world)?.plan.body.access?.admission ?? 'open') !== 'open'
 }
 
@@ -43,7 +43,7 @@ export function coreToHeal(world: World, forked: boolean): HealedCore {
   for (const { disk, index } of world.machines) {
     const id = disk.document?.identity.id
     // A copy of a disk comes after its original.
-    if (id !== undefined && !holders.has(id) && !world.gatekeeper.banned.has(id)) holders.set(id, index)
+    if (id !== undefined && !holders.has(id) && !world.accessOperator.banned.has(id)) holders.set(id, index)
   }
   const voters = header.voters.map((voter) => {
     const place = holders.get(voter)
@@ -72,7 +72,7 @@ export function coreToHeal(world: World, forked: boolean): HealedCore {
     const places = voters.map(({ id, machine }) => {
       const { document } = world.machines[machine]?.disk ?? {}
       // A machine that lost its identity takes the k3s data on its disk for foreign, and waits for a person.
-      const isMember = document !== undefined && !world.gatekeeper.banned.has(document.identity.id)
+      const isMember = document !== undefined && !world.accessOperator.banned.has(document.identity.id)
       const remembers =
         isMember && document.values.k3s !== undefined && !world.amnesiacs.has(document.identity.id)
       return remembers && world.k3s.placeOf(machine).etcd?.memberId === id ? machine : undefined

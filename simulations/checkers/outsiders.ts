@@ -56,7 +56,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
 
   /** Takes note of the bans that a machine has handled by now: by its plan, or by the order itself. */
   const learn = (machine: Machine): void => {
-    if (world().gatekeeper.ordered.size === 0) return
+    if (world().accessOperator.ordered.size === 0) return
     const plan = planOf(machine)
     const waiting = heard.get(machine.index) ?? []
     const rest = waiting.filter(({ turn }) => machine.turns <= turn)
@@ -74,7 +74,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
   }
 
   const checkSecrets = (machine: Machine, secrets: readonly string[]): void => {
-    const given = [...world().gatekeeper.secrets.values()]
+    const given = [...world().accessOperator.secrets.values()]
     if (secrets.some((secret) => !given.includes(secret)))
       broken('S21', machine, 'takes a secret that no operator gave to the network')
   }
@@ -97,7 +97,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     if (secret === '' || named.has(secret) || world().liars.includes(machine.index)) return
     named.add(secret)
     const held = machine.disk.document?.values.secrets as { readonly secrets: readonly string[] } | undefined
-    const given = world().gatekeeper.secrets.get(secret)
+    const given = world().accessOperator.secrets.get(secret)
     if (given === undefined || !machine.secrets.includes(given) || held === undefined)
       broken('S21', machine, 'proposes a secret that it does not have')
   }
@@ -112,7 +112,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       const { statement, signer } = message.signed
       const { subjects, clusterId } = statement
       // Only what an operator did order counts.
-      if (!subjects.every((id) => world().gatekeeper.ordered.has(id))) return
+      if (!subjects.every((id) => world().accessOperator.ordered.has(id))) return
       // A node without a plan cannot verify it, even if the plan is the next message.
       if ((to.core?.generation ?? -1) < 0) return
       const all = heard.get(to.index) ?? []
@@ -136,13 +136,13 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     },
     settled: (machine) => {
       learn(machine)
-      const { strangers, gatekeeper } = world()
+      const { strangers, accessOperator } = world()
       if (
-        gatekeeper.ordered.size > 0 &&
+        accessOperator.ordered.size > 0 &&
         overlays.get(machine.index)?.some(({ id }) => isBanned(machine, id)) === true
       )
         broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
-      if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + gatekeeper.ordered.size === 0)
+      if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + accessOperator.ordered.size === 0)
         return
       // A node that hears of its own ban does not cut itself off.
       const members = (machine.core?.glance().membership.members ?? []).filter(

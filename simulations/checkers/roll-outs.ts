@@ -28,9 +28,9 @@ export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): read
   if (is === undefined) return was === undefined ? [] : [['S21', 'a roll-out is forgotten']]
   const { evidence, assignments } = after.body
   const order = evidence.flatMap(({ statement }) => (statement.kind === 'rollout' ? statement : []))[0]
-  const flaws: Finding[] = []
+  const findings: Finding[] = []
   if (!sameData(rolloutSettings(is), rolloutSettings(order ?? was)))
-    flaws.push(['S21', 'what is rolled out changes, and nobody ordered that'])
+    findings.push(['S21', 'what is rolled out changes, and nobody ordered that'])
   const words = evidence.flatMap(({ signer, statement }) =>
     statement.kind === 'turn-over' &&
     was?.turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn) === true
@@ -42,21 +42,21 @@ export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): read
     const mayEnd = role === undefined || (role === 'worker' && is.without.includes(nodeId))
     const goesOn = is.turns.some((turn) => turn.nodeId === nodeId && turn.number === number)
     if (!goesOn && !mayEnd && !words.some((word) => word.nodeId === nodeId))
-      flaws.push(['S23', `the turn of ${nodeId} ends without its word`])
+      findings.push(['S23', `the turn of ${nodeId} ends without its word`])
   }
   const failed = [
     ...(was?.failures ?? []).filter(({ since }) => order === undefined || since > order.generation),
     ...words.filter(({ fault }) => fault !== ''),
   ].filter(({ nodeId }) => !is.without.includes(nodeId))
   if (failed.some(({ nodeId }) => !is.failures.some((one) => one.nodeId === nodeId)))
-    flaws.push(['S25', 'a failure is forgotten, and no order has seen it'])
+    findings.push(['S25', 'a failure is forgotten, and no order has seen it'])
   const given = is.turns.filter(({ number }) => number === after.header.generation)
-  if (given.length === 0) return flaws
-  if (failed.length > 0) flaws.push(['S25', 'somebody gets a turn after a failure'])
-  if (is.isPaused) flaws.push(['S25', 'somebody gets a turn while the roll-out is paused'])
+  if (given.length === 0) return findings
+  if (failed.length > 0) findings.push(['S25', 'somebody gets a turn after a failure'])
+  if (is.isPaused) findings.push(['S25', 'somebody gets a turn while the roll-out is paused'])
   if (is.image === null && is.config === null)
-    flaws.push(['S25', 'somebody gets a turn, and nothing is rolled out'])
-  return flaws
+    findings.push(['S25', 'somebody gets a turn, and nothing is rolled out'])
+  return findings
 }
 
 /**

@@ -25,7 +25,7 @@ export function rosterViolations(
       const now = own.get(one.nodeId)
       if ((owners.get(one.address4) ?? one.nodeId) !== one.nodeId)
         texts.push(`${one.address4} goes from ${one.name} to another node at once`)
-      if (now === undefined) texts.push(...retirementFlaws(before, after, one, leavers))
+      if (now === undefined) texts.push(...retirementViolations(before, after, one, leavers))
       else if (now.name !== one.name || now.address4 !== one.address4 || now.address6 !== one.address6)
         texts.push(`${one.name} at ${one.address4} becomes ${now.name} at ${now.address4}`)
     }
@@ -33,7 +33,7 @@ export function rosterViolations(
   return texts.map((text) => ['S8', text])
 }
 
-function retirementFlaws(
+function retirementViolations(
   before: ClusterPlan,
   after: ClusterPlan,
   { nodeId, name, role }: NodeAssignment,

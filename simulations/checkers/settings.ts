@@ -37,7 +37,7 @@ export function settingsChecker(world: () => World, violations: Violations, cove
 }
 
 /** What in a plan is neither from the files of the machines nor from a request of the operator. */
-function unsignedIn(plan: ClusterPlan, { keys, gatekeeper, plan: site }: World): readonly string[] {
+function unsignedIn(plan: ClusterPlan, { keys, accessOperator, plan: site }: World): readonly string[] {
   const { spec, rollout } = plan.body
   const access = accessSettings(plan)
   const requests = [...keys.requests.keys()]
@@ -56,7 +56,7 @@ function unsignedIn(plan: ClusterPlan, { keys, gatekeeper, plan: site }: World):
     ...(isAmong(spec, specs) ? [] : ['a spec']),
     ...(isAmong(access, accesses) ? [] : ['access settings']),
     ...(isAmong(rolloutSettings(rollout ?? undefined), rollouts) ? [] : ['a rollout']),
-    ...(bannedIn(plan).every((id) => gatekeeper.ordered.has(id)) ? [] : ['a ban']),
+    ...(bannedIn(plan).every((id) => accessOperator.ordered.has(id)) ? [] : ['a ban']),
   ]
 }
 
@@ -64,13 +64,13 @@ function unsignedIn(plan: ClusterPlan, { keys, gatekeeper, plan: site }: World):
 function unintended(
   before: ClusterPlan,
   after: ClusterPlan,
-  { gatekeeper }: World,
+  { accessOperator }: World,
   coverage: Coverage,
 ): readonly string[] {
   const request = after.body.evidence.map(({ statement }) => statement).find((one) => one.kind === 'access')
   if (request?.bases === undefined) return []
   if (request.bases.length > 1) coverage.count('request built on a pending one')
-  const meant = gatekeeper.intents.get(gatekeeper.keyOf(request)) ?? []
+  const meant = accessOperator.intents.get(accessOperator.keyOf(request)) ?? []
   const [was, is] = [accessSettings(before), accessSettings(after)]
   return (Object.keys(is) as (keyof typeof is)[]).filter(
     (field) => !sameData(was[field], is[field]) && !meant.includes(field),

@@ -33,14 +33,18 @@ export function successionChecker(world: () => World, violations: Violations): W
         if (compared.has(hash) || !(isParent || generation === 0)) continue
         compared.add(hash)
         const before = isParent ? held : undefined
-        const flaws = [
+        const findings = [
           ...rosterViolations(before, plan, leavers),
-          ...(access ??= new AccessViolations(world().gatekeeper)).find(before, plan, world().timeline.now),
+          ...(access ??= new AccessViolations(world().accessOperator)).find(
+            before,
+            plan,
+            world().timeline.now,
+          ),
           ...(before === undefined ? [] : controlPlaneViolations(before, plan)),
           ...(before === undefined ? [] : rolloutViolations(before, plan)),
           ...(before === undefined ? [] : forgeries(before, plan, identity.crypto)),
         ]
-        for (const [invariant, text] of flaws)
+        for (const [invariant, text] of findings)
           violations.add(invariant, world().timeline.now, index, `generation ${generation}: ${text}`)
       }
     },

@@ -33,15 +33,15 @@ export function voucherChecker(world: () => World, violations: Violations, cover
     release === 'current' && !world().liars.includes(index)
 
   const hasVoucherOnly = (id: string): boolean => {
-    const { leaves, voucher } = world().gatekeeper
-    return leaves.get(id)?.every(({ signer }) => signer === voucher.key) === true
+    const { tickets, voucher } = world().accessOperator
+    return tickets.get(id)?.every(({ signer }) => signer === voucher.key) === true
   }
 
   const checkProposal = (machine: Machine, { header, body }: ClusterPlan): void => {
     if (proposed.has(header.bodyHash)) return
     proposed.add(header.bodyHash)
     const isExpired = Number.isFinite(known.get(machine.index)?.expiredAt)
-    const isUsed = body.passes?.some(({ signer }) => signer === world().gatekeeper.voucher.key) === true
+    const isUsed = body.passes?.some(({ signer }) => signer === world().accessOperator.voucher.key) === true
     if (isExpired && isUsed && isChecked(machine))
       broken(machine, 'admits a node by a voucher that has expired')
   }
@@ -76,11 +76,12 @@ export function voucherChecker(world: () => World, violations: Violations, cover
     settled: (machine) => {
       const knowledge = known.get(machine.index)
       if (knowledge === undefined) return
-      const { gatekeeper, timeline } = world()
+      const { accessOperator, timeline } = world()
       knowledge.plan = planOf(machine)
       const signedAt = Math.floor((knowledge.plan?.body.access?.newestPass ?? 0) / 1_000)
       const date = Math.max(knowledge.dateOffset + machine.turnedAt / 1_000, signedAt)
-      if (date > gatekeeper.voucher.until) knowledge.expiredAt = Math.min(knowledge.expiredAt, timeline.now)
+      if (date > accessOperator.voucher.until)
+        knowledge.expiredAt = Math.min(knowledge.expiredAt, timeline.now)
     },
     effect: (machine, effect) => {
       if (known.size === 0 || effect.kind !== 'send') return

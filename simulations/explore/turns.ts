@@ -105,7 +105,7 @@ function child(parent: ClusterPlan, change: Omit<RolloutChange, 'assignments' | 
   const { header, body } = parent
   const generation = header.generation + 1
   const rollout = changedRollout(rolloutOf(body), { ...change, assignments: body.assignments, generation })
-  const evidence = [...(change.order === undefined ? [] : [change.order]), ...(change.over ?? [])]
+  const evidence = [...(change.request === undefined ? [] : [change.request]), ...(change.over ?? [])]
   return nextPlan(parent, {}, { rollout, passes: [], evidence })
 }
 
@@ -121,7 +121,7 @@ function orderedPlan(parent: ClusterPlan, isPaused: boolean): ClusterPlan {
     generation,
     ...settings,
   } as const
-  return child(parent, { order: { ...signed(operator, statement), statement } })
+  return child(parent, { request: { ...signed(operator, statement), statement } })
 }
 
 const made = new WeakMap<ClusterPlan, Map<string, ClusterPlan>>()

@@ -90,7 +90,7 @@ const slowClocks = latecomer({
 /** Nobody who asks a stranger is told to wait for machines that the operator let in. */
 const everybodyCounts: Edit = {
   file: 'src/core/node.ts',
-  find: 'isLetIn: (id) => this.#door.isInside(id),',
+  find: 'isLetIn: (id) => this.#admission.isInside(id),',
   replace: 'isLetIn: () => true,',
 }
 
@@ -120,8 +120,8 @@ export const accessMutants: readonly Mutant[] = [
     name: 'old-pass-lets-in-again',
     bug: 'a machine that was retired comes in again with the pass that it had',
     file: 'src/core/planner/access.ts',
-    find: 'return pass.serial > (former?.after ?? -1)',
-    replace: 'return pass.serial > -1 || former === undefined',
+    find: 'return pass.serial > (previous?.after ?? -1)',
+    replace: 'return pass.serial > -1 || previous === undefined',
     breaks: ['S19'],
     exposure: leaverThatReturns,
     seedsMax: 10,
@@ -225,7 +225,7 @@ export const accessMutants: readonly Mutant[] = [
     also: [
       {
         file: 'src/core/node.ts',
-        find: 'if (this.#door.maySend(output.to, output.message)) ',
+        find: 'if (this.#admission.maySend(output.to, output.message)) ',
         replace: '',
       },
     ],
@@ -237,7 +237,7 @@ export const accessMutants: readonly Mutant[] = [
     name: 'guest-gossips',
     bug: 'records that a machine outside hands on are believed',
     file: 'src/core/node/admission-control.ts',
-    find: "return own && this.#look(from, own, { kind: 'hello', record: own })",
+    find: "return own && this.#takeRecord(from, own, { kind: 'hello', record: own })",
     replace: 'return own && message',
     breaks: ['S19'],
     exposure: besieged(),
@@ -268,7 +268,7 @@ export const accessMutants: readonly Mutant[] = [
     name: 'founding-of-strangers',
     bug: 'a machine without a plan follows the first cluster that it hears of, whoever founded it',
     file: 'src/core/node.ts',
-    find: 'vetPlan(init, held, offered, (id) => this.#door.isInside(id), this.#history.refused),',
+    find: 'vetPlan(init, held, offered, (id) => this.#admission.isInside(id), this.#history.refused),',
     replace: '(held.newest === undefined ? undefined : vetPlan(init, held, offered, () => true)),',
     also: [everybodyCounts],
     breaks: ['S22'],
@@ -299,8 +299,8 @@ export const accessMutants: readonly Mutant[] = [
     name: 'ban-ends-with-a-restart',
     bug: 'a node that starts again knows the bans of orders, and not those of its plan',
     file: 'src/core/node/admission-control.ts',
-    find: 'const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...ordered])',
-    replace: 'const all = sortedIds(ordered)',
+    find: 'const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...requested])',
+    replace: 'const all = sortedIds(requested)',
     breaks: ['S20'],
     exposure: ordered([
       { kind: 'ban', at: 60_000, node: 0, whom: [4] },
@@ -359,8 +359,8 @@ export const accessMutants: readonly Mutant[] = [
     name: 'former-secret-ends-at-once',
     bug: 'the former secret opens nothing any more as soon as the plan names another one',
     file: 'src/core/node/keyring.ts',
-    find: 'const former = body.assignments.some(({ nodeId }) => lacks(nodeId))',
-    replace: "const former = body.assignments.some(({ nodeId }) => lacks(nodeId) && nodeId === '')",
+    find: 'const previous = body.assignments.some(({ nodeId }) => lacks(nodeId))',
+    replace: "const previous = body.assignments.some(({ nodeId }) => lacks(nodeId) && nodeId === '')",
     breaks: ['L7'],
     exposure: thenBears('new-secret'),
     seedsMax: 10,
@@ -390,9 +390,9 @@ export const accessMutants: readonly Mutant[] = [
       },
       {
         file: 'src/core/planner/access.ts',
-        find: 'const isOrder = ({ signer }: SignedStatement): boolean => operators.includes(signer)',
+        find: 'const isByOperator = ({ signer }: SignedStatement): boolean => operators.includes(signer)',
         replace:
-          'const isOrder = ({ signer }: SignedStatement): boolean => [...operators, parent.body.operatorKey].includes(signer)',
+          'const isByOperator = ({ signer }: SignedStatement): boolean => [...operators, parent.body.operatorKey].includes(signer)',
       },
     ],
     breaks: ['S9', 'S21'],

@@ -125,14 +125,14 @@ export const afterwardsMutants: readonly Mutant[] = [
     bug: 'the plan says something else every ten seconds although nothing has happened',
     file: 'src/core/planner/next.ts',
     find: '  if (draft.done.length === 0) {\n',
-    replace: `  const said = Math.floor(desk.now / 10_000) % 2 === 0 ? 'tick' : 'tock'
-  const isBored = desk.plan.header.phase === 'active' && desk.plan.header.openChange === null
-  if (draft.done.length === 0 && isBored && draft.assignments[0]?.reason !== said) {
-    const assignments = draft.assignments.map((one, index) => (index === 0 ? { ...one, reason: said } : one))
-    return finish(desk, { ...draft, assignments, done: [{ code: 'activated' }] })
-  }
-  if (draft.done.length === 0) {
-`,
+    replace:
+      "  const said = Math.floor(context.now / 10_000) % 2 === 0 ? 'tick' : 'tock'\n" +
+      "  const isBored = context.plan.header.phase === 'active' && context.plan.header.openChange === null\n" +
+      '  if (draft.done.length === 0 && isBored && draft.assignments[0]?.reason !== said) {\n' +
+      '    const assignments = draft.assignments.map((one, index) => (index === 0 ? { ...one, reason: said } : one))\n' +
+      "    return finish(context, { ...draft, assignments, done: [{ code: 'activated' }] })\n" +
+      '  }\n' +
+      '  if (draft.done.length === 0) {\n',
     breaks: ['L5'],
     exposure: thenBears('quiet'),
     seedsMax: 20,
@@ -243,8 +243,8 @@ export const afterwardsMutants: readonly Mutant[] = [
     also: [
       {
         file: 'src/core/node/statements.ts',
-        find: 'if (said.some(({ statement }) => isToCarryOut(statement))) return repeatMs',
-        replace: 'void isToCarryOut',
+        find: 'if (said.some(({ statement }) => isAppliedByPlan(statement))) return repeatMs',
+        replace: 'void isAppliedByPlan',
       },
       {
         file: 'src/core/node/statements.ts',

@@ -55,8 +55,8 @@ export const plannerMutants: readonly Mutant[] = [
     name: 'silence-retires',
     bug: 'a machine that is off loses its name and its address, although nobody said that it is gone for good',
     file: 'src/core/planner/roster.ts',
-    find: 'if (!isLeaver && !isBanned && order === undefined) continue',
-    replace: "if (!isLeaver && order === undefined && leaver.nodeId === '') continue",
+    find: 'if (!isLeaver && !isBanned && request === undefined) continue',
+    replace: "if (!isLeaver && request === undefined && leaver.nodeId === '') continue",
     breaks: ['S8'],
     exposure: oneIsOff,
     seedsMax: 20,
@@ -105,8 +105,8 @@ export const plannerMutants: readonly Mutant[] = [
     name: 'progress-does-not-count',
     bug: 'a grant is revoked although its initialiser goes on: its time runs from the grant, and not from its last word',
     file: 'src/core/node/statements.ts',
-    find: 'said: new Set([...said, word]), at: this.#context.moment.now }',
-    replace: 'said: new Set([...said, word]), at: this.#progress.at }',
+    find: 'said: new Set([...said, content]), at: this.#context.moment.now }',
+    replace: 'said: new Set([...said, content]), at: this.#progress.at }',
     breaks: ['S6'],
     // k3s takes so long to start that the team needs more than the time of one step.
     exposure: {
@@ -121,7 +121,7 @@ export const plannerMutants: readonly Mutant[] = [
     bug: 'two teams hold one grant number',
     file: 'src/core/planner/next.ts',
     find: 'grant: { number: plan.header.generation + 1, team }',
-    replace: 'grant: { number: former?.number ?? plan.header.generation + 1, team }',
+    replace: 'grant: { number: previous?.number ?? plan.header.generation + 1, team }',
     also: [
       {
         file: 'src/core/planner/judge.ts',

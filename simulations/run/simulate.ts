@@ -39,7 +39,7 @@ import { Recorder } from './recorder.ts'
 import type { SimulatedRun } from './result.ts'
 
 /** How often the healed machines are checked. */
-const lookEveryMs = 250
+const pollEveryMs = 250
 
 /** So long nobody founds a cluster who heard of one whose last disk is gone by now (docs/protocol.md, "Bootstrap"). */
 const forgetMs = 600_000
@@ -161,7 +161,7 @@ function converge(
   const { plan, timeline } = world
   world.heal(core)
   const end = plan.horizonMs + plan.patienceMs + (isFounded(world) ? 0 : forgetMs)
-  for (let look = plan.horizonMs + lookEveryMs; look <= end; look += lookEveryMs) {
+  for (let look = plan.horizonMs + pollEveryMs; look <= end; look += pollEveryMs) {
     while (!violations.any && timeline.step(look)) checkForks(world, lineages, violations)
     if (violations.any) return undefined
     // Stops at the first machine that lacks something.

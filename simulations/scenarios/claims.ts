@@ -1,4 +1,4 @@
-import { nameOf, spanMs } from './words.ts'
+import { nameOf, spanMs } from './syntax.ts'
 
 /** What claims can ask of one machine at one moment; undefined: it is off. */
 export interface HostLook {

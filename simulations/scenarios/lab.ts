@@ -10,8 +10,8 @@ import type { Claim, HostLook, Look } from './claims.ts'
 import { judgeClaim, readClaim, silent } from './claims.ts'
 import { loadScenario } from './load.ts'
 import type { ScenarioReport } from './run.ts'
-import type { EventWord, Scenario } from './schema.ts'
-import { machinesIn, machinesOf, nameOf, operatorHost, sidesIn, spanMs, wordsOf } from './words.ts'
+import type { EventKind, Scenario } from './schema.ts'
+import { machinesIn, machinesOf, nameOf, operatorHost, sidesIn, spanMs, kindsOf } from './syntax.ts'
 
 /** The functions of a lab that events use. */
 export type LabHands = Pick<
@@ -30,10 +30,10 @@ export interface LabAction {
 }
 
 /** How often hosts are looked at. */
-const lookEveryMs = 1_000
+const pollEveryMs = 1_000
 
 /** Events that need a simulated disk, clock or k3s. */
-const impossible: ReadonlySet<EventWord> = new Set<EventWord>([
+const impossible: ReadonlySet<EventKind> = new Set<EventKind>([
   'clone',
   'rollback',
   'full_disk',
@@ -44,7 +44,7 @@ const impossible: ReadonlySet<EventWord> = new Set<EventWord>([
 /** The parts of a scenario that a lab cannot do; empty: it can run there. */
 export function impossibleInLab(scenario: Scenario): readonly string[] {
   const events = (scenario.timeline ?? []).flatMap((event) =>
-    wordsOf(event)
+    kindsOf(event)
       .filter((word) => impossible.has(word))
       .map((word) => `\`${word}\` at ${event.at}`),
   )
@@ -73,7 +73,7 @@ export function labActions(scenario: Scenario, keyPath: string): readonly LabAct
   const actions: LabAction[] = [each(0, 'start', early, (lab, host) => lab.start(host))]
   const cuts: { readonly atMs: number; readonly untilMs: number; readonly text: string }[] = []
   for (const event of scenario.timeline ?? []) {
-    const [word] = wordsOf(event)
+    const [word] = kindsOf(event)
     if (word === undefined) continue
     const atMs = spanMs(event.at)
     const untilMs = event.for === undefined ? endMs : atMs + spanMs(event.for)
@@ -132,7 +132,7 @@ async function resume(lab: LabHands, host: string): Promise<void> {
 }
 
 /** What an event does to a host, and what ends it. */
-const deeds: Readonly<Partial<Record<EventWord, readonly [Deed, Deed?]>>> = {
+const deeds: Readonly<Partial<Record<EventKind, readonly [Deed, Deed?]>>> = {
   start: [(lab, host) => lab.start(host)],
   power_cut: [(lab, host) => lab.cutPower(host), (lab, host) => lab.start(host)],
   stop: [(lab, host) => lab.stop(host), (lab, host) => lab.start(host)],
@@ -237,7 +237,7 @@ async function play(
     // Hosts that have left are switched off, as in the simulator.
     await Promise.all(hosts.filter(hasLeft).map(({ name }) => lab.cutPower(name)))
     const untilNext = Math.max(0, (left[0]?.atMs ?? Number.POSITIVE_INFINITY) - elapsedMs()) * stretch
-    await sleep(Math.min(lookEveryMs, untilNext))
+    await sleep(Math.min(pollEveryMs, untilNext))
   }
   return looks
 }

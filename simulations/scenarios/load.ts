@@ -4,9 +4,9 @@ import { readStrictYaml } from '../../src/config/strict-yaml.ts'
 import { MusterError } from '../../src/errors/index.ts'
 import { readSavedText } from '../../src/system/saved-text.ts'
 import { claimForms, readClaim } from './claims.ts'
-import type { EventWord, Scenario, ScenarioEvent } from './schema.ts'
-import { eventWords, scenarioSchema } from './schema.ts'
-import { endOf, machinesIn, machinesOf, nameOf, sidesIn, spanMs, wordsOf } from './words.ts'
+import type { EventKind, Scenario, ScenarioEvent } from './schema.ts'
+import { eventKinds, scenarioSchema } from './schema.ts'
+import { endOf, machinesIn, machinesOf, nameOf, sidesIn, spanMs, kindsOf } from './syntax.ts'
 
 /** Parses a scenario. Every error has its position in the text. */
 export function readScenario(path: string, text: string): StrictReading<Scenario> {
@@ -89,7 +89,7 @@ function checkFirstStarts(scenario: Scenario, complain: Complain): void {
       for (const machine of machinesIn(start, scenario.machines)) firstAt.set(machine, at)
   }
   for (const [index, event] of timeline.entries()) {
-    const [word] = wordsOf(event)
+    const [word] = kindsOf(event)
     if (word === undefined || word === 'start') continue
     for (const machine of machinesOf(event, scenario.machines)) {
       const at = firstAt.get(machine)
@@ -100,7 +100,7 @@ function checkFirstStarts(scenario: Scenario, complain: Complain): void {
 }
 
 /** Events for which a machine must be on. */
-const needsPower: ReadonlySet<EventWord> = new Set<EventWord>([
+const needsPower: ReadonlySet<EventKind> = new Set<EventKind>([
   'power_cut',
   'stop',
   'wipe',
@@ -116,7 +116,7 @@ function checkOutages(scenario: Scenario, complain: Complain): void {
   const outages: { readonly machine: number; readonly event: ScenarioEvent }[] = []
   const ordered = [...timeline.entries()].toSorted(([, a], [, b]) => spanMs(a.at) - spanMs(b.at))
   for (const [index, event] of ordered) {
-    const [word] = wordsOf(event)
+    const [word] = kindsOf(event)
     if (word === undefined || !needsPower.has(word)) continue
     const atMs = spanMs(event.at)
     for (const machine of machinesOf(event, machines)) {
@@ -135,7 +135,7 @@ function checkOutages(scenario: Scenario, complain: Complain): void {
 }
 
 /** Events that can have a length (`for`). */
-const lasting: ReadonlySet<EventWord> = new Set<EventWord>([
+const lasting: ReadonlySet<EventKind> = new Set<EventKind>([
   'power_cut',
   'stop',
   'wipe',
@@ -151,9 +151,9 @@ function checkEvent(
   path: readonly PropertyKey[],
   complain: Complain,
 ): void {
-  const [word, second] = wordsOf(event)
+  const [word, second] = kindsOf(event)
   if (word === undefined) {
-    return complain(path, 'nothing happens here', `Name one of ${Object.keys(eventWords).join(', ')}.`)
+    return complain(path, 'nothing happens here', `Name one of ${Object.keys(eventKinds).join(', ')}.`)
   }
   if (second !== undefined)
     complain([...path, second], `\`${word}\` stands here already`, 'Write an event of its own.')

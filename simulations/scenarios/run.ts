@@ -12,7 +12,7 @@ import type { Scenario } from './schema.ts'
 import { scenarioPlan } from './to-plan.ts'
 
 /** How often machines are looked at. */
-const lookEveryMs = 250
+const pollEveryMs = 250
 /** Number of seeds if the file does not say it. */
 const seedsDefault = 10
 
@@ -105,7 +105,7 @@ function watchSite(plan: Plan): { readonly looks: readonly Look[]; readonly viol
   }
   const at = ({ timeline, machines }: World): void =>
     void looks.push({ atMs: timeline.now, hosts: machines.map(look) })
-  const { violations } = simulate(plan, { look: { everyMs: lookEveryMs, at } }).result
+  const { violations } = simulate(plan, { look: { everyMs: pollEveryMs, at } }).result
   return { looks, violations: violations.map(({ invariant, text }) => `${invariant}: ${text}`).join('; ') }
 }
 

@@ -9,7 +9,7 @@ import { loadScenario, readScenario } from './load.ts'
 import { formatReport, runScenario, simulateScenario } from './run.ts'
 import type { Scenario } from './schema.ts'
 import { scenarioPlan } from './to-plan.ts'
-import { operatorHost, spanMs } from './words.ts'
+import { operatorHost, spanMs } from './syntax.ts'
 
 const folder = new URL('.', import.meta.url).pathname
 const examples = readdirSync(folder).filter((name) => name.endsWith('.yaml'))

@@ -15,7 +15,7 @@ const sides = z.string().regex(/^\s*h[1-9]\d*(\s*,\s*h[1-9]\d*)*\s*[/>]\s*h[1-9]
 })
 
 /** The meaning of each event, by its key. */
-export const eventWords: Readonly<Record<EventWord, string>> = {
+export const eventKinds: Readonly<Record<EventKind, string>> = {
   start: 'Machines that are switched on for the first time now. All others are there from the beginning.',
   power_cut: 'The plug is pulled; power is back after `for`.',
   stop: 'The machine goes down in an orderly way, and comes back after `for`.',
@@ -33,7 +33,7 @@ export const eventWords: Readonly<Record<EventWord, string>> = {
 }
 
 /** Keys of events. */
-export type EventWord =
+export type EventKind =
   | 'start'
   | 'power_cut'
   | 'stop'
@@ -50,7 +50,7 @@ export type EventWord =
 
 const servers = z.int().min(1).max(7)
 
-const on = (word: EventWord) => machineList.optional().describe(eventWords[word])
+const on = (word: EventKind) => machineList.optional().describe(eventKinds[word])
 
 const event = z.strictObject({
   at: span.describe('When it begins, from the beginning of the scenario.'),
@@ -59,14 +59,14 @@ const event = z.strictObject({
   stop: on('stop'),
   wipe: on('wipe'),
   pause: on('pause'),
-  partition: sides.optional().describe(eventWords.partition),
+  partition: sides.optional().describe(eventKinds.partition),
   clone: on('clone'),
   rollback: on('rollback'),
   full_disk: on('full_disk'),
   k3s_hang: on('k3s_hang'),
   clock_jump: on('clock_jump'),
   leave: on('leave'),
-  control_plane: servers.optional().describe(eventWords.control_plane),
+  control_plane: servers.optional().describe(eventKinds.control_plane),
   for: span.optional().describe('How long it lasts; default: to the end of the scenario.'),
   back: span.optional().describe('With `rollback`.'),
   by: span.optional().describe('With `clock_jump`.'),

@@ -1,8 +1,8 @@
 import { stream } from '../kernel/streams.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Fault, Plan, Unlike } from '../plan/plan.ts'
-import type { EventWord, Scenario, ScenarioEvent } from './schema.ts'
-import { machinesIn, machinesOf, operatorHost, sidesIn, spanMs, wordsOf } from './words.ts'
+import type { EventKind, Scenario, ScenarioEvent } from './schema.ts'
+import { machinesIn, machinesOf, operatorHost, sidesIn, spanMs, kindsOf } from './syntax.ts'
 
 /** The plan of one simulated run of a scenario. What the file leaves open is drawn from the seed. */
 export function scenarioPlan(scenario: Scenario, seed: number): Plan {
@@ -97,7 +97,7 @@ function ordersOf(scenario: Scenario): readonly Fault[] {
     }))
 }
 
-type MachineWord = Exclude<EventWord, 'start' | 'partition' | 'control_plane' | 'power_cut'>
+type MachineKind = Exclude<EventKind, 'start' | 'partition' | 'control_plane' | 'power_cut'>
 
 function faultsOf(
   event: ScenarioEvent,
@@ -105,7 +105,7 @@ function faultsOf(
   horizonMs: number,
   power: Random,
 ): readonly Fault[] {
-  const [word] = wordsOf(event)
+  const [word] = kindsOf(event)
   if (word === undefined || word === 'start' || word === 'control_plane') return []
   const at = spanMs(event.at)
   const forMs = event.for === undefined ? horizonMs : spanMs(event.for)
@@ -125,7 +125,7 @@ function faultsOf(
 }
 
 function faultOf(
-  word: MachineWord,
+  word: MachineKind,
   event: ScenarioEvent,
   base: { at: number; forMs: number; node: number },
 ): Fault {

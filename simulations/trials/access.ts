@@ -35,8 +35,8 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   const lacksSpare = servers.includes(victim) && spares.length === 0
   const absent = time.random.unit() < 0.5 ? site.votersWithout(victim).filter((one) => one !== asked) : []
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
-  world.gatekeeper.ban([id], asked, absent.length > 0)
-  if (!waitUntil(time, cutOffWithinMs, () => world.gatekeeper.banned.has(id))) return notMade
+  world.accessOperator.ban([id], asked, absent.length > 0)
+  if (!waitUntil(time, cutOffWithinMs, () => world.accessOperator.banned.has(id))) return notMade
   const others = site.members
   const isCutOff = (): boolean =>
     others.every(
@@ -94,13 +94,13 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   if (!plan.body.assignments.every(({ nodeId }) => site.holder(nodeId) !== undefined)) return notMade
   const before = accessOf(plan.body).secret
   world.powerOff(absent, 'trial: a machine is off', undefined)
-  world.gatekeeper.rotate(asked)
+  world.accessOperator.rotate(asked)
   const isPlanned = (): boolean => site.plan !== undefined && accessOf(site.plan.body).secret !== before
   if (!waitUntil(time, handedOutWithinMs, isPlanned))
     return broken(`no plan names the new secret ${handedOutWithinMs / 1_000} s after it was ordered`)
   if (!time.advance(time.now() + offMs)) return notMade
   world.boot(absent)
-  const secret = world.gatekeeper.secrets.get(accessOf(site.plan!.body).secret)
+  const secret = world.accessOperator.secrets.get(accessOf(site.plan!.body).secret)
   const hasIt = ({ core }: Machine): boolean => core?.view().secrets.join() === secret
   const members = site.members
   if (waitUntil(time, handedOutWithinMs, () => members.every(hasIt)))
@@ -119,7 +119,7 @@ export function requestsFollowEachOther(site: TrialSite, time: TrialTime): Trial
   const before = accessOf(plan.body).secret
   // The key that stays signs both: a request dies with the key that signed it.
   const second = world.keys.all[1].id
-  world.gatekeeper.addKey(asked)
+  world.accessOperator.addKey(asked)
   if (
     !waitUntil(time, handedOutWithinMs, () =>
       accessOf(asked.core?.glance().chain.newest?.plan.body ?? plan.body).operators.includes(second),
@@ -127,9 +127,9 @@ export function requestsFollowEachOther(site: TrialSite, time: TrialTime): Trial
   )
     return notMade
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
-  world.gatekeeper.replaceKey(asked, true)
+  world.accessOperator.replaceKey(asked, true)
   if (!time.advance(time.now() + cutOffWithinMs)) return notMade
-  world.gatekeeper.rotate(asked, true)
+  world.accessOperator.rotate(asked, true)
   const areApplied = (): boolean => {
     const { operators, secret } = accessOf(site.plan!.body)
     return secret !== before && operators.join() === second
@@ -149,7 +149,7 @@ function addressIsUnblocked(site: TrialSite, time: TrialTime, victim: Machine, a
   const well = { kind: 'well', seen: 'banned node out of the plan' } as const
   if (levelOf(site.plan?.header) < 3) return well
   // Earlier nodes of this machine had the same address.
-  for (const id of accessOf(site.plan!.body).banned) site.world.gatekeeper.unblock(id, asked)
+  for (const id of accessOf(site.plan!.body).banned) site.world.accessOperator.unblock(id, asked)
   return waitUntil(time, outWithinMs, () => !site.members.some(blocks))
     ? well
     : broken(`an address is still blocked ${outWithinMs / 1_000} s after the operator freed it`)

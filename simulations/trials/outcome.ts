@@ -17,7 +17,7 @@ export interface TrialTime {
 }
 
 /** How often the site is looked at. */
-const lookMs = 500
+const pollMs = 500
 
 export const notMade: TrialOutcome = { kind: 'not made' }
 
@@ -25,7 +25,7 @@ export const notMade: TrialOutcome = { kind: 'not made' }
 export function waitUntil(time: TrialTime, withinMs: number, isSo: () => boolean): boolean {
   const end = time.now() + withinMs
   while (!isSo()) {
-    if (time.now() >= end || !time.advance(Math.min(end, time.now() + lookMs))) return false
+    if (time.now() >= end || !time.advance(Math.min(end, time.now() + pollMs))) return false
   }
   return true
 }

@@ -41,7 +41,7 @@ export function rollOutEnds(site: TrialSite, time: TrialTime): TrialOutcome {
     return broken(`order ${forgotten.order.serial} about a roll-out was accepted, and not carried out`)
   if (plan === undefined || rollout === undefined) return notMade
   const end = endOf(site, plan, rollout)
-  return 'flaw' in end ? broken(end.flaw) : { kind: 'well', seen: end.seen }
+  return 'violation' in end ? broken(end.violation) : { kind: 'well', seen: end.seen }
 }
 
 /** A member that lied has driven this voter's ballots far ahead: the others catch up by one leap with each try. */
@@ -50,7 +50,7 @@ function isFarAhead({ core }: Machine): boolean {
   return nextAttemptAt !== undefined && refusals.some(({ reason }) => reason === 'BallotLeaps')
 }
 
-type End = { readonly seen: CoverageName } | { readonly flaw: string }
+type End = { readonly seen: CoverageName } | { readonly violation: string }
 
 /** How the roll-out has ended, by the outlook of a healed machine, and by what is there. */
 function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
@@ -58,7 +58,7 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const { header, body } = plan
   const { assignments, spec } = body
   const core = site.machines.find((one) => one.core?.generation === header.generation)?.core
-  if (core === undefined) return { flaw: 'nobody holds the newest plan' }
+  if (core === undefined) return { violation: 'nobody holds the newest plan' }
   const { now, membership: view } = core.view()
   const { deadAfterMs } = spec.timers
   const situation = {
@@ -88,15 +88,15 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const waits = (nodes: readonly NodeId[], isTrue: (node: NodeId) => boolean): End => {
     const innocent = nodes.filter((node) => !isTrue(node)).map(nameOf)
     if (nodes.length > 0 && innocent.length === 0) return { seen: 'roll-out waits for a machine' }
-    return { flaw: `a roll-out waits for ever (${wait?.code}) for ${innocent.join(', ') || 'nobody'}` }
+    return { violation: `a roll-out waits for ever (${wait?.code}) for ${innocent.join(', ') || 'nobody'}` }
   }
-  if (next.length > 0) return { flaw: `nobody gives ${next.map(nameOf).join(', ')} a turn to restart` }
+  if (next.length > 0) return { violation: `nobody gives ${next.map(nameOf).join(', ')} a turn to restart` }
   switch (wait?.code) {
     case undefined: {
       const left = assignments.map(({ nodeId }) => nodeId).filter((node) => !isAway(node) && lacks(node))
       const wrong = left.filter((node) => !rollout.without.includes(node))
       if (wrong.length === 0) return { seen: 'roll-out came to everybody' }
-      return { flaw: `a roll-out says that it is done, and ${wrong.map(nameOf).join(', ')} lacks it` }
+      return { violation: `a roll-out says that it is done, and ${wrong.map(nameOf).join(', ')} lacks it` }
     }
     case 'paused': {
       const holders = rollout.turns.map(({ nodeId }) => nodeId)
@@ -104,7 +104,9 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
     }
     case 'halted': {
       const isTrue = world.machines.some(({ index }) => world.systems.diskOf(index).refused.length > 0)
-      return isTrue ? { seen: 'roll-out halted' } : { flaw: 'a roll-out halts, and no machine went back' }
+      return isTrue
+        ? { seen: 'roll-out halted' }
+        : { violation: 'a roll-out halts, and no machine went back' }
     }
     case 'turns':
     case 'lost':

@@ -20,7 +20,7 @@ export class TrialSite {
 
   /** Those of them that run and are not banned. */
   get members(): readonly Machine[] {
-    return this.machines.filter(({ id }) => id !== undefined && !this.world.gatekeeper.banned.has(id))
+    return this.machines.filter(({ id }) => id !== undefined && !this.world.accessOperator.banned.has(id))
   }
 
   /** The newest certified plan that any of them holds. */
@@ -139,7 +139,7 @@ export class TrialSite {
 
   /** Whether this node still has the disk with which it accepted an order, and others listen to it. */
   keeps(id: NodeId): boolean {
-    if (this.world.gatekeeper.banned.has(id)) return false
+    if (this.world.accessOperator.banned.has(id)) return false
     return this.machines.some(({ index, identity }) => identity?.id === id && !this.world.damaged.has(index))
   }
 

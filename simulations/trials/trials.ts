@@ -18,7 +18,7 @@ const replacedWithinMs = 300_000
 /** L3: a server that was replaced moves its data away and joins again within this time. */
 const returnsWithinMs = 120_000
 /** So long most signed statements are lost in half of the trials. */
-const wordsLostMs = 40_000
+const statementsLostMs = 40_000
 /** L6. */
 const takenOverWithinMs = 10_000
 /** L4, with slow links between segments: 3 log2(n) rounds of gossip are two seconds for ten machines. */
@@ -49,7 +49,7 @@ export function runTrial(trial: Trial, site: TrialSite, time: TrialTime): TrialO
   if (trial === 'quiet') return quiet
   if (!site.isWhole) return notMade
   // L6 asks for a plan within seconds. All else must also come to an end if most words about it are lost at first.
-  if (trial !== 'leader-dies' && time.random.unit() < 0.5) site.world.network.loseWords(wordsLostMs)
+  if (trial !== 'leader-dies' && time.random.unit() < 0.5) site.world.network.loseStatements(statementsLostMs)
   switch (trial) {
     case 'leader-dies':
       return leaderDies(site, time)

@@ -8,7 +8,7 @@ import type { Machine } from './machine.ts'
 /** How long a step of k3s takes. */
 const stepMs = 300
 /** How long a look at k3s takes. */
-const lookMs = 20
+const pollMs = 20
 
 /** What a driver needs from the world. */
 export interface DriverSurroundings {
@@ -55,7 +55,7 @@ export class Driver {
       const told = isLost ? { kind: 'failed' as const, step: step.kind, detail: 'no answer came' } : result
       machine.stepDone()
       machine.push({ kind: 'k3s-result', result: told })
-      this.#lookOnce(machine, machine.boots)
+      this.#pollOnce(machine, machine.boots)
     })
   }
 
@@ -72,7 +72,7 @@ export class Driver {
     const seen = machine.look()
     if (seen === undefined) return
     const { timeline } = this.#around
-    timeline.after(lookMs, () => {
+    timeline.after(pollMs, () => {
       if (machine.boots !== boots) return
       const againMs = seen(this.#observe(machine.index))
       timeline.after(againMs, () => this.watch(machine, boots))
@@ -85,9 +85,9 @@ export class Driver {
     return this.#around.isMissing(machine) ? { ...seen, installed: false } : seen
   }
 
-  #lookOnce(machine: Machine, boots: number): void {
+  #pollOnce(machine: Machine, boots: number): void {
     const seen = machine.look()
-    this.#around.timeline.after(lookMs, () => {
+    this.#around.timeline.after(pollMs, () => {
       if (machine.boots === boots) seen?.(this.#observe(machine.index))
     })
   }

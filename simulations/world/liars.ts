@@ -3,7 +3,7 @@ import type { Message } from '../../src/core/model/message.ts'
 import { stream } from '../kernel/streams.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import type { Plan } from '../plan/plan.ts'
-import type { Gatekeeper } from './gatekeeper.ts'
+import type { AccessOperator } from './access-operator.ts'
 import type { Identity } from './identity.ts'
 import { makeIdentity } from './identity.ts'
 import { Insider } from './insider.ts'
@@ -20,7 +20,7 @@ interface Site {
   readonly plan: Plan
   readonly timeline: Timeline
   readonly machines: readonly Machine[]
-  readonly gatekeeper: Gatekeeper
+  readonly accessOperator: AccessOperator
 }
 
 /** The members that lie now. */
@@ -37,17 +37,17 @@ export class Liars {
   }
 
   begin(machine: Machine, self: Identity, how: Lie, forMs: number): void {
-    const { plan, timeline, gatekeeper } = this.#site
+    const { plan, timeline, accessOperator } = this.#site
     const { index } = machine
     const random = stream(plan.seed, `liar/${index}`)
-    const { operatorKey } = gatekeeper.token
+    const { operatorKey } = accessOperator.token
     const insider = new Insider({
       self,
       random,
       chain: () => machine.core?.glance().chain,
-      passFor: (id) => (plan.admission === 'voucher' ? gatekeeper.passFor(id) : {}),
+      passFor: (id) => (plan.admission === 'voucher' ? accessOperator.passFor(id) : {}),
       invent: (number) => makeIdentity(plan, inventedFrom + index, number),
-      oldKey: gatekeeper.firstKey,
+      oldKey: accessOperator.firstKey,
       accomplices: () => this.#conspirators(),
     })
     const liar = new Liar({ self: self.id, crypto: self.crypto, random, operatorKey, insider }, how)

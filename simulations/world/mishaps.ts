@@ -111,15 +111,15 @@ export class Mishaps {
       case 'order':
         return world.operator.order(machine, fault)
       case 'ban':
-        return world.gatekeeper.banWhom(fault.whom, machine)
+        return world.accessOperator.banWhom(fault.whom, machine)
       case 'admission':
-        return world.gatekeeper.admit(fault.admission, machine, fault.isHasty)
+        return world.accessOperator.admit(fault.admission, machine, fault.isHasty)
       case 'rotate':
-        return world.gatekeeper.rotate(machine, fault.isHasty)
+        return world.accessOperator.rotate(machine, fault.isHasty)
       case 'roll-out':
         return world.releaser.order(machine, fault)
       case 'replace-key':
-        return world.gatekeeper.replaceKey(machine, fault.isHasty)
+        return world.accessOperator.replaceKey(machine, fault.isHasty)
     }
   }
 

@@ -2,8 +2,8 @@ import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { RefusalCode } from '../../src/core/ports.ts'
-import { Doors } from './doors.ts'
-import type { AccessEffect } from './doors.ts'
+import { ConnectionGater } from './connection-gater.ts'
+import type { AccessEffect } from './connection-gater.ts'
 import { addressOf } from './endpoint.ts'
 import type { Endpoint, NetworkTold } from './endpoint.ts'
 import { exponential, stream } from '../kernel/streams.ts'
@@ -16,7 +16,7 @@ import { between, pairKey } from './pairs.ts'
 /** A connection whose other end is silent is given up after this. */
 const silenceMs = [3_000, 15_000] as const
 /** How many statements are lost while `loseWords` lasts. */
-const wordsLost = 0.7
+const statementsLost = 0.7
 /** A peer that was lost is dialled again after this. */
 const redialMs = [500, 4_000] as const
 /** Machines that refuse each other try again after this: one of them may have been upgraded by then. */
@@ -52,7 +52,7 @@ export class SimulatedNetwork {
   readonly #timeline: Timeline
   readonly #endpoints: readonly Endpoint[]
   readonly #told: NetworkTold
-  readonly #doors: Doors
+  readonly #gater: ConnectionGater
   readonly #random: Random
   readonly #discovery: Random
   /** By machine: the machines that it is connected to, each with its identity; and the same by identity. */
@@ -80,7 +80,7 @@ export class SimulatedNetwork {
     this.#timeline = timeline
     this.#endpoints = endpoints
     this.#told = told
-    this.#doors = new Doors(endpoints)
+    this.#gater = new ConnectionGater(endpoints)
     this.#random = stream(plan.seed, 'network')
     this.#discovery = stream(plan.seed, 'discovery')
     this.#links = endpoints.map(() => new Map())
@@ -138,7 +138,7 @@ export class SimulatedNetwork {
 
   /** An agent is about to start. Its core says at once who may come in. */
   starting(index: number): void {
-    this.#doors.started(index)
+    this.#gater.started(index)
   }
 
   /** A machine has started: it finds the others, and they find it. */
@@ -216,7 +216,7 @@ export class SimulatedNetwork {
   }
 
   /** Most signed statements are lost for a while, and all else arrives. */
-  loseWords(forMs: number): void {
+  loseStatements(forMs: number): void {
     this.#deafUntil = this.#timeline.now + forMs
   }
 
@@ -241,7 +241,7 @@ export class SimulatedNetwork {
     const twice = random.unit()
     const delay = this.#delay(from, to, healed)
     const isUnheard = message.kind === 'statement' && this.#timeline.now < this.#deafUntil
-    if (lossy < (isUnheard ? wordsLost : healed ? 0 : this.#plan.network.loss)) {
+    if (lossy < (isUnheard ? statementsLost : healed ? 0 : this.#plan.network.loss)) {
       return this.#told.dropped(serial, from, to, 'lost')
     }
     this.#deliverAfter(delay, serial, from, to, message, raw)
@@ -356,7 +356,7 @@ export class SimulatedNetwork {
       if ((this.#refused.get(pairKey(a, b)) ?? 0) > this.#timeline.now) return
       if (this.#blocked(a, b) || this.#blocked(b, a))
         return this.#dial(a, b, this.#discovery.between(...redialMs))
-      if (this.#doors.refusal(a, b) !== undefined) return this.#refuseBoth(a, b)
+      if (this.#gater.refusal(a, b) !== undefined) return this.#refuseBoth(a, b)
       this.#up(a, b)
       this.#up(b, a)
     })
@@ -380,9 +380,9 @@ export class SimulatedNetwork {
 
   /** The core of a machine changes who may come in: links that may no longer be end. */
   change(index: number, effect: AccessEffect): void {
-    this.#doors.change(index, effect)
+    this.#gater.change(index, effect)
     for (const [other, held] of this.#links[index] as Map<number, NodeId>) {
-      if (this.#doors.refusal(index, other, held) === undefined) continue
+      if (this.#gater.refusal(index, other, held) === undefined) continue
       this.#down(index, other, held, 'cut off')
       this.#down(other, index, undefined, 'cut off')
     }
@@ -394,7 +394,7 @@ export class SimulatedNetwork {
       [a, b],
       [b, a],
     ] as const) {
-      const [peer, why] = [this.#endpoints[other]?.id, this.#doors.refusal(index, other)]
+      const [peer, why] = [this.#endpoints[other]?.id, this.#gater.refusal(index, other)]
       if (peer === undefined || why === undefined) continue
       this.#turnAway(index, other, peer, why.code, why.detail)
     }

@@ -10,7 +10,7 @@ import type { SignedRequest } from './wishes.ts'
 import { signedWithout } from './wishes.ts'
 
 /** How often the operator asks again, and looks whether a leaver is out of the plan. */
-const lookMs = 2_000
+const pollMs = 2_000
 /** How long the operator insists that a machine is removed. */
 const insistsMs = 30_000
 /** Number of the request to leave. */
@@ -73,7 +73,7 @@ export class Operator {
       const disable = flags === true ? ['traefik'] : (spec?.k3s.disable ?? [])
       if (spec !== undefined)
         this.orderSpec(machine, { serial, spec: { ...spec, controlPlane, k3s: { ...spec.k3s, disable } } })
-      this.#timeline.after(lookMs, ask)
+      this.#timeline.after(pollMs, ask)
     }
     ask()
   }
@@ -94,7 +94,7 @@ export class Operator {
       const members = machine.core?.glance().membership.members ?? []
       const { incarnation = 0 } = members.find(({ record }) => record.nodeId === subject)?.record ?? {}
       this.#give(machine, removeRequest, { kind: 'remove', subject, incarnation })
-      this.#timeline.after(lookMs, ask)
+      this.#timeline.after(pollMs, ask)
     }
     ask()
   }
@@ -119,7 +119,7 @@ export class Operator {
       const signed = signedWithout(this.#keys.under(undefined), Math.floor(this.#timeline.now), without)
       if (without.length > 0)
         machine.push({ kind: 'request', requestId: startRequest, request: { kind: 'order', signed } })
-      this.#timeline.after(lookMs, ask)
+      this.#timeline.after(pollMs, ask)
     }
     ask()
   }
@@ -166,7 +166,7 @@ export class Operator {
         requestId,
         request: { kind: 'leave', cancel: requestId === stayRequest },
       })
-      this.#timeline.after(lookMs, ask)
+      this.#timeline.after(pollMs, ask)
     }
     ask()
   }
@@ -197,10 +197,10 @@ export class Operator {
       const plan = machine.core?.glance().chain.newest?.plan
       const id = machine.identity?.id
       if (plan === undefined || id === undefined || assignmentOf(plan.body, id) !== undefined)
-        return this.#timeline.after(lookMs, look)
+        return this.#timeline.after(pollMs, look)
       this.#power.off(machine)
     }
-    this.#timeline.after(lookMs, look)
+    this.#timeline.after(pollMs, look)
   }
 }
 

@@ -13,7 +13,7 @@ import { dateOn } from './dates.ts'
 import { Disk } from './disk.ts'
 import { Driver } from './driver.ts'
 import { hardwareOf } from './hardware.ts'
-import { Gatekeeper } from './gatekeeper.ts'
+import { AccessOperator } from './access-operator.ts'
 import { makeIdentity } from './identity.ts'
 import { initOf } from './init.ts'
 import { K3sSite } from './k3s.ts'
@@ -55,7 +55,7 @@ export class World {
   readonly #driver: Driver
   readonly keys: OperatorKeys
   readonly operator: Operator
-  readonly gatekeeper: Gatekeeper
+  readonly accessOperator: AccessOperator
   readonly liars: Liars
   readonly strangers: Strangers
   readonly #watch: Required<Watcher>
@@ -99,16 +99,16 @@ export class World {
     })
     this.machines = machines
     this.#bootstrap = bootstrapOf(plan)
-    this.gatekeeper = new Gatekeeper(keys, {
+    this.accessOperator = new AccessOperator(keys, {
       plan,
       timeline: this.timeline,
       machines,
       isLeaving: ({ index }) => this.operator.leaving.has(index),
       restart: (machine) => this.powerOff(machine, 'orderly', upgradeMs),
     })
-    this.liars = new Liars({ plan, timeline: this.timeline, machines, gatekeeper: this.gatekeeper })
+    this.liars = new Liars({ plan, timeline: this.timeline, machines, accessOperator: this.accessOperator })
     this.strangers = new Strangers(plan, this.timeline, machines.length, {
-      token: this.gatekeeper.token,
+      token: this.accessOperator.token,
       bootstrap: this.#bootstrap,
       network: () => this.network,
       broke: (machine, error) => this.#watch.broke(machine, error),
@@ -207,7 +207,7 @@ export class World {
       if (document !== undefined) this.damaged.add(machine.index)
       if (machine.boots > 0 || found.lost || decision !== undefined) machine.life += 1
       document = machine.disk.create(makeIdentity(plan, machine.index, machine.life), hardware)
-      machine.token = this.gatekeeper.token
+      machine.token = this.accessOperator.token
     }
     if (decision?.kind === 'keep' && decision.rewriteBirth) machine.disk.adoptBirth(hardware)
     const { identity } = document
@@ -221,7 +221,7 @@ export class World {
       const core = make(
         initOf(machine, document, {
           plan,
-          ...(plan.admission === 'voucher' ? { pass: this.gatekeeper.passFor(identity.id) } : {}),
+          ...(plan.admission === 'voucher' ? { pass: this.accessOperator.passFor(identity.id) } : {}),
           bootstrap: this.bootstrapOf(machine.index),
           clock: dateOn(plan, machine.index, this.timeline.now),
           quarantine: decision?.kind === 'quarantine' ? decision.reason : undefined,
@@ -310,7 +310,7 @@ export class World {
       case 'cut-off':
         return this.network.cutOff(machine.index, effect.peer)
       case 'door':
-        this.gatekeeper.enforced(effect.door.banned)
+        this.accessOperator.enforced(effect.door.banned)
         return this.network.change(machine.index, effect)
       case 'secrets':
         return this.network.change(machine.index, effect)
@@ -329,7 +329,7 @@ export class World {
       case 'identity':
         return this.#endQuarantine(machine, effect.verdict)
       case 'answer':
-        this.gatekeeper.answered(effect.requestId, effect.answer.accepted)
+        this.accessOperator.answered(effect.requestId, effect.answer.accepted)
         this.releaser.answered(machine, effect.requestId, effect.answer.accepted)
         return this.operator.answered(machine, effect.requestId, effect.answer.accepted)
       case 'system':

@@ -53,17 +53,17 @@ export class ClusterNode {
   readonly #quarantine: Quarantine
   readonly #membership: Membership
   readonly #history: History
-  readonly #words: Statements
+  readonly #statements: Statements
   readonly #decisions: Decisions
   readonly #execution: Execution
-  readonly #reach: Connectivity
-  readonly #door: AdmissionControl
+  readonly #connectivity: Connectivity
+  readonly #admission: AdmissionControl
   readonly #keyring: Keyring
-  readonly #doorkeeper: PeerGate
+  readonly #gate: PeerGate
   readonly #requests: Requests
   readonly #refusals = new Refusals()
-  readonly #releases: RolloutMember
-  readonly #rest: IdleTracker
+  readonly #rollout: RolloutMember
+  readonly #idle: IdleTracker
   /** When a part other than membership is next due. */
   #othersDueAt: Instant = Number.NEGATIVE_INFINITY
   #deadline: Instant | undefined
@@ -77,7 +77,7 @@ export class ClusterNode {
     this.#outbox = new Outbox(self)
     this.#quarantine = new Quarantine(self, init.boot.nonce, init.quarantine)
     const context = { init, moment: this.#moment, outbox: this.#outbox, quarantine: this.#quarantine }
-    this.#door = new AdmissionControl(context, {
+    this.#admission = new AdmissionControl(context, {
       chain: () => this.#history.chain,
       record: (id) => this.#membership.member(id)?.record,
       own: () => this.#membership.own(),
@@ -85,30 +85,34 @@ export class ClusterNode {
     this.#keyring = new Keyring(context)
     this.#history = new History(context, {
       vet: (held, offered) =>
-        vetPlan(init, held, offered, (id) => this.#door.isInside(id), this.#history.refused),
-      isLetIn: (id) => this.#door.isInside(id),
-      isClosed: () => this.#door.isClosed,
+        vetPlan(init, held, offered, (id) => this.#admission.isInside(id), this.#history.refused),
+      isLetIn: (id) => this.#admission.isInside(id),
+      isClosed: () => this.#admission.isClosed,
       isTokenRotated: () => this.#refusals.isTokenRotated,
     })
-    this.#words = new Statements(context, this.#history, (id) => this.#membership.member(id)?.record)
+    this.#statements = new Statements(context, this.#history, (id) => this.#membership.member(id)?.record)
     this.#execution = new Execution(stored.values.k3s, init.boot.nonce, now)
-    this.#reach = new Connectivity(context, () => this.#execution.observation)
-    this.#rest = new IdleTracker(self)
+    this.#connectivity = new Connectivity(context, () => this.#execution.observation)
+    this.#idle = new IdleTracker(self)
     const { timers } = this.#history.spec
     const own = firstRecord(init, this.#history.chain)
     this.#membership = new Membership({ self, networkId, crypto, random, timers, own, now })
     const parts = {
-      door: this.#door,
+      admission: this.#admission,
       keyring: this.#keyring,
       membership: this.#membership,
       history: this.#history,
-      words: this.#words,
+      statements: this.#statements,
     }
     const local = { execution: this.#execution, refusals: this.#refusals }
     this.#decisions = new Decisions(context, { ...parts, ...local, random })
-    this.#doorkeeper = new PeerGate(context, { ...parts, decisions: this.#decisions, reach: this.#reach })
+    this.#gate = new PeerGate(context, {
+      ...parts,
+      decisions: this.#decisions,
+      connectivity: this.#connectivity,
+    })
     this.#requests = new Requests(context, parts)
-    this.#releases = new RolloutMember(context, { ...parts, reach: this.#reach })
+    this.#rollout = new RolloutMember(context, { ...parts, connectivity: this.#connectivity })
     this.#outbox.persist({ op: 'put', key: 'boot', value: init.boot })
     this.#decisions.hear([self])
     this.#settle()
@@ -119,7 +123,7 @@ export class ClusterNode {
     this.#moment.advance(now, this.#deadline)
     this.#deadline = undefined
     const isQuiet = this.#take(input)
-    if (isQuiet && this.#isAtRest() && this.#drainMembership()) return
+    if (isQuiet && this.#isIdle() && this.#drainMembership()) return
     this.#settle()
   }
 
@@ -159,28 +163,28 @@ export class ClusterNode {
       membership: this.#membership.view(),
       lastHeard: (id) => this.#membership.lastHeard(id),
       own: this.#membership.own().record,
-      connected: this.#reach.connected,
+      connected: this.#connectivity.connected,
       consensus: this.#decisions.consensus,
       founding: this.#decisions.founding,
-      clusterObstacle: this.#decisions.charterRefused ?? this.#reach.overlayRefused,
+      clusterObstacle: this.#decisions.charterRefused ?? this.#connectivity.overlayRefused,
       planning: this.#decisions.planning,
       following: this.#history.following,
       forks: this.#history.forks,
       refusedPlan: this.#history.refused,
-      door: this.#door.view(this.#membership.view()),
+      door: this.#admission.view(this.#membership.view()),
       secrets: this.#keyring.secrets,
-      system: this.#releases.report,
-      overlay: this.#reach.overlay,
+      system: this.#rollout.report,
+      overlay: this.#connectivity.overlay,
       k3s: this.#execution.decision,
       k3sObservation: this.#execution.observation,
       isRidOfSecrets: this.#execution.isRidOfSecrets,
       k3sFailure: this.#execution.lastFailure,
-      statements: this.#words.all(),
+      statements: this.#statements.all(),
       refusals: this.#refusals.all(this.#moment.now),
-      linkUp: this.#reach.linkUp,
+      linkUp: this.#connectivity.linkUp,
       holdMs: this.#decisions.holdMs,
       quarantine: this.#quarantine.isActive
-        ? this.#quarantine.reason(this.#history.plan, this.#words.all())
+        ? this.#quarantine.reason(this.#history.plan, this.#statements.all())
         : undefined,
       boot: boot.nonce,
       seen: this.#decisions.seen,
@@ -195,14 +199,14 @@ export class ClusterNode {
         return this.#takeMessage(input.from, input.message)
       case 'deadline':
         this.#membership.handleDeadline(now)
-        if (!this.#isAtRest()) this.#decisions.handleDeadline()
+        if (!this.#isIdle()) this.#decisions.handleDeadline()
         return true
       case 'k3s-observed':
         this.#membership.update({ facts: factsAfter(input.observation, this.#membership.own().record) }, now)
         return !this.#execution.observed(input.observation, input.generation)
       case 'peer-found':
         // Under restricted admission, a peer counts only after it has shown its join ticket.
-        if (this.#door.isClosed) return true
+        if (this.#admission.isClosed) return true
         return !this.#decisions.hear([input.peer]) || this.#membership.isPaced
       case 'peer-up':
       case 'peer-down':
@@ -220,7 +224,7 @@ export class ClusterNode {
     if (!isPaced) return false
     const by = this.#moment.now + paceMs
     this.#othersDueAt = Math.min(this.#othersDueAt, by)
-    this.#rest.endBy(by)
+    this.#idle.endBy(by)
     return true
   }
 
@@ -228,7 +232,7 @@ export class ClusterNode {
     const { now } = this.#moment
     switch (input.kind) {
       case 'overlay-observed':
-        return this.#reach.overlayObserved(input.state)
+        return this.#connectivity.overlayObserved(input.state)
       case 'k3s-result':
         return this.#execution.result(input.result, now)
       case 'request': {
@@ -239,7 +243,7 @@ export class ClusterNode {
         this.#outbox.event('info', 'IdentityKept', 'identity confirmed: this node votes again')
         return this.#quarantine.lift()
       case 'system-reported':
-        return this.#releases.reported(input.report)
+        return this.#rollout.reported(input.report)
       case 'proven':
         return this.#membership.update({ facts: provenFacts(this.#membership.own().record) }, now)
       case 'clock':
@@ -256,27 +260,27 @@ export class ClusterNode {
     const { now } = this.#moment
     switch (event.kind) {
       case 'peer-up':
-        this.#reach.peerUp(event.peer, event.endpoint)
+        this.#connectivity.peerUp(event.peer, event.endpoint)
         this.#refusals.admitted(event.peer, event.endpoint)
         this.#history.peerUp(event.peer, this.#membership.member(event.peer)?.record)
-        return this.#doorkeeper.peerUp(event.peer)
+        return this.#gate.peerUp(event.peer)
       case 'peer-down':
-        this.#reach.peerDown(event.peer)
+        this.#connectivity.peerDown(event.peer)
         this.#history.peerDown(event.peer)
-        return this.#doorkeeper.peerDown(event.peer)
+        return this.#gate.peerDown(event.peer)
       case 'peer-refused':
         return this.#refusals.note(event, now)
       case 'machine-changed': {
         const { endpoints, localNetworks, linkUp } = event
         const { facts } = this.#membership.own().record
-        this.#reach.linkChanged(linkUp, localNetworks)
+        this.#connectivity.linkChanged(linkUp, localNetworks)
         return this.#membership.update({ endpoints, facts: { ...facts, localNetworks } }, now)
       }
     }
   }
 
   #takeMessage(from: NodeId, heard: Message): boolean {
-    const message = this.#doorkeeper.hear(from, heard)
+    const message = this.#gate.hear(from, heard)
     if (message === undefined) return true
     switch (message.kind) {
       case 'hello':
@@ -290,7 +294,7 @@ export class ClusterNode {
         this.#membership.handle(from, message, this.#moment.now)
         return true
       case 'statement':
-        return !this.#words.hear(from, message.signed)
+        return !this.#statements.hear(from, message.signed)
       default:
         return this.#takeOther(from, message) && !this.#isGathering
     }
@@ -309,7 +313,7 @@ export class ClusterNode {
         )
         return false
       case 'secret':
-        this.#keyring.take(message.secret, this.#history.plan, this.#words.all())
+        this.#keyring.take(message.secret, this.#history.plan, this.#statements.all())
         return false
       case 'promise':
       case 'refuse':
@@ -342,8 +346,8 @@ export class ClusterNode {
 
   // Settling: all parts react to what has changed
 
-  #isAtRest(): boolean {
-    return this.#rest.holds(this.#membership.view(), this.#moment.now, this.#isGathering)
+  #isIdle(): boolean {
+    return this.#idle.holds(this.#membership.view(), this.#moment.now, this.#isGathering)
   }
 
   /**
@@ -362,21 +366,21 @@ export class ClusterNode {
       for (const certified of this.#decisions.drain()) this.#adopted(this.#history.certified(certified))
       this.#adopted(this.#history.followConfirmed())
       this.#history.askAgain()
-      this.#doorkeeper.settle()
+      this.#gate.settle()
       const view = this.#membership.view()
-      this.#words.testify(view, this.#door.insiders(this.#reach.connected, view))
+      this.#statements.testify(view, this.#admission.insiders(this.#connectivity.connected, view))
       this.#reviewIdentity()
       this.#execute()
-      if (!this.#isGoingDown) this.#releases.settle()
+      if (!this.#isGoingDown) this.#rollout.settle()
       this.#decisions.want()
-      if (!this.#hearOneself() && !this.#decisions.hurry()) break
+      if (!this.#deliverOwn() && !this.#decisions.hurry()) break
     }
     // In quarantine, another machine may have this overlay address: the two would cut each other off.
     const plan = this.#quarantine.isActive ? undefined : this.#history.plan
     const membership = this.#membership
     const contacts = membership.contacts(this.#companions)
-    this.#reach.settle(plan, membership.view(), membership.ways(), contacts, this.#door.banned)
-    this.#noteRest(seen)
+    this.#connectivity.settle(plan, membership.view(), membership.ways(), contacts, this.#admission.banned)
+    this.#markIdle(seen)
   }
 
   /** Peers to which this node needs a connection, however large the network is. */
@@ -389,17 +393,17 @@ export class ClusterNode {
   }
 
   /** Records that all parts have settled with this view, and when the next one is due. */
-  #noteRest(seen: MembershipView): void {
+  #markIdle(seen: MembershipView): void {
     const never = Number.POSITIVE_INFINITY
     this.#othersDueAt = Math.min(
       this.#decisions.nextDeadline() ?? never,
-      this.#reach.nextDeadline() ?? never,
+      this.#connectivity.nextDeadline() ?? never,
       this.#execution.nextDeadline(this.#moment.now) ?? never,
-      this.#words.nextDeadline(this.#membership.view()) ?? never,
-      ...[this.#history, this.#door, this.#keyring, this.#releases].map((part) => part.nextDeadline()),
+      this.#statements.nextDeadline(this.#membership.view()) ?? never,
+      ...[this.#history, this.#admission, this.#keyring, this.#rollout].map((part) => part.nextDeadline()),
     )
-    const until = Math.min(this.#othersDueAt, this.#decisions.plannedUntil, this.#reach.settledUntil)
-    this.#rest.begin(seen, this.#quarantine.isActive ? Number.NEGATIVE_INFINITY : until)
+    const until = Math.min(this.#othersDueAt, this.#decisions.plannedUntil, this.#connectivity.settledUntil)
+    this.#idle.begin(seen, this.#quarantine.isActive ? Number.NEGATIVE_INFINITY : until)
   }
 
   /** Executes what membership asks for. Returns true if no other part needs to react now. */
@@ -409,13 +413,13 @@ export class ClusterNode {
       isQuiet &&= output.kind === 'send' || output.kind === 'changed'
       switch (output.kind) {
         case 'send':
-          if (this.#door.maySend(output.to, output.message)) this.#outbox.send(output.to, output.message)
+          if (this.#admission.maySend(output.to, output.message)) this.#outbox.send(output.to, output.message)
           break
         case 'changed': {
           const { record } = output.current
           this.#decisions.hear([record.nodeId])
           const isAsking = this.#history.recorded(record)
-          const isProgress = this.#words.recorded(record)
+          const isProgress = this.#statements.recorded(record)
           // All other changes are noticed in the view.
           isQuiet &&= !isAsking && !isProgress
           break
@@ -428,7 +432,7 @@ export class ClusterNode {
         case 'clone': {
           const { id: peer, answers, incarnation, detail } = output
           this.#refusals.note({ peer, address: '', code: 'Clone', detail }, this.#moment.now)
-          if (peer !== this.#init.self) this.#words.heardTwice(peer)
+          if (peer !== this.#init.self) this.#statements.heardTwice(peer)
           else if (this.#quarantine.isActive) this.#quarantine.hearOriginal()
           else if (!this.#execution.givesWay(answers > 1 && this.#decisions.hasOldDisk))
             this.#membership.outbid(incarnation)
@@ -446,7 +450,7 @@ export class ClusterNode {
     const newest = chain.newest as CertifiedPlan
     const { clusterId, generation } = newest.plan.header
     this.#decisions.adopted(newest)
-    this.#words.adopted(newest.plan)
+    this.#statements.adopted(newest.plan)
     this.#membership.setTimers(newest.plan.body.spec.timers, this.#moment.now)
     // A list from before this plan does not show whether etcd has made its change: servers read a new one.
     const plan = { clusterId, generation, hash: chain.hash }
@@ -456,7 +460,7 @@ export class ClusterNode {
   /** Asks the agent, once, to end the quarantine when its outcome is clear. */
   #reviewIdentity(): void {
     if (!this.#quarantine.isActive) return
-    const verdict = this.#quarantine.conclude(this.#history.plan, this.#words.all())
+    const verdict = this.#quarantine.conclude(this.#history.plan, this.#statements.all())
     if (verdict === undefined) return
     this.#outbox.push({ kind: 'identity', verdict: verdict.kind, reason: verdict.reason })
   }
@@ -477,10 +481,10 @@ export class ClusterNode {
         chain: this.#history.chain,
         view: this.#membership.view(),
         own: this.#membership.own().record,
-        overlayUp: this.#reach.overlay?.up === true,
-        initialised: this.#words.initialised(),
-        connected: this.#reach.connected,
-        barred: this.#door.barredAddresses(this.#membership.view(), this.#words.all()),
+        overlayUp: this.#connectivity.overlay?.up === true,
+        initialised: this.#statements.initialised(),
+        connected: this.#connectivity.connected,
+        barred: this.#admission.barredAddresses(this.#membership.view(), this.#statements.all()),
       },
       this.#moment.now,
     )
@@ -490,14 +494,14 @@ export class ClusterNode {
       else this.#outbox.push(effect)
     }
     if (decision === undefined) return
-    this.#words.sayOfK3s(decision.say)
+    this.#statements.publishK3s(decision.say)
     const { phase, note } = decision
     const etcd = this.#execution.members(this.generation) ?? this.#membership.own().record.etcd
     this.#membership.update({ phase, note, etcd }, this.#moment.now)
   }
 
   /** Delivers this node's messages to itself. Returns whether there were any. */
-  #hearOneself(): boolean {
+  #deliverOwn(): boolean {
     const messages = this.#outbox.takeOwn()
     for (const message of messages) this.#takeMessage(this.#init.self, message)
     return messages.length > 0

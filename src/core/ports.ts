@@ -261,7 +261,7 @@ export interface Installed {
 /** What `prepare` needs from its caller, and reports to it. */
 export interface PrepareWork {
   /** Fetches a missing chunk. Rejects if no node has it, or when `signal` aborts. */
-  readonly fetch: (piece: Hash) => Promise<Uint8Array>
+  readonly fetch: (chunk: Hash) => Promise<Uint8Array>
   /** From 0 to 1. */
   readonly onProgress: (share: number) => void
   readonly signal: AbortSignal
@@ -289,18 +289,18 @@ export interface Installations {
   /** Makes the prepared releases boot next, on trial, and reboots. Rejects only if the boot order is unchanged. */
   restart(releases: Releases): Promise<void>
   /** A chunk that this machine has, from the running or a prepared release. */
-  readPiece(piece: Hash): Promise<Uint8Array | undefined>
+  readPiece(chunk: Hash): Promise<Uint8Array | undefined>
 }
 
 /** Port: chunks of releases, from machine to machine. A chunk is named by the SHA-256 of its bytes. */
 export interface ChunkExchange {
   /** Answers members of the cluster that ask for chunks; `read` resolves with undefined for one that is not here. */
-  serve(read: (piece: Hash) => Promise<Uint8Array | undefined>): void
+  serve(read: (chunk: Hash) => Promise<Uint8Array | undefined>): void
   /**
    * Asks one machine for a chunk, and checks what it sends. `absent`: it does not have it yet. `busy`: it serves as many
    * others as it can. Throws if it does not answer, or with other bytes.
    */
-  fetch(from: NodeId, piece: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'>
+  fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'>
 }
 
 /** A long-running program as the machine's supervisor sees it. */

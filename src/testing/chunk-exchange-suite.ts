@@ -30,9 +30,9 @@ const idOf = (bytes: Uint8Array): Hash => createHash('sha256').update(bytes).dig
 const signal = new AbortController().signal
 
 /** Serves these pieces. */
-function serve({ pieces }: ChunkMachine, ...served: readonly Uint8Array[]): void {
+function serve({ pieces: chunks }: ChunkMachine, ...served: readonly Uint8Array[]): void {
   const known = new Map(served.map((bytes) => [idOf(bytes), bytes]))
-  pieces.serve(async (piece) => known.get(piece))
+  chunks.serve(async (chunk) => known.get(chunk))
 }
 
 function same(answer: Uint8Array | string, expected: Uint8Array): void {
@@ -60,8 +60,8 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const [soon, never] = [content('soon'), content('never')]
-      a.pieces.serve(async (piece) => {
-        if (piece === idOf(never)) return new Promise(() => undefined)
+      a.pieces.serve(async (chunk) => {
+        if (chunk === idOf(never)) return new Promise(() => undefined)
         await pause(100)
         return soon
       })
@@ -108,8 +108,8 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, ...others] = (await harness.start(4, 0)) as [ChunkMachine, ...ChunkMachine[]]
       const bytes = content('wanted')
       serve(a, bytes)
-      const ask = ({ pieces }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
-        pieces.fetch(a.id, idOf(bytes), signal)
+      const ask = ({ pieces: chunks }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
+        chunks.fetch(a.id, idOf(bytes), signal)
       const [first, second, third] = others as [ChunkMachine, ChunkMachine, ChunkMachine]
       same(await ask(first), bytes)
       same(await ask(second), bytes)

@@ -35,7 +35,7 @@ export class MemoryChunks {
   members: ReadonlySet<NodeId> = new Set()
   /** How many chunks each machine has sent. */
   readonly sent = new Map<NodeId, number>()
-  readonly #machines = new Map<NodeId, MemoryPieceExchange>()
+  readonly #machines = new Map<NodeId, MemoryChunkExchange>()
 
   constructor({ time = realTime, pieceMs = () => 0 }: MemoryChunksInit = {}) {
     this.time = time
@@ -43,7 +43,7 @@ export class MemoryChunks {
   }
 
   join(id: NodeId): ChunkExchange {
-    const machine = new MemoryPieceExchange(id, this)
+    const machine = new MemoryChunkExchange(id, this)
     this.#machines.set(id, machine)
     return machine
   }
@@ -54,30 +54,30 @@ export class MemoryChunks {
   }
 
   /** @internal */
-  find(id: NodeId): MemoryPieceExchange | undefined {
+  find(id: NodeId): MemoryChunkExchange | undefined {
     return this.#machines.get(id)
   }
 }
 
 /** Port `ChunkExchange` within one process. */
-class MemoryPieceExchange implements ChunkExchange {
+class MemoryChunkExchange implements ChunkExchange {
   readonly #id: NodeId
   readonly #medium: MemoryChunks
   readonly #askers = new Map<NodeId, number>()
   /** When it can send the next piece. */
   #freeAt = 0
-  #read: (piece: Hash) => Promise<Uint8Array | undefined> = async () => undefined
+  #read: (chunk: Hash) => Promise<Uint8Array | undefined> = async () => undefined
 
   constructor(id: NodeId, medium: MemoryChunks) {
     this.#id = id
     this.#medium = medium
   }
 
-  serve(read: (piece: Hash) => Promise<Uint8Array | undefined>): void {
+  serve(read: (chunk: Hash) => Promise<Uint8Array | undefined>): void {
     this.#read = read
   }
 
-  async fetch(from: NodeId, piece: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'> {
+  async fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'> {
     signal.throwIfAborted()
     const source = this.#medium.find(from)
     const isThere = this.#medium.find(this.#id) === this && this.#medium.members.has(this.#id)
@@ -85,22 +85,22 @@ class MemoryPieceExchange implements ChunkExchange {
     const { promise: end, reject } = Promise.withResolvers<never>()
     const abort = (): void => reject(signal.reason)
     signal.addEventListener('abort', abort)
-    const answer = await Promise.race([source.answer(this.#id, piece), end])
+    const answer = await Promise.race([source.answer(this.#id, chunk), end])
     signal.removeEventListener('abort', abort)
     if (this.#medium.find(from) !== source) throw new Error(`${from} has gone`)
     if (typeof answer === 'string') return answer
-    if (createHash('sha256').update(answer).digest('hex') === piece) return answer
+    if (createHash('sha256').update(answer).digest('hex') === chunk) return answer
     throw new Error(`${from} sent other bytes`)
   }
 
-  async answer(peer: NodeId, piece: Hash): Promise<Uint8Array | 'absent' | 'busy'> {
+  async answer(peer: NodeId, chunk: Hash): Promise<Uint8Array | 'absent' | 'busy'> {
     const { time, sent } = this.#medium
     const pieceMs = this.#medium.pieceMs(this.#id)
     for (const [asker, at] of this.#askers) if (time.now() - at > placeMs) this.#askers.delete(asker)
     if (!this.#askers.has(peer) && this.#askers.size >= askersMax) return 'busy'
     const waiting = new AbortController()
     const late = time.sleep(patienceMs, waiting.signal).then(() => undefined)
-    const found = await Promise.race([this.#read(piece), late])
+    const found = await Promise.race([this.#read(chunk), late])
     waiting.abort()
     if (found === undefined) return 'absent'
     this.#askers.set(peer, time.now())

@@ -82,9 +82,9 @@ class MemoryNetwork implements Network {
   readonly #proved = new Map<NodeId, string>()
   readonly #known = new Map<NodeId, { lastError: string; sinceMs: number }>()
   readonly #barred = new Map<NodeId, { readonly code: RefusalCode; readonly detail: string }>()
-  readonly #told = new Set<string>()
+  readonly #queued = new Set<string>()
   #kept: ReadonlySet<NodeId> = new Set()
-  #door: AccessList = { banned: [], members: [] }
+  #accessList: AccessList = { banned: [], members: [] }
   #secrets: readonly string[]
   /** Every secret that it had before. It tells a peer with one of these that its token has ended. */
   readonly #previous = new Set<string>()
@@ -100,7 +100,7 @@ class MemoryNetwork implements Network {
 
   async start(onEvent: (event: NetworkEvent) => void): Promise<void> {
     this.#consumer = onEvent
-    this.#tell({
+    this.#emit({
       kind: 'machine-changed',
       endpoints: [this.#endpoint],
       localNetworks: [],
@@ -123,7 +123,7 @@ class MemoryNetwork implements Network {
     setImmediate(() => {
       const other = this.#links.get(to)
       if (other === undefined) return
-      other.#tell({ kind: 'message', from: this.self, message: decodeMessage(encoded) })
+      other.#emit({ kind: 'message', from: this.self, message: decodeMessage(encoded) })
     })
   }
 
@@ -142,7 +142,7 @@ class MemoryNetwork implements Network {
   }
 
   setDoor(door: AccessList): void {
-    this.#door = door
+    this.#accessList = door
     this.#clearOut()
   }
 
@@ -155,7 +155,7 @@ class MemoryNetwork implements Network {
   /** Ends the links of all who may no longer be here. */
   #clearOut(): void {
     for (const [id, other] of this.#links) {
-      const refusal = this.#refusalAtDoor(id, this.#proved.get(id))
+      const refusal = this.#gateRefusal(id, this.#proved.get(id))
       if (refusal === undefined) continue
       this.#unlink(id, `cut off: ${refusal.detail}`)
       other.#unlink(this.self, 'the peer closed the connection')
@@ -196,7 +196,7 @@ class MemoryNetwork implements Network {
   }
 
   #wants(other: MemoryNetwork): boolean {
-    if (isBanned(other.self, this.#door)) return false
+    if (isBanned(other.self, this.#accessList)) return false
     const finds = this.init.discovery !== false && other.init.discovery !== false
     return (finds && this.#common(other) !== undefined) || this.#kept.has(other.self)
   }
@@ -225,7 +225,7 @@ class MemoryNetwork implements Network {
     if (secret === undefined) return { code: 'ForeignNetwork', detail: 'it has another network token' }
     const [ours, theirs] = [this.init.protocolVersion ?? 1, other.init.protocolVersion ?? 1]
     if (ours !== theirs) return { code: 'ProtocolVersion', detail: `protocol versions ${ours} and ${theirs}` }
-    return this.#refusalAtDoor(other.self, secret) ?? this.#barred.get(other.self)
+    return this.#gateRefusal(other.self, secret) ?? this.#barred.get(other.self)
   }
 
   /** The newest secret that both know. */
@@ -233,44 +233,44 @@ class MemoryNetwork implements Network {
     return this.#secrets.find((secret) => other.#secrets.includes(secret))
   }
 
-  #refusalAtDoor(
+  #gateRefusal(
     peer: NodeId,
     secret: string | undefined,
   ): { readonly code: RefusalCode; readonly detail: string } | undefined {
-    if (isBanned(peer, this.#door))
+    if (isBanned(peer, this.#accessList))
       return { code: 'Banned', detail: 'this machine was banned by the operator' }
-    if (secret === this.#secrets[0] || this.#door.members.includes(peer)) return undefined
+    if (secret === this.#secrets[0] || this.#accessList.members.includes(peer)) return undefined
     return tokenRotated
   }
 
   #refuse(other: MemoryNetwork, code: RefusalCode, detail: string): void {
     const key = `${code} ${other.self}`
-    if (this.#told.has(key)) return
-    this.#told.add(key)
+    if (this.#queued.has(key)) return
+    this.#queued.add(key)
     // A peer with another token is refused before it has named itself.
     const peer = code === 'ForeignNetwork' ? undefined : other.self
-    this.#tell({ kind: 'peer-refused', peer, address: other.#endpoint, code, detail })
+    this.#emit({ kind: 'peer-refused', peer, address: other.#endpoint, code, detail })
   }
 
   #admit(other: MemoryNetwork): void {
     this.#links.set(other.self, other)
     this.#proved.set(other.self, this.#common(other) ?? '')
-    if (!this.#known.has(other.self)) this.#tell({ kind: 'peer-found', peer: other.self, via: 'membership' })
+    if (!this.#known.has(other.self)) this.#emit({ kind: 'peer-found', peer: other.self, via: 'membership' })
     this.#known.set(other.self, { lastError: '', sinceMs: performance.now() })
-    this.#tell({ kind: 'peer-up', peer: other.self, endpoint: other.#endpoint, via: 'membership' })
+    this.#emit({ kind: 'peer-up', peer: other.self, endpoint: other.#endpoint, via: 'membership' })
   }
 
   #unlink(peer: NodeId, reason: string): void {
     if (!this.#links.delete(peer)) return
     this.#known.set(peer, { lastError: reason, sinceMs: performance.now() })
-    this.#tell({ kind: 'peer-down', peer, reason })
+    this.#emit({ kind: 'peer-down', peer, reason })
   }
 
   get #endpoint(): string {
     return `/memory/${this.self}`
   }
 
-  #tell(event: NetworkEvent): void {
+  #emit(event: NetworkEvent): void {
     if (this.#consumer === undefined) return
     this.#events.push(event)
     if (this.#events.length === 1) queueMicrotask(() => this.#deliver())

@@ -21,14 +21,14 @@ export function act(world: World, index: number, step: K3sStep): World {
     case 'start': {
       const files = fingerprintOf(step.files)
       const access = accessKeyOf(step)
-      return change({ unit: step.role, files, access }, startFlaw(world, machine, step))
+      return change({ unit: step.role, files, access }, startViolation(world, machine, step))
     }
     case 'configure':
       return change({ files: fingerprintOf(step.files), access: accessKeyOf(step) })
     case 'stop':
       return change({ unit: undefined })
     case 'clear':
-      return change({ ...clean, unit: undefined }, clearFlaw(world, machine))
+      return change({ ...clean, unit: undefined }, clearViolation(world, machine))
     case 'remove-member':
       return removed(world, machine.dataGrant, step.memberId)
     case 'confirm-removal':
@@ -42,7 +42,7 @@ export function changed(world: World, index: number, to: Partial<Machine>): Worl
   return { ...world, machines }
 }
 
-function startFlaw(
+function startViolation(
   world: World,
   machine: Machine,
   step: Extract<K3sStep, { kind: 'start' }>,
@@ -66,7 +66,7 @@ function startFlaw(
   return joins ? `S5: ${id} joins with a CA that nobody named` : undefined
 }
 
-function clearFlaw(world: World, machine: Machine): string | undefined {
+function clearViolation(world: World, machine: Machine): string | undefined {
   const { dataGrant, memberId, id } = machine
   if (dataGrant === 0) return undefined
   const isActive = world.plans.some(

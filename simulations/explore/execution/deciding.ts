@@ -34,7 +34,7 @@ export function* decisions(rules: ExecutionRules, world: World): Generator<Decid
     if (left === 0) continue
     if (rules.without !== 'judge' && !judge(parent, parentHash, plan, crypto).ok) continue
     const budget = { ...world.budget, [name]: left - 1 }
-    const broken = flawOf(world, parent.header, plan)
+    const broken = violationOf(world, parent.header, plan)
     yield {
       label: `the voters certify plan ${plan.header.generation}: ${name}`,
       world: { ...world, plans: [...world.plans, plan], budget, broken },
@@ -99,7 +99,7 @@ function dead(parent: ClusterPlan, subject: string): readonly SignedStatement[] 
 }
 
 /** S2: `active` is certified only if the whole team is in etcd, since an active cluster cannot be made again. */
-function flawOf(world: World, parent: PlanHeader, plan: ClusterPlan): string | undefined {
+function violationOf(world: World, parent: PlanHeader, plan: ClusterPlan): string | undefined {
   if (plan.header.phase !== 'active' || parent.phase === 'active') return undefined
   const grant = plan.header.grant?.number ?? 0
   const once = (world.etcd[grant] ?? []).length

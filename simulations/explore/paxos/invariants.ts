@@ -27,8 +27,8 @@ export function invariantsOf(setup: Setup): (state: State) => string | undefined
     if (certificate === undefined) return 'none'
     if (mixed) return 'certified'
     const { header } = group.plan
-    const flaw = certificateViolation(electorate, header, certificate, crypto)
-    if (flaw !== undefined) return `S1: a quorum of votes makes a certificate with a flaw: ${flaw}`
+    const violation = certificateViolation(electorate, header, certificate, crypto)
+    if (violation !== undefined) return `S1: a quorum of votes makes a certificate with a flaw: ${violation}`
     const link = { header, certificate }
     const extension = extendChain(chain, networkId, [link], { plan: group.plan, certificate }, crypto)
     return extension.kind === 'extended'

@@ -145,8 +145,8 @@ function barredFrom(
   }
   if ((terms === null) !== electorate.generation > 0)
     return no('BadTerms', 'only the initial plan has bootstrap terms')
-  const flaw = terms === null ? undefined : termsViolation(terms)
-  if (flaw !== undefined) return no('BadTerms', flaw)
+  const violation = terms === null ? undefined : termsViolation(terms)
+  if (violation !== undefined) return no('BadTerms', violation)
   if (!countsAsVoter(electorate, terms, self)) return no('NotAVoter', 'this node is not a voter')
   if (!countsAsVoter(electorate, terms, from)) return no('NotAVoter', 'the proposer is not a voter')
   if (register.promised !== null && compareBallots(ballot, register.promised) < 0) {

@@ -44,22 +44,22 @@ export function certificateViolation(
     before !== undefined &&
     before.from.every((value, index) => value === from[index]) &&
     (before.voters === voters || before.voters.join() === voters.join())
-  if (same) return before.flaw
-  const flaw = flawOf(electorate, header, certificate, crypto)
-  examined.set(certificate, { from, voters, flaw })
-  return flaw
+  if (same) return before.violation
+  const violation = violationOf(electorate, header, certificate, crypto)
+  examined.set(certificate, { from, voters, violation })
+  return violation
 }
 
 interface Examined {
   readonly from: readonly unknown[]
   readonly voters: readonly NodeId[]
-  readonly flaw: string | undefined
+  readonly violation: string | undefined
 }
 
 /** Cached results: a certificate never changes, so its signatures are verified only once per electorate. */
 const examined = new WeakMap<Certificate, Examined>()
 
-function flawOf(
+function violationOf(
   electorate: Electorate,
   header: PlanHeader,
   certificate: Certificate,
@@ -71,8 +71,8 @@ function flawOf(
   if (header.generation !== electorate.generation) return 'another generation'
   if (header.parentHash !== electorate.parentHash) return 'another parent'
   if ((terms === null) !== header.generation > 0) return 'only the initial plan has bootstrap terms'
-  const flaw = terms === null ? undefined : termsViolation(terms)
-  if (flaw !== undefined) return flaw
+  const violation = terms === null ? undefined : termsViolation(terms)
+  if (violation !== undefined) return violation
 
   const claim = voteClaim(electorate, planHash(header, crypto), ballot, terms)
   const voters = new Set<NodeId>()

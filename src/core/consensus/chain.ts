@@ -45,7 +45,7 @@ export type Extension =
   | { readonly kind: 'gap'; readonly from: number }
   /** Certified, but not a descendant: the network has two histories. The node only reports this. */
   | { readonly kind: 'fork'; readonly clusterId: string; readonly generation: number }
-  | { readonly kind: 'invalid'; readonly flaw: string }
+  | { readonly kind: 'invalid'; readonly violation: string }
 
 /**
  * Tries to extend a chain by certified headers in order. `newest` is the whole plan of the last one, or null if more
@@ -73,10 +73,10 @@ export function extendChain(
       // It may belong to a fork whose beginning we have not seen: request the whole chain.
       return { kind: 'gap', from: 0 }
     }
-    const flaw = certificateViolation(electorate, link.header, link.certificate, crypto)
-    if (flaw !== undefined) return { kind: 'invalid', flaw }
+    const violation = certificateViolation(electorate, link.header, link.certificate, crypto)
+    if (violation !== undefined) return { kind: 'invalid', violation }
     if (clusterId !== undefined && clusterId !== link.header.clusterId) {
-      return { kind: 'invalid', flaw: 'another cluster id' }
+      return { kind: 'invalid', violation: 'another cluster id' }
     }
     added.push(link)
     clusterId = link.header.clusterId
@@ -96,7 +96,7 @@ export function extendChain(
     return { kind: 'partial', chain: { headers, newest: undefined, hash } }
   }
   if (bodyHash(newest.plan.body, crypto) !== last.header.bodyHash)
-    return { kind: 'invalid', flaw: 'wrong body' }
+    return { kind: 'invalid', violation: 'wrong body' }
   return {
     kind: 'extended',
     chain: { headers, newest: { plan: newest.plan, certificate: last.certificate }, hash },
@@ -113,7 +113,7 @@ function forkOrInvalid(chain: Chain, networkId: Hash, link: CertifiedHeader, cry
     parentHash: parent === undefined ? '' : planHash(parent.header, crypto),
     voters: parent?.header.voters ?? [],
   }
-  const flaw = certificateViolation(electorate, link.header, link.certificate, crypto)
-  if (flaw !== undefined) return { kind: 'invalid', flaw }
+  const violation = certificateViolation(electorate, link.header, link.certificate, crypto)
+  if (violation !== undefined) return { kind: 'invalid', violation }
   return { kind: 'fork', clusterId: link.header.clusterId, generation }
 }

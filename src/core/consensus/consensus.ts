@@ -19,7 +19,6 @@ import type { SpecTimers } from '../model/spec.ts'
 import type { AcceptorContext, Verdict } from './acceptor.ts'
 import { acceptPrepare, acceptPropose } from './acceptor.ts'
 import { ballotAbove, compareBallots, sameBallot, withinReach } from './ballot.ts'
-import type { ConsensusView } from './consensus-view.ts'
 import { chooseValue } from './choose.ts'
 import type { Electorate } from './electorate.ts'
 import { countsAsVoter } from './electorate.ts'
@@ -29,6 +28,19 @@ import { emptyRegister } from './register.ts'
 import { Tally } from './tally.ts'
 import type { TallyResult } from './tally.ts'
 import { VoteCheck } from './vote-check.ts'
+
+/** The state of the current decision, as the status shows it. */
+export interface ConsensusView {
+  readonly leader: NodeId | undefined
+  readonly stage: 'idle' | 'preparing' | 'proposing'
+  readonly have: readonly NodeId[]
+  readonly need: number
+  readonly asked: readonly NodeId[]
+  readonly refusals: readonly { readonly voter: NodeId; readonly reason: string; readonly message: string }[]
+  readonly nextAttemptAt: Instant | undefined
+  readonly voteCheck: { readonly have: number; readonly need: number } | undefined
+  readonly rolledBack: boolean
+}
 
 /** How often a ballot's question is asked before the ballot is given up: a charter may need every answer. */
 const questionsPerBallot = 6

@@ -101,7 +101,7 @@ function join(input: SeenInput, record: K3sRecord, place: number): K3sDecision {
     const memberId = record.memberId === '' ? listed?.id : record.memberId
     if (memberId !== undefined)
       return halt(record, 'EtcdDataLost', `etcd lists this node as ${memberId}, but its data is gone`)
-    const turn = waitForTurn(input, record, place, first)
+    const turn = waitForEarlierServers(input, record, place, first)
     if (turn !== undefined) return turn
   }
   if (!input.overlayUp && !unitAlive(observation)) return waitForOverlay(record)
@@ -115,7 +115,7 @@ function membersOf({ lists }: SeenInput, server: string): readonly EtcdMember[] 
 }
 
 /** A server joins only when all earlier ones are voters and no other member is a learner (S6). */
-function waitForTurn(
+function waitForEarlierServers(
   input: SeenInput,
   record: K3sRecord,
   place: number,

@@ -40,14 +40,14 @@ export function teamAddresses(plan: ClusterPlan): readonly string[] {
   return (plan.header.grant?.team ?? []).map((node) => assignmentOf(plan.body, node)?.address4 ?? '')
 }
 
-const doors = new WeakMap<ClusterPlan, ApiAccess>()
+const accessByPlan = new WeakMap<ClusterPlan, ApiAccess>()
 
 /** Who may reach the API under this plan (S14); made once for each plan. */
 function accessUnder(plan: ClusterPlan): ApiAccess {
   if (plan.header.phase === 'active') return 'all'
-  let door = doors.get(plan)
-  if (door === undefined) doors.set(plan, (door = teamAccess(plan)))
-  return door
+  let access = accessByPlan.get(plan)
+  if (access === undefined) accessByPlan.set(plan, (access = teamAccess(plan)))
+  return access
 }
 
 function teamAccess(plan: ClusterPlan): ApiAccess {
@@ -80,10 +80,10 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
     return record.server
   const rank = input.plan.body.assignments.findIndex((assignment) => assignment.nodeId === input.self)
   const best = serving.length > 0 ? serving : alive
-  const former = others.indexOf(record.server)
-  if (former < 0) return best[Math.max(rank, 0) % Math.max(best.length, 1)] ?? ''
+  const previous = others.indexOf(record.server)
+  if (previous < 0) return best[Math.max(rank, 0) % Math.max(best.length, 1)] ?? ''
   // In a round, even if the previous one is silent now: else two unstable servers alternate, and a third is never tried.
-  const round = [...others.slice(former + 1), ...others.slice(0, former + 1)]
+  const round = [...others.slice(previous + 1), ...others.slice(0, previous + 1)]
   return round.find((node) => best.includes(node)) ?? ''
 }
 
@@ -126,8 +126,8 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
   const hasOldFlags = record.flags !== flags
   const isOld = plan.header.phase === 'active' && (hasOldFlags || observation.certificatesEnd !== 'later')
   const servers = serversOfPlan(plan).map((one) => one.nodeId)
-  const hasTurn = observation.certificatesEnd === 'now'
-  const outdated = isOld && !hasTurn ? restartWaitsFor(input, servers, observation.ready) : []
+  const isUrgent = observation.certificatesEnd === 'now'
+  const outdated = isOld && !isUrgent ? restartWaitsFor(input, servers, observation.ready) : []
   const old = isOld ? { outdated } : {}
   if (!sameFiles || observation.access !== accessKeyOf(access)) {
     return { record: changed, step: { kind: 'configure', role, files, ...access }, ...old }

@@ -31,7 +31,6 @@ import { isLarge, RecordThrottle, ViewThrottle, paceMs } from './throttle.ts'
 import { RecordTable } from './record-table.ts'
 import { Strangers } from './strangers.ts'
 import { suspicionLimits, Suspicions } from './suspicion.ts'
-import { Twin } from './twin.ts'
 
 /** Peers that get news in each gossip interval (memberlist's LAN profile). */
 const gossipFanout = 3
@@ -62,7 +61,7 @@ export class Membership {
   readonly #strangers = new Strangers()
   readonly #comparisons: Comparisons
   readonly #paced: ViewThrottle
-  readonly #pacedNews = new RecordThrottle()
+  readonly #throttledOwn = new RecordThrottle()
   readonly #contacts = new Memo<readonly PeerAddress[]>()
   #chosen: readonly NodeId[] = []
   #timers: SpecTimers
@@ -121,7 +120,7 @@ export class Membership {
     this.#connected = connected
     this.#send(peer, { kind: 'hello', record: this.#own })
     if (this.#self < peer) this.#comparisons.peerUp(peer, this.#connected.length, now)
-    if (this.#table.has(peer)) this.#tellAccused(peer)
+    if (this.#table.has(peer)) this.#notifyAccused(peer)
     else this.#strangers.add(peer, now, this.#timers.probeIntervalMs)
   }
 
@@ -205,7 +204,7 @@ export class Membership {
       this.#send(id, { kind: 'records-request', ids: [id] })
     }
     this.#spreadOwn()
-    if (now >= this.#gossip.nextDeadline()) this.#sendNews()
+    if (now >= this.#gossip.nextDeadline()) this.#sendGossip()
     this.#comparisons.advance(now)
     this.view()
   }
@@ -218,7 +217,7 @@ export class Membership {
       this.#retries.nextDeadline(),
       this.#strangers.nextDeadline(),
       this.#paced.nextDeadline(),
-      this.#pacedNews.nextDeadline(this.#table.ids.length),
+      this.#throttledOwn.nextDeadline(this.#table.ids.length),
       this.#gossip.nextDeadline(),
       this.#comparisons.nextDeadline(),
     )
@@ -301,7 +300,7 @@ export class Membership {
     if (!this.#learn(from, signed)) return
     // The peer has an older record of itself than we do. If its disk was rolled back, it must learn this.
     if (held !== undefined && compareOffer(held, signed) === 'older') this.#sendRecords(from, [from])
-    this.#tellAccused(from)
+    this.#notifyAccused(from)
   }
 
   /** Merges one record. Returns false if it proves that the peer is dishonest: the rest of its message is dropped. */
@@ -400,7 +399,7 @@ export class Membership {
     const { incarnation } = (this.#table.signed(subject) as SignedRecord).record
     this.#spreadClaim({ subject, incarnation, liveness: 'suspect', by: this.#self }, this.#self)
     // The suspect is told first, so that it can answer (Lifeguard's buddy system).
-    if (isNew) this.#tellAccused(subject)
+    if (isNew) this.#notifyAccused(subject)
   }
 
   #suspect(subject: NodeId, accuser: NodeId): void {
@@ -439,7 +438,7 @@ export class Membership {
     for (const id of taken) this.#detector.knock(id)
   }
 
-  #sendNews(): void {
+  #sendGossip(): void {
     const targets = this.#random.sample(this.#audience(), gossipFanout)
     const limit = sendLimit(this.#table.living)
     const batch = this.#gossip.batch(targets, limit, this.#now, this.#timers.gossipIntervalMs)
@@ -449,12 +448,12 @@ export class Membership {
   #publish(record: MemberRecord): void {
     this.#own = signRecord(this.#crypto, record)
     this.#changed(this.#self, this.#table.replaceOwn(this.#own, this.#now))
-    this.#pacedNews.put(this.#own)
+    this.#throttledOwn.put(this.#own)
     this.#spreadOwn()
   }
 
   #spreadOwn(): void {
-    const own = this.#pacedNews.take(this.#now, this.#table.ids.length)
+    const own = this.#throttledOwn.take(this.#now, this.#table.ids.length)
     if (own !== undefined) this.#spreadRecord(own, this.#self)
   }
 
@@ -466,7 +465,7 @@ export class Membership {
     this.#gossip.addClaim(claim, source, this.#now, this.#timers.gossipIntervalMs)
   }
 
-  #tellAccused(peer: NodeId): void {
+  #notifyAccused(peer: NodeId): void {
     const claim = claimAgainst(peer, this.#table)
     if (claim !== undefined) this.#send(peer, { kind: 'gossip', records: [], claims: [claim] })
   }
@@ -496,5 +495,25 @@ export class Membership {
 
   #send(to: NodeId, message: MembershipMessage): void {
     this.#outputs.push({ kind: 'send', to, message })
+  }
+}
+
+/** Shortest wait between two answers to a clone of our key, doubled each time so that two live ones calm down. */
+const againMs = 10_000
+
+/** Another machine that has this node's key, and signs records with it. */
+class Twin {
+  #boot = ''
+  #answers = 0
+  #heardAt: Instant = Number.NEGATIVE_INFINITY
+
+  /** How often this start of the twin has answered before; undefined: it is too early to answer it again. */
+  heard(boot: string, now: Instant): number | undefined {
+    const isKnown = boot === this.#boot
+    if (isKnown && now < this.#heardAt + againMs * 2 ** Math.min(this.#answers, 8)) return undefined
+    this.#answers = isKnown ? this.#answers + 1 : 0
+    this.#boot = boot
+    this.#heardAt = now
+    return this.#answers
   }
 }

@@ -99,19 +99,23 @@ export interface PresentedTicket {
 }
 
 /** Who must have signed a join ticket for it to be valid. */
-export interface PassRule extends Pick<AccessSettings, 'admission' | 'operators'> {
+export interface TicketRule extends Pick<AccessSettings, 'admission' | 'operators'> {
   readonly networkId: Hash
 }
 
 /** Whether a join ticket was signed by an operator or, where vouchers count, with a voucher that an operator signed. */
-export function isGenuineTicket({ pass, voucher }: PresentedTicket, rule: PassRule, crypto: Crypto): boolean {
+export function isGenuineTicket(
+  { pass, voucher }: PresentedTicket,
+  rule: TicketRule,
+  crypto: Crypto,
+): boolean {
   const { networkId, operators, admission } = rule
-  const isOrder = operators.includes(pass.signer)
+  const isByOperator = operators.includes(pass.signer)
   const isVouched = admission === 'voucher' && voucher?.key === pass.signer && voucher.serial === pass.serial
-  if (!isOrder && !isVouched) return false
+  if (!isByOperator && !isVouched) return false
   const claim = admitClaim(networkId, pass)
   if (!crypto.verifyOperator(pass.signer, 'muster/order/1', claim, pass.signature)) return false
-  if (isOrder || voucher === undefined) return isOrder
+  if (isByOperator || voucher === undefined) return isByOperator
   const grant = voucherClaim(networkId, voucher)
   return operators.some((key) => crypto.verifyOperator(key, 'muster/order/1', grant, voucher.signature))
 }
@@ -121,7 +125,7 @@ export function isGenuineTicket({ pass, voucher }: PresentedTicket, rule: PassRu
 /** Keys of `specKeys` that are no digests of settings. */
 export const shownKeys: readonly string[] = ['pass', 'voucher', 'secret', 'rollout', 'check', 'image']
 
-const passForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
+const ticketForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
 const voucherForm = /^(\d{1,4})\.(\d{1,12})\.(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
 
 /** The pass as texts for `specKeys`. */
@@ -140,12 +144,12 @@ export function presentedTicket({
   nodeId,
   specKeys,
 }: Pick<MemberRecord, 'nodeId' | 'specKeys'>): PresentedTicket | undefined {
-  if (!read.has(specKeys)) read.set(specKeys, readPass(nodeId, specKeys))
+  if (!read.has(specKeys)) read.set(specKeys, readTicket(nodeId, specKeys))
   return read.get(specKeys)
 }
 
-function readPass(nodeId: NodeId, specKeys: MemberRecord['specKeys']): PresentedTicket | undefined {
-  const [, serial, signer, signature] = passForm.exec(specKeys['pass'] ?? '') ?? []
+function readTicket(nodeId: NodeId, specKeys: MemberRecord['specKeys']): PresentedTicket | undefined {
+  const [, serial, signer, signature] = ticketForm.exec(specKeys['pass'] ?? '') ?? []
   if (serial === undefined || signer === undefined || signature === undefined) return undefined
   const pass = { nodeId, serial: Number(serial), signer, signature: bytesOf(signature) }
   const [, machines, until, signedAt, key, grant] = voucherForm.exec(specKeys['voucher'] ?? '') ?? []

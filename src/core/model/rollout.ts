@@ -44,7 +44,7 @@ export interface RebootLease {
 }
 
 /** A machine that did not become healthy with a release, and why. */
-export interface TurnFailure {
+export interface RolloutFailure {
   readonly nodeId: NodeId
   readonly fault: string
   /** Generation of the plan that first recorded it. Only a request signed later clears it. */
@@ -60,7 +60,7 @@ export interface Rollout extends RolloutSettings {
   /** Sorted by node. */
   readonly turns: readonly RebootLease[]
   /** While there is one, no lease is granted. A new rollout request clears them. Sorted by node. */
-  readonly failures: readonly TurnFailure[]
+  readonly failures: readonly RolloutFailure[]
 }
 
 const idle: Rollout = {

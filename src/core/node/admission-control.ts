@@ -1,5 +1,5 @@
 import type { Chain } from '../consensus/chain.ts'
-import type { PassRule } from '../model/access.ts'
+import type { TicketRule } from '../model/access.ts'
 import { accessOf, presentedTicket, writeTicket } from '../model/access.ts'
 import type { Codec } from '../model/codec.ts'
 import { decodeTree, ownState, text } from '../model/codec.ts'
@@ -14,18 +14,18 @@ import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
-import { admitNewcomers, genuinePassOf } from '../planner/access.ts'
+import { admitNewcomers, genuineTicketOf } from '../planner/access.ts'
 import type { PassFault } from '../planner/notes.ts'
-import type { AdmissionView, PendingNode as WaitingGuest } from '../status/types.ts'
+import type { AdmissionView, PendingNode } from '../status/types.ts'
 import { BlockedAddresses } from './blocked-addresses.ts'
 import type { NodeContext } from './outbox.ts'
-import { fingerprintOf, withoutPlace } from './outside.ts'
+import { fingerprintOf, refusedMembers } from './outside.ts'
 
 /** Signed requests that admission control acts on. */
-const accessOrders: ReadonlySet<Statement['kind']> = new Set(['access', 'ban', 'admit'])
+const accessRequests: ReadonlySet<Statement['kind']> = new Set(['access', 'ban', 'admit'])
 
 /** How often a pending node is asked for its record or sent its ticket again, since messages can be lost. */
-const againMs = 3_000
+const resendMs = 3_000
 
 /** Rate limit for answers to a pending node: per second, and burst. An honest one asks a few times a minute. */
 const answersPerSecond = 10
@@ -43,7 +43,7 @@ const refusalReasons: Readonly<Record<PassFault, string>> = {
 }
 
 /** The value under the state key `pass`: this machine's join ticket. */
-const passCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
+const ticketCodec: Codec<{ readonly pass: string }> = ownState({ pass: text(256) })
 
 /** What admission control reads from the rest of the node. */
 export interface AdmissionSources {
@@ -52,10 +52,10 @@ export interface AdmissionSources {
   readonly own: () => SignedRecord
 }
 
-interface PendingNode {
+interface PendingPeer {
   readonly since: Instant
   record: MemberRecord | undefined
-  toldAt: Instant
+  sentAt: Instant
 }
 
 /**
@@ -71,16 +71,16 @@ interface PendingNode {
 export class AdmissionControl {
   readonly #context: NodeContext
   readonly #sources: AdmissionSources
-  readonly #guests = new Map<NodeId, PendingNode>()
+  readonly #pending = new Map<NodeId, PendingPeer>()
   readonly #assigned = new Memo<ReadonlySet<NodeId>>()
-  readonly #ruled = new Memo<PassRule>()
-  readonly #barred = new Memo<readonly NodeId[]>()
+  readonly #ruled = new Memo<TicketRule>()
+  readonly #banned = new Memo<readonly NodeId[]>()
   readonly #members = new Memo<readonly NodeId[]>()
   readonly #inside = new Memo<readonly NodeId[]>()
-  readonly #unwatched = new Memo<boolean>()
+  readonly #idle = new Memo<boolean>()
   readonly #answers = new TokenBuckets(answersPerSecond, answersAtOnce)
   readonly #blocked: BlockedAddresses
-  #told: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
+  #published: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
   #shown: readonly unknown[] = []
   /** Why a cluster has refused this node. */
   #refusal: PassFault | undefined
@@ -104,7 +104,7 @@ export class AdmissionControl {
   /**
    * Who must have signed a join ticket: taken from the plan or, before there is one, from this machine's configuration.
    */
-  get #rule(): PassRule {
+  get #rule(): TicketRule {
     const { networkId, operatorKey, admission = 'open' } = this.#context.init
     const body = this.#plan?.body
     return this.#ruled.of(0, [body], () => {
@@ -143,7 +143,7 @@ export class AdmissionControl {
   #faultOf(record: MemberRecord | undefined): PassFault | undefined {
     const { init, moment } = this.#context
     const { networkId, crypto } = init
-    if (record === undefined || genuinePassOf(record, this.#rule, crypto) === undefined) return 'no-pass'
+    if (record === undefined || genuineTicketOf(record, this.#rule, crypto) === undefined) return 'no-pass'
     const body = this.#plan?.body
     if (body === undefined) return undefined
     const input = { access: accessOf(body), networkId, retired: body.retired, crypto, clock: moment.clock }
@@ -154,7 +154,7 @@ export class AdmissionControl {
   insiders(connected: readonly NodeId[], view: object): readonly NodeId[] {
     if (!this.isClosed) return connected
     return this.#inside.of(0, [connected, this.#rule, view], () =>
-      connected.filter((id) => !this.#guests.has(id) && this.isInside(id)),
+      connected.filter((id) => !this.#pending.has(id) && this.isInside(id)),
     )
   }
 
@@ -166,41 +166,41 @@ export class AdmissionControl {
     return kind === 'hello' || kind === 'records-request' || this.isInside(to)
   }
 
-  isGuest(id: NodeId): boolean {
-    return this.#guests.has(id)
+  isPending(id: NodeId): boolean {
+    return this.#pending.has(id)
   }
 
   /** Registers a peer that is not admitted as pending, and sends it this node's record. */
   greet(peer: NodeId): void {
     const { outbox, moment } = this.#context
-    this.#guests.set(peer, { since: moment.now, record: undefined, toldAt: moment.now })
+    this.#pending.set(peer, { since: moment.now, record: undefined, sentAt: moment.now })
     outbox.send(peer, { kind: 'hello', record: this.#sources.own() })
   }
 
   /** A peer has gone, or belongs to the cluster by now. */
   forget(peer: NodeId): void {
-    this.#guests.delete(peer)
+    this.#pending.delete(peer)
   }
 
   /** Whether admission is open and there is no ban, rotation or pending request, so `settle` has nothing to do. */
-  isUnwatched(statements: readonly SignedStatement[]): boolean {
-    if (this.isClosed || this.#guests.size + this.banned.length > 0) return false
+  isIdle(statements: readonly SignedStatement[]): boolean {
+    if (this.isClosed || this.#pending.size + this.banned.length > 0) return false
     const body = this.#plan?.body
-    return this.#unwatched.of(0, [body, statements], () => {
+    return this.#idle.of(0, [body, statements], () => {
       const isSettled = body === undefined || accessOf(body).secret === ''
-      return isSettled && !statements.some(({ statement }) => accessOrders.has(statement.kind))
+      return isSettled && !statements.some(({ statement }) => accessRequests.has(statement.kind))
     })
   }
 
   /** Whether a new plan or record has made a pending node a member. */
   isPromoted(id: NodeId): boolean {
-    const guest = this.#guests.get(id)
-    if (guest === undefined || this.banned.includes(id)) return false
-    return !this.isClosed || this.#belongs(id, guest.record)
+    const pending = this.#pending.get(id)
+    if (pending === undefined || this.banned.includes(id)) return false
+    return !this.isClosed || this.#belongs(id, pending.record)
   }
 
   promoted(): readonly NodeId[] {
-    return [...this.#guests.keys()].filter((id) => this.isPromoted(id))
+    return [...this.#pending.keys()].filter((id) => this.isPromoted(id))
   }
 
   /**
@@ -211,10 +211,10 @@ export class AdmissionControl {
     const { init } = this.#context
     switch (message.kind) {
       case 'hello':
-        return this.#look(from, message.record, message)
+        return this.#takeRecord(from, message.record, message)
       case 'gossip': {
         const own = message.records.find(({ record }) => record.nodeId === from)
-        return own && this.#look(from, own, { kind: 'hello', record: own })
+        return own && this.#takeRecord(from, own, { kind: 'hello', record: own })
       }
       case 'ping':
         this.#answer(from, { kind: 'ack', nonce: message.nonce, claims: [] })
@@ -231,7 +231,7 @@ export class AdmissionControl {
       case 'plan-chain':
         return message
       case 'refuse':
-        this.turnedAway(message)
+        this.noteRefusal(message)
         return undefined
       case 'statement':
         return message.signed.statement.kind === 'admit' ? message : undefined
@@ -244,7 +244,7 @@ export class AdmissionControl {
    * Resends this node's record to a peer that still forwards its `admit` request, and so has not seen the ticket in it.
    * Gossip may not reach that peer, because others may have declared it dead.
    */
-  showAgain(peer: NodeId, message: Message): void {
+  resendRecord(peer: NodeId, message: Message): void {
     if (message.kind !== 'statement') return
     const { statement } = message.signed
     const own = this.#sources.own()
@@ -260,20 +260,20 @@ export class AdmissionControl {
   }
 
   /** Records a refusal which says that this machine is not admitted. */
-  turnedAway(message: Message): void {
+  noteRefusal(message: Message): void {
     if (message.kind !== 'refuse' || this.#isAssigned) return
     const faults = Object.keys(refusalReasons) as PassFault[]
     this.#refusal = faults.find((fault) => refusalReasons[fault] === message.reason) ?? this.#refusal
   }
 
-  #reasonFor(guest: NodeId): string {
-    const record = this.#guests.get(guest)?.record
+  #reasonFor(pending: NodeId): string {
+    const record = this.#pending.get(pending)?.record
     const isCurrent = record !== undefined && announced(record.facts.version).level > 2
     return isCurrent ? refusalReasons[this.#faultOf(record) ?? 'no-pass'] : notLetIn
   }
 
   /** Filters a member's gossip down to the records of members and of machines with a join ticket. */
-  sift(message: Message): Message {
+  filterGossip(message: Message): Message {
     if (message.kind !== 'gossip' || !this.isClosed) return message
     const records = message.records.filter(({ record }) => {
       const { nodeId } = record
@@ -282,10 +282,10 @@ export class AdmissionControl {
     return records.length === message.records.length ? message : { ...message, records }
   }
 
-  #look(from: NodeId, { record }: SignedRecord, message: Message): Message | undefined {
-    const guest = this.#guests.get(from)
-    if (guest === undefined || record.nodeId !== from) return undefined
-    guest.record = record
+  #takeRecord(from: NodeId, { record }: SignedRecord, message: Message): Message | undefined {
+    const pending = this.#pending.get(from)
+    if (pending === undefined || record.nodeId !== from) return undefined
+    pending.record = record
     return this.#belongs(from, record) ? message : undefined
   }
 
@@ -296,7 +296,7 @@ export class AdmissionControl {
 
   /** Nodes that are banned, by the plan or by a pending request. Sorted. */
   get banned(): readonly NodeId[] {
-    return this.#barred.last ?? []
+    return this.#banned.last ?? []
   }
 
   /** The addresses of banned nodes that the firewall blocks, sorted. */
@@ -309,62 +309,62 @@ export class AdmissionControl {
   ban(statements: readonly SignedStatement[]): readonly NodeId[] {
     const before = this.banned
     const plan = this.#plan
-    const now = this.#barred.of(0, [plan, statements], () => {
-      const ordered = statements.flatMap(({ statement }) =>
+    const now = this.#banned.of(0, [plan, statements], () => {
+      const requested = statements.flatMap(({ statement }) =>
         statement.kind === 'ban' ? statement.subjects : [],
       )
-      const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...ordered])
+      const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...requested])
       return sameData(all, before) ? before : all
     })
     return now === before ? [] : now.filter((id) => !before.includes(id))
   }
 
   /** Publishes the members and the banned nodes to the network, if they changed. */
-  tellNetwork(): void {
+  publishAccessList(): void {
     const plan = this.#plan
     const members = this.#members.of(
       0,
       [plan],
       () => plan?.body.assignments.map(({ nodeId }) => nodeId) ?? [],
     )
-    const door = { banned: this.banned, members }
-    if (!sameData(door, this.#told ?? { banned: [], members: [] }))
-      this.#context.outbox.push({ kind: 'door', door })
-    this.#told = door
+    const accessList = { banned: this.banned, members }
+    if (!sameData(accessList, this.#published ?? { banned: [], members: [] }))
+      this.#context.outbox.push({ kind: 'door', door: accessList })
+    this.#published = accessList
   }
 
   /** Sends pending nodes their `admit` requests, and asks for the records that are missing. */
   settle(statements: readonly SignedStatement[]): void {
     const { outbox, moment } = this.#context
-    this.#introduce()
-    for (const [id, guest] of this.#guests) {
-      if (moment.now < guest.toldAt + againMs) continue
-      guest.toldAt = moment.now
-      if (guest.record === undefined) outbox.send(id, { kind: 'records-request', ids: [id] })
-      else if (understands(guest.record))
-        for (const signed of leaveFor(id, statements)) outbox.send(id, signed)
+    this.#resendChangedRecord()
+    for (const [id, pending] of this.#pending) {
+      if (moment.now < pending.sentAt + resendMs) continue
+      pending.sentAt = moment.now
+      if (pending.record === undefined) outbox.send(id, { kind: 'records-request', ids: [id] })
+      else if (understands(pending.record))
+        for (const signed of admitRequestsFor(id, statements)) outbox.send(id, signed)
     }
   }
 
   /** Resends this node's record to pending peers when its ticket or version changes: they may be the cluster. */
-  #introduce(): void {
+  #resendChangedRecord(): void {
     const record = this.#sources.own()
     const { specKeys, facts } = record.record
     const isKnown = sameData([specKeys, facts.version], this.#shown)
     this.#shown = [specKeys, facts.version]
     if (isKnown) return
-    for (const id of this.#guests.keys()) this.#context.outbox.send(id, { kind: 'hello', record })
+    for (const id of this.#pending.keys()) this.#context.outbox.send(id, { kind: 'hello', record })
   }
 
   /** When `settle` next has to send something to a pending node. */
   nextDeadline(): Instant {
     let next = Number.POSITIVE_INFINITY
-    for (const { toldAt } of this.#guests.values()) next = Math.min(next, toldAt + againMs)
+    for (const { sentAt: toldAt } of this.#pending.values()) next = Math.min(next, toldAt + resendMs)
     return next
   }
 
   /** Persists a new join ticket for this machine from these statements. Returns the record's new `specKeys`, if any. */
-  leave(statements: readonly SignedStatement[]): MemberRecord['specKeys'] | undefined {
+  takeTicket(statements: readonly SignedStatement[]): MemberRecord['specKeys'] | undefined {
     const { init, outbox } = this.#context
     const { record } = this.#sources.own()
     for (const { statement, signer, signature } of statements) {
@@ -386,11 +386,11 @@ export class AdmissionControl {
   view(members: MembershipView): AdmissionView {
     const { init, moment } = this.#context
     const { self, crypto } = init
-    const refused = this.isClosed ? withoutPlace(this.#plan, members, init, moment.clock) : []
+    const refused = this.isClosed ? refusedMembers(this.#plan, members, init, moment.clock) : []
     const refusal = this.#isAssigned ? undefined : this.#refusal
     // A node that has left stays connected until its agent is stopped, and does not ask to join.
-    const asking = [...this.#guests].filter(([, { record }]) => record?.left !== true)
-    const guests = asking.map(([nodeId, { record, since }]): WaitingGuest => {
+    const asking = [...this.#pending].filter(([, { record }]) => record?.left !== true)
+    const guests = asking.map(([nodeId, { record, since }]): PendingNode => {
       const hostname = record?.facts.hostname ?? ''
       const fault = this.#faultOf(record) ?? 'no-pass'
       const voucherUntil = record && presentedTicket(record)?.voucher?.until
@@ -402,7 +402,7 @@ export class AdmissionControl {
       guests: [
         ...guests,
         ...refused.filter(
-          ({ nodeId }) => nodeId !== self && !this.isGuest(nodeId) && !this.banned.includes(nodeId),
+          ({ nodeId }) => nodeId !== self && !this.isPending(nodeId) && !this.banned.includes(nodeId),
         ),
       ],
       fault:
@@ -416,11 +416,11 @@ export class AdmissionControl {
 }
 
 /** The join ticket that a node starts with. One that the operator signed takes precedence over the voucher. */
-export function firstPass(
+export function firstTicket(
   stored: unknown,
   voucher: Readonly<Record<string, string>> | undefined,
 ): Readonly<Record<string, string>> {
-  return stored === undefined ? (voucher ?? {}) : decodeTree(passCodec, stored)
+  return stored === undefined ? (voucher ?? {}) : decodeTree(ticketCodec, stored)
 }
 
 /** Whether a node reads the forms of level 2. */
@@ -428,7 +428,7 @@ function understands({ facts }: MemberRecord): boolean {
   return announced(facts.version).level > 1
 }
 
-function leaveFor(id: NodeId, statements: readonly SignedStatement[]): readonly Message[] {
+function admitRequestsFor(id: NodeId, statements: readonly SignedStatement[]): readonly Message[] {
   return statements.flatMap((signed): readonly Message[] =>
     signed.statement.kind === 'admit' && signed.statement.subject === id
       ? [{ kind: 'statement', signed }]

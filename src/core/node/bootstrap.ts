@@ -48,10 +48,10 @@ function countedIdentities(situation: BootstrapSituation): readonly NodeId[] {
 
 /** Members that would bootstrap together with this node: installed, alive, with the same settings. */
 export function founders(situation: BootstrapSituation): readonly NodeId[] {
-  const founding = situation.view.members
+  const ids = situation.view.members
     .filter((member) => isFounder(member, situation))
     .map((member) => member.record.nodeId)
-  return situation.durable ? withId(founding, situation.self) : founding
+  return situation.durable ? withId(ids, situation.self) : ids
 }
 
 function isFounder(member: MemberView, { setting, specHash }: BootstrapSituation): boolean {

@@ -1,6 +1,6 @@
 import type { Verdict } from '../consensus/acceptor.ts'
 import { charterQuorum } from '../consensus/terms.ts'
-import type { ConsensusView } from '../consensus/consensus-view.ts'
+import type { ConsensusView } from '../consensus/consensus.ts'
 import { Consensus } from '../consensus/consensus.ts'
 import { registerCodec } from '../consensus/register.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -19,9 +19,9 @@ import type { PlannedView, PlannerContext, Planned } from '../planner/context.ts
 import { nextPlanningAt, sameToPlanner } from '../planner/context.ts'
 import { judge } from '../planner/judge.ts'
 import { planNext } from '../planner/next.ts'
-import { untilWindowTurns } from '../planner/schedule.ts'
+import { untilWindowChanges } from '../planner/schedule.ts'
 import type { Wait } from '../planner/notes.ts'
-import { deedSentence } from '../planner/sentences.ts'
+import { actionSentence } from '../planner/sentences.ts'
 import { settingsDigest } from './own-record.ts'
 import type { BootstrapOffer, BootstrapSituation } from './bootstrap.ts'
 import { admitBootstrap, bootstrapElectors, offerBootstrap } from './bootstrap.ts'
@@ -47,10 +47,10 @@ export interface DecisionSources {
   readonly random: Random
   readonly history: History
   readonly membership: Membership
-  readonly words: Statements
+  readonly statements: Statements
   readonly execution: Execution
   readonly refusals: Refusals
-  readonly door: AdmissionControl
+  readonly admission: AdmissionControl
   readonly keyring: Keyring
 }
 
@@ -231,10 +231,10 @@ export class Decisions {
     const { init, moment, quarantine } = this.#context
     const { plan } = this.#sources.history
     if (quarantine.isActive) return
-    const isFounding = plan === undefined && this.#terms() !== undefined
+    const isBootstrapping = plan === undefined && this.#terms() !== undefined
     // What is wrong with our charter matters only while we would propose one.
-    if (!isFounding) this.#charterRefused = undefined
-    if (plan === undefined) return this.#consensus.want(isFounding, moment.now)
+    if (!isBootstrapping) this.#charterRefused = undefined
+    if (plan === undefined) return this.#consensus.want(isBootstrapping, moment.now)
     if (!plan.header.voters.includes(init.self)) {
       this.#planning = []
       return
@@ -275,7 +275,7 @@ export class Decisions {
 
   #terms(): CharterTerms | undefined {
     if (this.#context.quarantine.isActive) return undefined
-    const { history, membership, words } = this.#sources
+    const { history, membership, statements } = this.#sources
     // The terms depend on whether voting is held back, not for how long.
     const held = this.holdMs > 0
     return this.#offered.of(
@@ -283,10 +283,10 @@ export class Decisions {
       [
         this.#seen.all(),
         membership.view(),
-        words.all(),
+        statements.all(),
         history.heardOfPlan,
         held,
-        this.#sources.door.isLetIn,
+        this.#sources.admission.isLetIn,
       ],
       () => {
         // In a large network, most views before bootstrap are too small for it.
@@ -306,7 +306,7 @@ export class Decisions {
 
   #situation(): BootstrapSituation {
     const { self, bootstrap, spec, facts } = this.#context.init
-    const { history, membership, words } = this.#sources
+    const { history, membership, statements } = this.#sources
     return {
       self,
       setting: bootstrap,
@@ -315,10 +315,10 @@ export class Decisions {
       durable: facts.durable,
       seen: this.#seen.all(),
       view: membership.view(),
-      isLetIn: this.#sources.door.isLetIn,
+      isLetIn: this.#sources.admission.isLetIn,
       planHeard: history.heardOfPlan,
       holdMs: this.holdMs,
-      without: words.without((signer) => this.#seen.has(signer)),
+      without: statements.without((signer) => this.#seen.has(signer)),
     }
   }
 
@@ -347,7 +347,7 @@ export class Decisions {
     const planned = this.#planNext()
     if (planned.kind === 'nothing') return undefined
     if (this.#proposed !== planned.plan)
-      this.#context.outbox.event('info', 'PlanProposed', planned.done.map(deedSentence).join(' '))
+      this.#context.outbox.event('info', 'PlanProposed', planned.done.map(actionSentence).join(' '))
     this.#proposed = planned.plan
     return planned.plan
   }
@@ -371,12 +371,12 @@ export class Decisions {
   }
 
   #planNext(): Planned {
-    const { history, words, execution } = this.#sources
+    const { history, execution } = this.#sources
     const { observation } = execution
     const context = this.#plannerContext()
     const parent = history.chain.newest as CertifiedPlan
-    const statements = words.all()
-    const { leavers } = words
+    const statements = this.#sources.statements.all()
+    const { leavers } = this.#sources.statements
     const secrets = this.#sources.keyring.digests
     const etcdAnswers = observation === undefined || observation.members !== undefined
     return this.#planned.of(
@@ -386,7 +386,7 @@ export class Decisions {
       () => {
         const { spec } = parent.plan.body
         const { pace } = rolloutOf(parent.plan.body)
-        const windowAt = context.now + 1_000 * untilWindowTurns(pace, context.clock)
+        const windowAt = context.now + 1_000 * untilWindowChanges(pace, context.clock)
         return Math.min(nextPlanningAt(context, spec.timers.promoteAfterMs), windowAt)
       },
     )

@@ -64,11 +64,11 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
  * then waits until the voters have attested its death.
  */
 export function refuseRemoval(
-  order: Pick<RemoveStatement, 'subject' | 'incarnation'>,
+  request: Pick<RemoveStatement, 'subject' | 'incarnation'>,
   plan: ClusterPlan | undefined,
   view: MembershipView,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
-  const assignment = plan && assignmentOf(plan.body, order.subject)
+  const assignment = plan && assignmentOf(plan.body, request.subject)
   if (assignment === undefined) {
     return {
       reason: 'NotAMember',
@@ -76,8 +76,8 @@ export function refuseRemoval(
     }
   }
   const { name } = assignment
-  const member = view.members.find(({ record }) => record.nodeId === order.subject)
-  if (order.subject === view.self || member?.liveness === 'alive') {
+  const member = view.members.find(({ record }) => record.nodeId === request.subject)
+  if (request.subject === view.self || member?.liveness === 'alive') {
     return { reason: 'Alive', message: `${name} is online: run \`muster leave\` on it` }
   }
   if (member?.liveness === 'suspect') {
@@ -86,7 +86,7 @@ export function refuseRemoval(
       message: `${name} responded a moment ago: retry in a minute`,
     }
   }
-  return member !== undefined && member.record.incarnation > order.incarnation
+  return member !== undefined && member.record.incarnation > request.incarnation
     ? { reason: 'CameBack', message: `${name} came back after this request was signed: check it again` }
     : undefined
 }

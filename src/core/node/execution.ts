@@ -114,7 +114,7 @@ export class Execution {
   readonly #newcomer = new Newcomer()
   #decision: K3sDecision | undefined
   #decidedUnder: ClusterPlan | undefined
-  readonly #looked = new Memo<ExecutionStep>()
+  readonly #decided = new Memo<ExecutionStep>()
   readonly #notices = new Notices()
   readonly #restartDue = new Memo<boolean>()
   readonly #activeGrants = new Memo<readonly number[]>()
@@ -162,7 +162,7 @@ export class Execution {
 
   /** Takes an observation that began under this generation. Returns whether it shows anything new. */
   observed(observation: K3sObservation | K3sUnseen, generation: number): boolean {
-    if ('unseen' in observation) return this.#loseSight(observation.unseen)
+    if ('unseen' in observation) return this.#markUnobserved(observation.unseen)
     this.#unseen = ''
     // If k3s is ready right after a failed restart, it never restarted, and still runs with the old flags.
     if (this.#restartFailed && !isSettledWorker(observation)) this.#noteFlags()
@@ -180,7 +180,7 @@ export class Execution {
    * Discards the last observation's readiness: the node decides as it does right after its start. Returns whether the
    * reason is new.
    */
-  #loseSight(why: string): boolean {
+  #markUnobserved(why: string): boolean {
     if (why === this.#unseen) return false
     this.#unseen = why
     this.#fresh = false
@@ -294,7 +294,7 @@ export class Execution {
       this.#serverWait,
       around.barred,
     ]
-    this.#looked.of(
+    this.#decided.of(
       now,
       from,
       () => (step = this.#decide(around, noticed, isRestartDue, now)),
@@ -338,7 +338,7 @@ export class Execution {
     if (!this.#fresh && this.#decidedUnder === plan) return nothingNew
     this.#decidedUnder = plan
     // The unit's last log line differs on every attempt, and must not reset the backoff.
-    if (!this.#busy) this.#retry.look({ plan, noticed, observation: { ...this.#observation, detail: '' } })
+    if (!this.#busy) this.#retry.observe({ plan, noticed, observation: { ...this.#observation, detail: '' } })
     const decided = decideK3s({
       self: around.self,
       plan,
@@ -367,7 +367,7 @@ export class Execution {
       overlayUp: around.overlayUp,
       barred: around.barred,
       replaced: this.#isReplaced,
-      ...(isRestartDue ? everybody(around.view, noticed) : { aliveNodes: noticed.aliveServers, peers: [] }),
+      ...(isRestartDue ? allPeers(around.view, noticed) : { aliveNodes: noticed.aliveServers, peers: [] }),
       renewalAnnounced: this.#renewsAt !== undefined && now >= this.#renewsAt,
       busy: this.#busy || now < this.#retry.at,
     })
@@ -448,7 +448,7 @@ function withoutList(decision: K3sDecision): K3sDecision {
 }
 
 /** All members, for a unit that waits for its turn among them. */
-function everybody(
+function allPeers(
   { members }: MembershipView,
   { aliveServers }: Noticed,
 ): Pick<K3sInput, 'aliveNodes' | 'peers'> {

@@ -89,7 +89,7 @@ export class Follow {
   }
 
   /** Whether a connected peer holds a certified plan. */
-  get isTold(): boolean {
+  get isAnnounced(): boolean {
     return this.#announced.size > 0 && [...this.#announced.keys()].some(this.#sources.isLetIn)
   }
 
@@ -119,13 +119,13 @@ export class Follow {
     if (extension.kind !== 'known' || !goesOn) this.#begun.delete(from)
     if (extension.kind === 'partial') {
       if (extension.chain.headers.length - chain.headers.length > headersPendingMax)
-        return { kind: 'invalid', flaw: 'the plan history is too long' }
+        return { kind: 'invalid', violation: 'the plan history is too long' }
       this.#begun.set(from, extension.chain)
       if (this.#begun.size > begunMax) this.#begun.delete(this.#begun.keys().next().value as NodeId)
     }
-    const flaw = extension.kind === 'extended' ? this.#sources.vet(chain, extension.chain) : undefined
-    if (extension.kind === 'extended' && flaw !== undefined)
-      return { kind: 'refused', chain: extension.chain, ...flaw }
+    const violation = extension.kind === 'extended' ? this.#sources.vet(chain, extension.chain) : undefined
+    if (extension.kind === 'extended' && violation !== undefined)
+      return { kind: 'refused', chain: extension.chain, ...violation }
     if (chain.newest === undefined && extension.kind === 'extended') {
       this.#keep(extension.chain)
       // A peer that hands out a plan holds it: this stands for its announcement, which may have been lost.
@@ -163,9 +163,11 @@ export class Follow {
     if (header === undefined || isOwn) return undefined
     const { clusterId, generation, voters } = header
     const have = voters.filter((voter) => {
-      const said = this.#announced.get(voter)
+      const announced = this.#announced.get(voter)
       if (!this.#sources.isLetIn(voter)) return false
-      return said !== undefined && said.clusterId === clusterId && said.generation <= generation
+      return (
+        announced !== undefined && announced.clusterId === clusterId && announced.generation <= generation
+      )
     })
     const need = majorityOf(voters.length)
     if (have.length >= need) return undefined

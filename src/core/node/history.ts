@@ -157,11 +157,11 @@ export class History {
     this.#ahead.delete(peer)
     this.#holds.delete(peer)
     this.#requested.delete(peer)
-    const wasTold = this.#follow.isTold
+    const wasAnnounced = this.#follow.isAnnounced
     this.#follow.peerDown(peer)
     const { init, moment } = this.#context
     // With `auto`, a node that forgets a plan could bootstrap a second cluster.
-    if (wasTold && !this.#follow.isTold && init.bootstrap.mode !== 'auto')
+    if (wasAnnounced && !this.#follow.isAnnounced && init.bootstrap.mode !== 'auto')
       this.#forgetsAt = moment.now + forgetMs
   }
 
@@ -202,9 +202,9 @@ export class History {
     const link = { header: plan.header, certificate }
     const extension = extendChain(this.#chain, networkId, [link], certified, crypto)
     if (extension.kind !== 'extended') return undefined
-    const flaw = this.#vet(this.#chain, extension.chain)
-    if (flaw === undefined) return this.#adopt(extension.chain)
-    this.#refuse({ chain: extension.chain, ...flaw }, certificate.ballot.proposer)
+    const violation = this.#vet(this.#chain, extension.chain)
+    if (violation === undefined) return this.#adopt(extension.chain)
+    this.#refuse({ chain: extension.chain, ...violation }, certificate.ballot.proposer)
     return undefined
   }
 
@@ -315,26 +315,27 @@ export class History {
     this.#asked.set(clusterId, { from, at: same ? asked.at : now, count: same ? asked.count + 1 : 1 })
   }
 
-  #compare(from: NodeId, said: { clusterId: string; generation: number; hash: Hash }): void {
+  #compare(from: NodeId, announced: { clusterId: string; generation: number; hash: Hash }): void {
     const mine = this.plan?.header
-    if (said.hash === this.#refused?.hash) return
-    const comparable = mine === undefined || mine.clusterId === said.clusterId
-    if (comparable && said.generation > generationOf(this.#chain) && this.#connected.has(from)) {
-      this.#ahead.set(from, said.generation)
+    if (announced.hash === this.#refused?.hash) return
+    const comparable = mine === undefined || mine.clusterId === announced.clusterId
+    if (comparable && announced.generation > generationOf(this.#chain) && this.#connected.has(from)) {
+      this.#ahead.set(from, announced.generation)
     }
-    if (mine === undefined) return this.#ask(from, said.clusterId, 0)
-    if (mine.clusterId !== said.clusterId) {
-      if (!this.#forks.has(said.clusterId) && this.#forks.size < candidatesMax) this.#request(from, 0)
-    } else if (said.generation > mine.generation) this.#ask(from, said.clusterId, this.#chain.headers.length)
-    else if (said.generation < mine.generation) this.#announceTo(from)
-    else if (said.hash !== this.#chain.hash) this.#request(from, 0)
+    if (mine === undefined) return this.#ask(from, announced.clusterId, 0)
+    if (mine.clusterId !== announced.clusterId) {
+      if (!this.#forks.has(announced.clusterId) && this.#forks.size < candidatesMax) this.#request(from, 0)
+    } else if (announced.generation > mine.generation)
+      this.#ask(from, announced.clusterId, this.#chain.headers.length)
+    else if (announced.generation < mine.generation) this.#announceTo(from)
+    else if (announced.hash !== this.#chain.hash) this.#request(from, 0)
   }
 
   /** Takes the chain of a peer, or a part of it. */
   offered(from: NodeId, message: PlanChainMessage): Chain | undefined {
     const extension = this.#follow.offered(from, message, this.#chain)
     // A peer that sends a plan holds it, even if its announcement was lost.
-    if (this.#follow.isTold) this.#forgetsAt = Number.POSITIVE_INFINITY
+    if (this.#follow.isAnnounced) this.#forgetsAt = Number.POSITIVE_INFINITY
     switch (extension.kind) {
       case 'known':
         // More may follow this part: the rest of the chain, or the point where another history branches off.
@@ -350,7 +351,7 @@ export class History {
         this.#request(from, extension.chain.headers.length)
         return undefined
       case 'invalid':
-        this.#context.outbox.cutOff(from, `a forged plan: ${extension.flaw}`)
+        this.#context.outbox.cutOff(from, `a forged plan: ${extension.violation}`)
         return undefined
       case 'refused':
         this.#refuse(extension, from)

@@ -9,8 +9,8 @@ import { withSecret } from '../token/secrets.ts'
 import type { NodeContext } from './outbox.ts'
 
 /** How often members that lack the secret get it again, and how many at a time. */
-const againMs = 3_000
-const atOnceMax = 16
+const resendMs = 3_000
+const batchMax = 16
 
 /** Digits of a secret's digest that a record shows. */
 const shownDigits = 16
@@ -24,26 +24,26 @@ export class Keyring {
   readonly #context: NodeContext
   readonly #digests = new Map<string, Hash>()
   #secrets: readonly string[]
-  #told: readonly string[]
+  #published: readonly string[]
   #sentAt: Instant = Number.NEGATIVE_INFINITY
-  #isLacking = false
+  #isDistributing = false
   /** Whether the secrets are in the node's own state. A rollout may replace the file that has the token. */
   #isStored = false
 
   constructor(context: NodeContext) {
     this.#context = context
     this.#secrets = context.init.secrets ?? []
-    this.#told = this.#secrets
+    this.#published = this.#secrets
   }
 
   /** All that this node has, in hex, the current one first. */
   get secrets(): readonly string[] {
-    return this.#told
+    return this.#published
   }
 
   /** Whether a connected node lacked a secret when `settle` last ran. */
   get isHandingOut(): boolean {
-    return this.#isLacking
+    return this.#isDistributing
   }
 
   /** Digests of all secrets that this node has. */
@@ -71,8 +71,8 @@ export class Keyring {
   }
 
   /** Remembers these secrets, and with which one the next start begins. */
-  #keep(present: string, secrets: readonly string[]): void {
-    this.#secrets = [present, ...secrets.filter((one) => one !== present)]
+  #keep(current: string, secrets: readonly string[]): void {
+    this.#secrets = [current, ...secrets.filter((one) => one !== current)]
     this.#isStored = true
     this.#context.outbox.persist({ op: 'put', key: 'secrets', value: { secrets: this.#secrets } })
   }
@@ -93,7 +93,7 @@ export class Keyring {
     view: MembershipView,
     connected: readonly NodeId[],
   ): void {
-    this.#isLacking = false
+    this.#isDistributing = false
     if (plan === undefined || this.#secrets.length === 0) return
     const named = namedBy(plan, statements)
     if (named.length === 0) return
@@ -112,30 +112,30 @@ export class Keyring {
       ...new Set([...plan.header.voters, ...plan.body.assignments.map(({ nodeId }) => nodeId)]),
     ]
     const lacking = audience.filter((id) => connected.includes(id) && lacks(id))
-    this.#isLacking = lacking.length > 0
+    this.#isDistributing = lacking.length > 0
     const { moment, outbox } = this.#context
-    if (!this.#isLacking || moment.now < this.#sentAt + againMs) return
+    if (!this.#isDistributing || moment.now < this.#sentAt + resendMs) return
     this.#sentAt = moment.now
-    for (const id of lacking.slice(0, atOnceMax)) outbox.send(id, { kind: 'secret', secret })
+    for (const id of lacking.slice(0, batchMax)) outbox.send(id, { kind: 'secret', secret })
   }
 
   /** When members that lack the secret get it again. */
   nextDeadline(): Instant {
-    return this.#isLacking ? this.#sentAt + againMs : Number.POSITIVE_INFINITY
+    return this.#isDistributing ? this.#sentAt + resendMs : Number.POSITIVE_INFINITY
   }
 
   /** Publishes the valid secrets to the network, the current one first. */
   #open({ body }: ClusterPlan, lacks: (id: NodeId) => boolean): void {
     const { secret: wanted } = accessOf(body)
-    const present = this.#secrets.find((one) => this.#digestOf(one) === wanted)
-    if (present === undefined) return
-    const former = body.assignments.some(({ nodeId }) => lacks(nodeId))
-      ? this.#secrets.filter((one) => one !== present)
+    const current = this.#secrets.find((one) => this.#digestOf(one) === wanted)
+    if (current === undefined) return
+    const previous = body.assignments.some(({ nodeId }) => lacks(nodeId))
+      ? this.#secrets.filter((one) => one !== current)
       : []
-    if (this.#secrets[0] !== present || !this.#isStored) this.#keep(present, this.#secrets)
-    const secrets = [present, ...former]
-    if (sameData(secrets, this.#told)) return
-    this.#told = secrets
+    if (this.#secrets[0] !== current || !this.#isStored) this.#keep(current, this.#secrets)
+    const secrets = [current, ...previous]
+    if (sameData(secrets, this.#published)) return
+    this.#published = secrets
     this.#context.outbox.push({ kind: 'secrets', secrets })
   }
 }
@@ -143,9 +143,9 @@ export class Keyring {
 /** Digests of the secrets that requests and the plan name, newest first. Empty if the secret was never rotated. */
 function namedBy(plan: ClusterPlan, statements: readonly SignedStatement[]): readonly Hash[] {
   const { secret, serial } = accessOf(plan.body)
-  const ordered = statements
+  const requested = statements
     .flatMap(({ statement }) => (statement.kind === 'access' && statement.serial > serial ? [statement] : []))
     .toSorted((a, b) => b.serial - a.serial)
     .map((statement) => statement.secret)
-  return [...new Set([...ordered, secret])].filter((digest) => digest !== '')
+  return [...new Set([...requested, secret])].filter((digest) => digest !== '')
 }

@@ -1,5 +1,5 @@
 import type { Chain } from '../consensus/chain.ts'
-import type { ConsensusView } from '../consensus/consensus-view.ts'
+import type { ConsensusView } from '../consensus/consensus.ts'
 import type { BootRecord } from '../identity/boot.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'

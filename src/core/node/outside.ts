@@ -20,7 +20,7 @@ export function fingerprintOf(nodeId: NodeId, { digest }: Pick<Crypto, 'digest'>
  * This node may be one of them.
  * @param clock seconds since 1970
  */
-export function withoutPlace(
+export function refusedMembers(
   plan: ClusterPlan | undefined,
   view: MembershipView,
   { networkId, crypto }: Pick<NodeInit, 'networkId' | 'crypto'>,

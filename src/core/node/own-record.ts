@@ -9,7 +9,7 @@ import type { MemberRecord, NodeFacts } from '../model/member.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { K3sObservation, K3sUnseen } from '../k3s/types.ts'
 import { specDigest } from '../planner/spec-change.ts'
-import { firstPass } from './admission-control.ts'
+import { firstTicket } from './admission-control.ts'
 import type { NodeInit } from './node-view.ts'
 
 /** The value under the state key `leaving`: a node that is leaving stays so after a restart. */
@@ -73,7 +73,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...specKeyDigests(spec, crypto),
       operatorKey: crypto.digest('muster/spec-key/1', { value: operatorKey }).slice(0, 16),
       ...(admission === 'open' ? {} : { admission }),
-      ...firstPass(stored.values.pass, init.pass),
+      ...firstTicket(stored.values.pass, init.pass),
       ...(system === undefined ? {} : { image: system }),
     },
     plan: {

@@ -6,7 +6,7 @@ import { hasTarget, oneLine } from '../model/rollout.ts'
 const settledPhases: readonly MemberPhase[] = ['k3s-ready', 'k3s-outdated', 'stopped']
 
 /** What a node knows while it holds a reboot lease. */
-export interface TurnSituation {
+export interface LeaseSituation {
   readonly rollout: Rollout
   /** The last one since the start of the agent. */
   readonly report: SystemReport | undefined
@@ -25,7 +25,7 @@ export interface TurnSituation {
  * - `stay`: it may not, or no longer needs to;
  * - `over`: return the lease. A fault halts the rollout; empty means healthy, or that the lease went unused.
  */
-export type TurnStep = { readonly kind: 'go' | 'stay' } | { readonly kind: 'over'; readonly fault: string }
+export type LeaseStep = { readonly kind: 'go' | 'stay' } | { readonly kind: 'over'; readonly fault: string }
 
 /** Whether the rollout lets machines restart. */
 export function isGoing(rollout: Rollout): boolean {
@@ -36,7 +36,7 @@ export function isGoing(rollout: Rollout): boolean {
  * The next step with a lease. The system may act on a lease until it has acknowledged a later intent without one. Only
  * then is the lease returned, so that another node can get one.
  */
-export function stepWith(situation: TurnSituation): TurnStep {
+export function stepWith(situation: LeaseSituation): LeaseStep {
   const { rollout, report, allowedIn, canGo } = situation
   if (report === undefined || report.serial !== rollout.serial) return { kind: 'stay' }
   const fault = endOf(situation, report)
@@ -47,7 +47,7 @@ export function stepWith(situation: TurnSituation): TurnStep {
 }
 
 /** The fault with which the lease ends (empty: none); undefined if it does not end yet. */
-function endOf({ rollout, phase, isLate }: TurnSituation, report: SystemReport): string | undefined {
+function endOf({ rollout, phase, isLate }: LeaseSituation, report: SystemReport): string | undefined {
   switch (report.state) {
     case 'refused':
       return oneLine(report.detail) || 'it did not become healthy'

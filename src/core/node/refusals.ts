@@ -6,7 +6,7 @@ import { multiaddrHost } from '../overlay/path.ts'
 const refusalsMax = 64
 
 /** A refusal is forgotten after this time. A peer that is still there is refused again within 45 minutes. */
-const newsMs = 3_600_000
+const expiresMs = 3_600_000
 
 /** A peer that was refused, cut off, or is now ignored. */
 export interface Refusal {
@@ -20,7 +20,7 @@ export interface Refusal {
 }
 
 /** Why a peer is not admitted. The other reasons are about what an admitted one did. */
-const atTheDoor: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
+const admissionCodes: ReadonlySet<Refusal['code']> = new Set<Refusal['code']>([
   'ForeignNetwork',
   'NotAdmitted',
   'ProtocolVersion',
@@ -63,7 +63,8 @@ export class Refusals {
   admitted(admitted: NodeId, address: string): void {
     const host = hostOf(address)
     for (const [key, { peer, address: refused, code }] of this.#entries) {
-      const isOver = peer === undefined ? hostOf(refused) === host : peer === admitted && atTheDoor.has(code)
+      const isOver =
+        peer === undefined ? hostOf(refused) === host : peer === admitted && admissionCodes.has(code)
       if (isOver) this.#entries.delete(key)
     }
   }
@@ -71,7 +72,7 @@ export class Refusals {
   /** Oldest first, without old ones. */
   all(now: Instant): readonly Refusal[] {
     return [...this.#entries.values()].filter(
-      ({ code, lastAt }) => lasting.has(code) || now < lastAt + newsMs,
+      ({ code, lastAt }) => lasting.has(code) || now < lastAt + expiresMs,
     )
   }
 }

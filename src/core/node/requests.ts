@@ -13,7 +13,7 @@ export interface RequestParts {
   readonly history: History
   readonly keyring: Keyring
   readonly membership: Membership
-  readonly words: Statements
+  readonly statements: Statements
 }
 
 /** Executes what root asks for over the local API. */
@@ -32,7 +32,7 @@ export class Requests {
     const { plan } = this.#parts.history
     switch (request.kind) {
       case 'order':
-        return this.#order(request)
+        return this.#submit(request)
       case 'keep-identity': {
         if ((plan?.body.operatorKey ?? this.#context.init.operatorKey) !== 'none') return operatorOnly
         if (!this.#context.quarantine.isActive)
@@ -41,17 +41,17 @@ export class Requests {
         return { accepted: true, reason: 'Kept', message: 'this machine keeps its key' }
       }
       case 'go-on-without':
-        return this.#parts.words.orderWithout(request.without, view)
+        return this.#parts.statements.submitWithout(request.without, view)
       case 'leave':
         return this.#leave(request.cancel)
     }
   }
 
-  #order({ signed, secret, isForced }: Extract<LocalRequest, { kind: 'order' }>): LocalAnswer {
+  #submit({ signed, secret, isForced }: Extract<LocalRequest, { kind: 'order' }>): LocalAnswer {
     const { plan } = this.#parts.history
-    const answer = this.#parts.words.order(signed, this.#parts.membership.view(), isForced)
+    const answer = this.#parts.statements.submit(signed, this.#parts.membership.view(), isForced)
     if (!answer.accepted || secret === undefined) return answer
-    return this.#parts.keyring.take(secret, plan, this.#parts.words.all())
+    return this.#parts.keyring.take(secret, plan, this.#parts.statements.all())
       ? answer
       : { accepted: false, reason: 'OtherSecret', message: 'the secret does not match the signed request' }
   }

@@ -54,10 +54,10 @@ export class Returned {
    * @param requests with their signers
    */
   note(
-    orders: readonly (readonly [NodeId, RemoveStatement])[],
+    requests: readonly (readonly [NodeId, RemoveStatement])[],
     { members }: ViewOf<'nodeId' | 'incarnation'>,
   ): Write | undefined {
-    const back = orders.flatMap(([, { subject, incarnation }]) => {
+    const back = requests.flatMap(([, { subject, incarnation }]) => {
       const record = members.find((member) => member.record.nodeId === subject)?.record
       return record !== undefined && record.incarnation > incarnation
         ? [{ nodeId: subject, incarnation: record.incarnation }]

@@ -14,7 +14,7 @@ import { rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollou
 import { sameData } from '../model/same-data.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { isNewestKnown } from '../planner/newest.ts'
-import { checkerOf, isOpen, scheduleOf, serversBefore, untilWindowTurns } from '../planner/schedule.ts'
+import { checkerOf, isOpen, scheduleOf, serversBefore, untilWindowChanges } from '../planner/schedule.ts'
 import type { History } from './history.ts'
 import type { NodeContext } from './outbox.ts'
 import type { Connectivity } from './connectivity.ts'
@@ -24,22 +24,22 @@ import type { Statements } from './statements.ts'
 /** A lease that stays unusable for this long is returned, because it blocks other nodes and control plane changes. */
 const lateMs = 60_000
 /** After returning an unused lease, a node backs off exponentially up to this, so that others get theirs. */
-const restMsMax = 3_600_000
+const backoffMsMax = 3_600_000
 
 /** The last lease that this node returned. It never reboots under that one again. */
-interface EndedTurn {
+interface ReturnedLease {
   readonly turn: number
   readonly fault: string
 }
 
-const endedCodec: Codec<EndedTurn> = ownState({ turn: integer(), fault: text(textBytesMax) })
+const endedCodec: Codec<ReturnedLease> = ownState({ turn: integer(), fault: text(textBytesMax) })
 
 /** The parts of the node that a rollout concerns. */
 export interface ReleasesParts {
   readonly history: History
   readonly membership: Membership
-  readonly words: Statements
-  readonly reach: Connectivity
+  readonly statements: Statements
+  readonly connectivity: Connectivity
 }
 
 /**
@@ -49,7 +49,7 @@ export interface ReleasesParts {
 export class RolloutMember {
   readonly #context: NodeContext
   readonly #parts: ReleasesParts
-  #ended: EndedTurn | undefined
+  #ended: ReturnedLease | undefined
   #report: SystemReport | undefined
   #intent: SystemIntent | undefined
   /** Number of the last intent that let the system restart. */
@@ -57,7 +57,7 @@ export class RolloutMember {
   /** Since when this node has held a lease that it cannot use. */
   #heldUp: { readonly turn: number; readonly since: Instant } | undefined
   /** Consecutive unused leases, and until when it backs off. */
-  #unused = { times: 0, restsUntil: Number.NEGATIVE_INFINITY }
+  #unused = { times: 0, backoffUntil: Number.NEGATIVE_INFINITY }
   #nextAt: Instant = Number.POSITIVE_INFINITY
   readonly #sources = new Memo<readonly NodeId[]>()
 
@@ -84,7 +84,7 @@ export class RolloutMember {
 
   /** Sends the system its intent, returns a finished lease, and publishes this node's progress. */
   settle(): void {
-    const { history, membership, reach } = this.#parts
+    const { history, membership, connectivity } = this.#parts
     const { plan } = history
     this.#nextAt = Number.POSITIVE_INFINITY
     if (plan === undefined || this.#context.quarantine.isActive) return
@@ -99,7 +99,7 @@ export class RolloutMember {
       config,
       turn: turn !== undefined && this.#mayUse(turn, plan, rollout, view) ? turn : null,
       check: this.#checkOf(plan, rollout, view),
-      sources: this.#sourcesOf(rollout, view, reach.connected),
+      sources: this.#sourcesOf(rollout, view, connectivity.connected),
     })
     const { now } = this.#context.moment
     const { rollout: _, check: __, ...others } = membership.own().record.specKeys
@@ -108,7 +108,7 @@ export class RolloutMember {
 
   /** Whether this node may reboot now. Returns a finished lease, which is persisted before it is sent. */
   #mayUse(turn: number, plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
-    const { membership, words } = this.#parts
+    const { membership, statements } = this.#parts
     if (this.#ended?.turn !== turn) {
       const canGo = this.#canGo(plan, rollout, view)
       const { phase } = membership.own().record
@@ -121,13 +121,13 @@ export class RolloutMember {
       this.#context.outbox.persist({ op: 'put', key: 'turn', value: this.#ended })
     }
     const { fault } = this.#ended
-    const isSaid = words
+    const isPublished = statements
       .all()
       .some(
         ({ signer, statement }) =>
           signer === view.self && statement.kind === 'turn-over' && statement.turn === turn,
       )
-    if (!isSaid) words.say({ kind: 'turn-over', turn, fault })
+    if (!isPublished) statements.publish({ kind: 'turn-over', turn, fault })
     return false
   }
 
@@ -138,7 +138,7 @@ export class RolloutMember {
   #canGo(plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
     const { header, body } = plan
     const { clock, now } = this.#context.moment
-    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowTurns(rollout.pace, clock))
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace, clock))
     if (!isOpen(rollout.pace, clock)) return false
     const members = membersById(view)
     const isHeard = (id: NodeId): boolean => id === view.self || members.get(id)?.liveness === 'alive'
@@ -160,11 +160,11 @@ export class RolloutMember {
     return now >= lateAt
   }
 
-  #unusedAfter(isLate: boolean): { readonly times: number; readonly restsUntil: Instant } {
-    if (!isLate) return { times: 0, restsUntil: Number.NEGATIVE_INFINITY }
+  #unusedAfter(isLate: boolean): { readonly times: number; readonly backoffUntil: Instant } {
+    if (!isLate) return { times: 0, backoffUntil: Number.NEGATIVE_INFINITY }
     const { times } = this.#unused
-    const restMs = Math.min(restMsMax, lateMs * 2 ** times)
-    return { times: times + 1, restsUntil: this.#context.moment.now + restMs }
+    const backoffMs = Math.min(backoffMsMax, lateMs * 2 ** times)
+    return { times: times + 1, backoffUntil: this.#context.moment.now + backoffMs }
   }
 
   /** The operator's check, if this machine is to run it now. */
@@ -173,7 +173,7 @@ export class RolloutMember {
     const { check: command } = rollout.pace
     if (command === '' || checkerOf(body.assignments, view) !== view.self) return null
     const { clock, now } = this.#context.moment
-    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowTurns(rollout.pace, clock))
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace, clock))
     const { assignments } = body
     const { deadAfterMs } = body.spec.timers
     const situation = { header, assignments, rollout, view, now, deadAfterMs, clock, isChanging: false }
@@ -191,10 +191,10 @@ export class RolloutMember {
   #shown({ serial, since }: Rollout): MemberRecord['specKeys'] {
     const report = this.#report
     if (report === undefined) return {}
-    const { restsUntil } = this.#unused
-    const rests = report.state === 'ready' && this.#context.moment.now < restsUntil
-    if (rests) this.#nextAt = Math.min(this.#nextAt, restsUntil)
-    const shown = rests ? ({ ...report, state: 'resting' } as const) : report
+    const { backoffUntil } = this.#unused
+    const isBackingOff = report.state === 'ready' && this.#context.moment.now < backoffUntil
+    if (isBackingOff) this.#nextAt = Math.min(this.#nextAt, backoffUntil)
+    const shown = isBackingOff ? ({ ...report, state: 'resting' } as const) : report
     return {
       ...(report.serial === serial ? { rollout: writeShown(shown) } : {}),
       ...(report.check?.since === since ? { check: writeCheck(report.check) } : {}),

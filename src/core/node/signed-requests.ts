@@ -15,7 +15,7 @@ import { refuseRemoval } from './departure.ts'
 import { refuseRollout } from './rollout-requests.ts'
 import { isSignedRequest, isPending } from './statement-book.ts'
 
-const ordersCodec: Codec<{ readonly orders: readonly SignedStatement[] }> = ownState({
+const requestsCodec: Codec<{ readonly orders: readonly SignedStatement[] }> = ownState({
   orders: list(signedStatementCodec, statementsPerSignerMax),
 })
 
@@ -30,7 +30,7 @@ export function keepRequests(statements: readonly SignedStatement[]): Write {
 /** @param stored the value under the state key `orders`, or undefined */
 export function keptRequests(stored: unknown, plan: ClusterPlan | undefined): readonly SignedStatement[] {
   if (stored === undefined) return []
-  const { orders } = decodeTree(ordersCodec, stored)
+  const { orders } = decodeTree(requestsCodec, stored)
   return orders.filter(({ statement }) => plan === undefined || isPending(statement, plan))
 }
 

@@ -36,9 +36,9 @@ export class StatementBook {
   add(
     signed: SignedStatement,
     scope: StatementScope,
-  ): 'added' | 'known' | 'forged' | { readonly flaw: string } {
-    const flaw = this.#flaw(signed, scope)
-    if (flaw !== undefined) return { flaw }
+  ): 'added' | 'known' | 'forged' | { readonly violation: string } {
+    const violation = this.#scopeViolation(signed, scope)
+    if (violation !== undefined) return { violation }
     const key = keyOf(signed)
     const held = this.#entries.get(key)
     if (held === signed) return 'known'
@@ -46,7 +46,8 @@ export class StatementBook {
       return 'known'
     if (held !== undefined && isOlder(signed.statement, held.statement)) return 'known'
     if (!this.#genuine(signed, scope)) return 'forged'
-    if (held === undefined && !this.#makeRoom(signed.signer, scope)) return { flaw: 'too many statements' }
+    if (held === undefined && !this.#makeRoom(signed.signer, scope))
+      return { violation: 'too many statements' }
     this.#entries.set(key, signed)
     this.#all = undefined
     return 'added'
@@ -96,13 +97,13 @@ export class StatementBook {
     const counts = (id: NodeId): boolean => operators.includes(id) || witnesses.includes(id)
     const entries = [...this.#entries]
     if (counts(signer))
-      return entries.filter(([, said]) => said.signer === signer).length < statementsPerSignerMax
-    const others = entries.filter(([, said]) => !counts(said.signer))
+      return entries.filter(([, offered]) => offered.signer === signer).length < statementsPerSignerMax
+    const others = entries.filter(([, offered]) => !counts(offered.signer))
     if (others.length >= statementsOfOthersMax) this.#entries.delete(others[0]![0])
     return true
   }
 
-  #flaw({ statement, signer }: SignedStatement, scope: StatementScope): string | undefined {
+  #scopeViolation({ statement, signer }: SignedStatement, scope: StatementScope): string | undefined {
     if (statement.networkId !== scope.networkId) return 'another network'
     if (statement.kind === 'without')
       return scope.clusterId === '' ? undefined : 'the cluster is already bootstrapped'
@@ -133,7 +134,7 @@ export function isSignedRequest(statement: Statement): boolean {
 }
 
 /** Whether this is a request that the next plan applies. */
-export function isToCarryOut({ kind }: Statement): boolean {
+export function isAppliedByPlan({ kind }: Statement): boolean {
   return ['spec', 'without', 'access', 'ban', 'rollout'].includes(kind)
 }
 
@@ -161,7 +162,7 @@ export function isPending(statement: Statement, { header, body }: ClusterPlan): 
     case 'rollout':
       return statement.serial > rolloutOf(body).serial
     case 'turn-over':
-      return statement.turn > header.generation || hasTurn(body, statement.turn)
+      return statement.turn > header.generation || hasLease(body, statement.turn)
     case 'without':
       return false
     // It is dropped when its machine shows it as a ticket.
@@ -201,7 +202,7 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
     case 'rollout':
       return statement.serial <= rolloutOf(body).serial
     case 'turn-over':
-      return statement.turn <= header.generation && !hasTurn(body, statement.turn)
+      return statement.turn <= header.generation && !hasLease(body, statement.turn)
     case 'dead':
     case 'remove':
     case 'admit':
@@ -214,7 +215,7 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
 }
 
 /** Whether a node still holds the reboot lease with this number. */
-function hasTurn(body: ClusterPlan['body'], number: number): boolean {
+function hasLease(body: ClusterPlan['body'], number: number): boolean {
   return rolloutOf(body).turns.some((turn) => turn.number === number)
 }
 
@@ -226,26 +227,29 @@ export function isShown(statement: Statement, recordOf: (id: NodeId) => MemberRe
 }
 
 /** Whether the statement is older than the one that is held: it may arrive late, or be repeated by others. */
-function isOlder(said: Statement, held: Statement): boolean {
-  if (said.kind === 'admit' && held.kind === 'admit') return said.serial < held.serial
+function isOlder(offered: Statement, held: Statement): boolean {
+  if (offered.kind === 'admit' && held.kind === 'admit') return offered.serial < held.serial
   if (
-    (said.kind === 'without' || said.kind === 'spec' || said.kind === 'access' || said.kind === 'rollout') &&
-    held.kind === said.kind
+    (offered.kind === 'without' ||
+      offered.kind === 'spec' ||
+      offered.kind === 'access' ||
+      offered.kind === 'rollout') &&
+    held.kind === offered.kind
   ) {
     // Two requests may be given at the same time on two machines: all voters must keep the same one.
-    if (said.serial === held.serial) return JSON.stringify(said) < JSON.stringify(held)
-    return said.serial < held.serial
+    if (offered.serial === held.serial) return JSON.stringify(offered) < JSON.stringify(held)
+    return offered.serial < held.serial
   }
-  if (said.kind === 'turn-over' && held.kind === 'turn-over') return said.turn < held.turn
+  if (offered.kind === 'turn-over' && held.kind === 'turn-over') return offered.turn < held.turn
   if (
-    (said.kind === 'members' || said.kind === 'lost' || said.kind === 'cannot-join') &&
-    held.kind === said.kind
+    (offered.kind === 'members' || offered.kind === 'lost' || offered.kind === 'cannot-join') &&
+    held.kind === offered.kind
   )
-    return said.generation < held.generation
+    return offered.generation < held.generation
   return (
-    (said.kind === 'dead' || said.kind === 'remove') &&
-    held.kind === said.kind &&
-    said.incarnation < held.incarnation
+    (offered.kind === 'dead' || offered.kind === 'remove') &&
+    held.kind === offered.kind &&
+    offered.incarnation < held.incarnation
   )
 }
 

@@ -2,7 +2,7 @@ import type { LocalAnswer } from '../effect.ts'
 import type { K3sStatements } from '../k3s/decision.ts'
 import { accessOf, presentedTicket } from '../model/access.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
-import { compareIds, sortedIds } from '../model/ids.ts'
+import { compareIds, shortId, sortedIds } from '../model/ids.ts'
 import { announced, levelOf } from '../model/level.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
@@ -21,10 +21,15 @@ import { Returned } from './returned.ts'
 import { keepRequests, keptRequests, operatorOnly, refuseRequest, staleRequest } from './signed-requests.ts'
 import type { NodeContext } from './outbox.ts'
 import type { StatementScope } from './statement-book.ts'
-import { isSignedRequest, isPast, isPending, isShown, isToCarryOut, StatementBook } from './statement-book.ts'
+import {
+  isSignedRequest,
+  isPast,
+  isPending,
+  isShown,
+  isAppliedByPlan,
+  StatementBook,
+} from './statement-book.ts'
 import type { TestifiedView, TestimonySituation } from './testimony.ts'
-import type { OwnStatement } from './own-statement.ts'
-import { describeStatement } from './own-statement.ts'
 import { dueTestimony, nextTestimonyAt, sameToTestimony } from './testimony.ts'
 
 /** How often this node repeats its statements to those who wait for them. */
@@ -59,7 +64,7 @@ export class Statements {
   /** Voters of the newest plan: they have received the earlier statements. */
   #voters: readonly NodeId[]
   /** Connected peers that may have ignored all statements, since they followed no plan: each gets them once more. */
-  readonly #untold = new Set<NodeId>()
+  readonly #unsynced = new Set<NodeId>()
   readonly #connected = new Set<NodeId>()
   readonly #recordOf: (id: NodeId) => MemberRecord | undefined
   /** When this node last repeated to a machine that it vouches for it. */
@@ -107,14 +112,14 @@ export class Statements {
   }
 
   /** Signs and submits root's request to bootstrap without some nodes, if there is no operator key. */
-  orderWithout(without: readonly NodeId[], view: MembershipView): LocalAnswer {
+  submitWithout(without: readonly NodeId[], view: MembershipView): LocalAnswer {
     const { networkId, operators } = this.#scope()
     const { init } = this.#context
     if (operators.length > 0) return operatorOnly
     const held = this.#book.ofKind('without').find(([signer]) => signer === init.self)?.[1].serial ?? 0
     const statement: Statement = { kind: 'without', networkId, serial: held + 1, without: sortedIds(without) }
     const signature = init.crypto.sign('muster/statement/1', statement)
-    return this.order({ statement, signer: init.self, signature }, view)
+    return this.submit({ statement, signer: init.self, signature }, view)
   }
 
   /** The statement of the newest initialiser that it made the CA. */
@@ -150,7 +155,7 @@ export class Statements {
     if (outcome === 'forged') {
       this.#context.outbox.cutOff(from, 'a forged statement')
     }
-    if (outcome === 'added') this.#passOn(signed, from)
+    if (outcome === 'added') this.#forward(signed, from)
     // A node that asks again has not received the answer.
     if (outcome === 'known' && statement.kind === 'moved' && from === signed.signer)
       this.#vouchAgain(from, statement.boot)
@@ -167,7 +172,7 @@ export class Statements {
    * Passes on the requests that concern every node: whom to cut off, whom to admit, and new settings, on which the next
    * request must build wherever it is made. A ban is kept on disk, since the node acts on it before a plan says so.
    */
-  #passOn(signed: SignedStatement, from: NodeId | undefined): void {
+  #forward(signed: SignedStatement, from: NodeId | undefined): void {
     const { kind } = signed.statement
     if (kind !== 'ban' && kind !== 'admit' && !isSettingsRequest(signed.statement)) return
     if (kind === 'ban') this.#context.outbox.persist(keepRequests(this.#book.all()))
@@ -201,15 +206,15 @@ export class Statements {
   }
 
   /** Takes a signed request from the local API, and sends it to the voters or, before the charter, to all members. */
-  order(signed: SignedStatement, view: MembershipView, isForced = false): LocalAnswer {
+  submit(signed: SignedStatement, view: MembershipView, isForced = false): LocalAnswer {
     const plan = this.#history.plan
     const refusal = refuseRequest(signed.statement, plan, view, isForced)
     if (refusal !== undefined) return { accepted: false, ...refusal }
     if (this.#isStale(signed.statement)) return staleRequest
     const outcome = this.#book.add(signed, this.#scopeOf(signed.statement))
     if (outcome === 'forged' || typeof outcome === 'object') {
-      const flaw = outcome === 'forged' ? 'a forged signature' : outcome.flaw
-      const message = `the request is not valid here: ${flaw}`
+      const violation = outcome === 'forged' ? 'a forged signature' : outcome.violation
+      const message = `the request is not valid here: ${violation}`
       return { accepted: false, reason: 'NotGenuine', message }
     }
     const isHeld = this.#book.all().some(({ statement }) => sameData(statement, signed.statement))
@@ -228,18 +233,18 @@ export class Statements {
     for (const peer of audience)
       if (this.#mayRead(peer, signed.statement))
         this.#context.outbox.send(peer, { kind: 'statement', signed })
-    this.#passOn(signed, undefined)
+    this.#forward(signed, undefined)
     return { accepted: true, reason: 'HandedToVoters', message: 'the request was sent to the voters' }
   }
 
   /** Makes the statements that a decision about k3s asks for. */
-  sayOfK3s({ initialised, ready, members, lost, cannotJoin }: K3sStatements): void {
-    if (initialised !== undefined) this.say({ kind: 'initialised', ...initialised })
-    if (ready !== undefined) this.say({ kind: 'ready', ...ready })
-    if (members !== undefined) this.say({ kind: 'members', ...members })
-    if (lost !== undefined) this.say({ kind: 'lost', ...lost })
+  publishK3s({ initialised, ready, members, lost, cannotJoin }: K3sStatements): void {
+    if (initialised !== undefined) this.publish({ kind: 'initialised', ...initialised })
+    if (ready !== undefined) this.publish({ kind: 'ready', ...ready })
+    if (members !== undefined) this.publish({ kind: 'members', ...members })
+    if (lost !== undefined) this.publish({ kind: 'lost', ...lost })
     if (cannotJoin !== undefined)
-      this.say(
+      this.publish(
         levelOf(this.#history.plan?.header) === 1
           ? { kind: 'lost', ...cannotJoin, memberId: '' }
           : { kind: 'cannot-join', ...cannotJoin },
@@ -247,14 +252,14 @@ export class Statements {
   }
 
   /** Signs a statement and sends it to the voters and the team. Does nothing if this node has already made it. */
-  say(word: OwnStatement): void {
+  publish(content: OwnStatement): void {
     const { init, outbox } = this.#context
     const { networkId, epoch, clusterId } = this.#scope()
-    const statement: Statement = { ...word, networkId, epoch, clusterId }
+    const statement: Statement = { ...content, networkId, epoch, clusterId }
     const signature = init.crypto.sign('muster/statement/1', statement)
     const signed: SignedStatement = { statement, signer: init.self, signature }
     if (this.#book.add(signed, this.#scope()) !== 'added') return
-    outbox.event('info', 'Stated', describeStatement(word))
+    outbox.event('info', 'Stated', describeStatement(content))
     const audience = this.#audience()
     if (statement.kind === 'silent' && !audience.includes(statement.subject)) audience.push(statement.subject)
     for (const peer of audience) outbox.send(peer, { kind: 'statement', signed })
@@ -267,13 +272,13 @@ export class Statements {
 
   peerUp(peer: NodeId): void {
     this.#connected.add(peer)
-    this.#untold.add(peer)
+    this.#unsynced.add(peer)
     this.repeatTo([peer])
   }
 
   peerDown(peer: NodeId): void {
     this.#connected.delete(peer)
-    this.#untold.delete(peer)
+    this.#unsynced.delete(peer)
   }
 
   /** Sends peers the operator's requests, and the statements of this node that concern them. */
@@ -284,10 +289,10 @@ export class Statements {
     const audience = new Set(this.#audience())
     for (const signed of due) {
       const { statement } = signed
-      const order = isSignedRequest(statement)
+      const isRequest = isSignedRequest(statement)
       for (const peer of peers) {
         const asked = statement.kind === 'silent' && statement.subject === peer
-        if ((order || asked || audience.has(peer)) && this.#mayRead(peer, statement))
+        if ((isRequest || asked || audience.has(peer)) && this.#mayRead(peer, statement))
           this.#context.outbox.send(peer, { kind: 'statement', signed })
       }
     }
@@ -300,7 +305,7 @@ export class Statements {
    */
   recorded(record: MemberRecord): boolean {
     const follows = record.plan.clusterId === this.#history.plan?.header.clusterId
-    if (follows && this.#untold.delete(record.nodeId)) this.repeatTo([record.nodeId])
+    if (follows && this.#unsynced.delete(record.nodeId)) this.repeatTo([record.nodeId])
     this.#noteAdmitted(record)
     return this.#noteProgress(record)
   }
@@ -319,9 +324,9 @@ export class Statements {
     const header = this.#history.plan?.header
     if (header?.phase !== 'granted' || header.grant?.team[0] !== record.nodeId) return false
     const { grant, said } = this.#progress
-    const word = `${record.phase} ${record.note} ${record.etcd.length}`
-    if (said.has(word)) return false
-    this.#progress = { grant, said: new Set([...said, word]), at: this.#context.moment.now }
+    const content = `${record.phase} ${record.note} ${record.etcd.length}`
+    if (said.has(content)) return false
+    this.#progress = { grant, said: new Set([...said, content]), at: this.#context.moment.now }
     return true
   }
 
@@ -369,7 +374,7 @@ export class Statements {
     this.#testimony.of(
       now,
       [plan, view, this.#book.all(), quarantine.isActive, ...heard],
-      () => this.#sayWhatIsDue(plan, view),
+      () => this.#publishDue(plan, view),
       () => this.#nextTestimonyAt(plan, view),
     )
   }
@@ -405,7 +410,7 @@ export class Statements {
   #repeatAfterMs(plan: ClusterPlan | undefined): number {
     const said = this.#book.all()
     if (plan?.header.phase === 'granted' || this.#context.quarantine.isActive) return repeatMs
-    if (said.some(({ statement }) => isToCarryOut(statement))) return repeatMs
+    if (said.some(({ statement }) => isAppliedByPlan(statement))) return repeatMs
     return said.some(({ signer }) => signer === this.#context.init.self) ? remindMs : Number.POSITIVE_INFINITY
   }
 
@@ -419,14 +424,15 @@ export class Statements {
     )
   }
 
-  #sayWhatIsDue(plan: ClusterPlan, view: TestifiedView): void {
+  #publishDue(plan: ClusterPlan, view: TestifiedView): void {
     const { init, quarantine } = this.#context
-    if (quarantine.isActive && !this.#saidMoved()) this.say({ kind: 'moved', boot: init.boot.nonce })
+    if (quarantine.isActive && !this.#hasPublishedMoved())
+      this.publish({ kind: 'moved', boot: init.boot.nonce })
     this.#moved.watch(this.#book.ofKind('moved'), view, this.#context.moment.now)
     this.#watchUnheard(plan, view)
     this.#watchRemoved(view)
-    for (const word of dueTestimony(this.#situation(plan, view))) {
-      if (!this.#saidAlready(word)) this.say(word)
+    for (const content of dueTestimony(this.#situation(plan, view))) {
+      if (!this.#hasPublished(content)) this.publish(content)
     }
   }
 
@@ -439,7 +445,7 @@ export class Statements {
     this.#context.outbox.persist(keepRequests(this.#book.all()))
   }
 
-  #saidMoved(): boolean {
+  #hasPublishedMoved(): boolean {
     const { init } = this.#context
     return this.#book.ofKind('moved').some(([id, { boot }]) => id === init.self && boot === init.boot.nonce)
   }
@@ -456,19 +462,21 @@ export class Statements {
     this.#unheard = new Map(silent.map(({ nodeId }) => [nodeId, this.#unheard.get(nodeId) ?? since]))
   }
 
-  #saidAlready(word: OwnStatement): boolean {
+  #hasPublished(content: OwnStatement): boolean {
     const own = this.#book.all().filter(({ signer }) => signer === this.#context.init.self)
     return own.some(({ statement }) => {
-      if (word.kind === 'stalled') return statement.kind === 'stalled' && statement.grant === word.grant
-      if (word.kind === 'silent')
+      if (content.kind === 'stalled') return statement.kind === 'stalled' && statement.grant === content.grant
+      if (content.kind === 'silent')
         return (
-          statement.kind === 'silent' && statement.subject === word.subject && statement.boot === word.boot
+          statement.kind === 'silent' &&
+          statement.subject === content.subject &&
+          statement.boot === content.boot
         )
       return (
-        word.kind === 'dead' &&
+        content.kind === 'dead' &&
         statement.kind === 'dead' &&
-        statement.subject === word.subject &&
-        statement.incarnation === word.incarnation
+        statement.subject === content.subject &&
+        statement.incarnation === content.incarnation
       )
     })
   }
@@ -526,5 +534,56 @@ export class Statements {
       operators: plan === undefined ? operators : accessOf(plan.body).operators,
       witnesses: [...(plan?.header.voters ?? []), ...(plan?.header.grant?.team ?? [])],
     }
+  }
+}
+
+/** A statement of this node, without the fields that are the same in all statements of a cluster. */
+type OwnStatement = Statement extends infer Each
+  ? Each extends { readonly clusterId: string }
+    ? Omit<Each, 'networkId' | 'epoch' | 'clusterId'>
+    : never
+  : never
+
+const cannotJoinText = 'this node cannot join the control plane: requesting a replacement'
+
+/** A statement of this node as a log message. */
+function describeStatement(statement: OwnStatement): string {
+  switch (statement.kind) {
+    case 'initialised':
+      return 'the first server is running: the other initial servers may join'
+    case 'ready':
+      return `all ${statement.members.length} initial servers are voting members of etcd`
+    case 'stalled':
+      return 'the first server makes no progress: requesting another one'
+    case 'dead':
+      return `${shortId(statement.subject)} has been unreachable for too long`
+    case 'members':
+      return `etcd lists ${statement.members.length} members`
+    case 'lost':
+      return statement.memberId === ''
+        ? cannotJoinText
+        : `the data of etcd member ${statement.memberId} is gone from this machine`
+    case 'cannot-join':
+      return cannotJoinText
+    case 'moved':
+      return "this node's key is on different hardware: asking the voters whether the original machine is online"
+    case 'silent':
+      return `no other machine has used the key of ${shortId(statement.subject)} for long enough`
+    case 'keep':
+      return `signed request: ${shortId(statement.subject)} keeps its key`
+    case 'remove':
+      return `signed request: remove ${shortId(statement.subject)}`
+    case 'access':
+      return `signed request ${statement.serial}: change the access settings`
+    case 'rollout':
+      return `signed request ${statement.serial}: roll out ${[statement.image, statement.config].flatMap((one) => one?.version ?? []).join(' and ') || 'nothing'}`
+    case 'turn-over':
+      return statement.fault === ''
+        ? 'the rollout no longer needs to wait for this node'
+        : `this node rolled back: ${statement.fault}`
+    case 'ban':
+      return `signed request: ban ${statement.subjects.map(shortId).join(', ')}`
+    case 'spec':
+      return `signed request ${statement.serial}: change the spec`
   }
 }

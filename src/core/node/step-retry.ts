@@ -33,7 +33,7 @@ export class StepRetry {
   }
 
   /** @param surroundings what steps depend on, as it is while none is under way */
-  look(surroundings: object): void {
+  observe(surroundings: object): void {
     if (this.#failures === 0) return
     if (this.#surroundings !== undefined && !sameData(surroundings, this.#surroundings)) this.#failures = 1
     this.#surroundings = surroundings

@@ -35,7 +35,7 @@ export function vetPlan(
   if (!verdict.ok) return verdict
   const gap = isNext ? undefined : vetGap(held, offered, refused, init.crypto)
   if (gap !== undefined) return gap
-  if (held.newest === undefined) return vetFounding(init, offered, isLetIn)
+  if (held.newest === undefined) return vetFirstPlan(init, offered, isLetIn)
   const { operatorKey, prefix6 } = held.newest.plan.body
   return plan.body.operatorKey === operatorKey && plan.body.prefix6 === prefix6
     ? undefined
@@ -70,7 +70,7 @@ function vetGap(
 }
 
 /** Whether a cluster is the one that this machine's token and configuration mean. */
-function vetFounding(
+function vetFirstPlan(
   init: NodeInit,
   { headers, newest }: Chain,
   isLetIn: (id: NodeId) => boolean,

@@ -1,4 +1,4 @@
-import type { Access, JoinTicket, PassRule, PresentedTicket, Voucher } from '../model/access.ts'
+import type { Access, JoinTicket, TicketRule, PresentedTicket, Voucher } from '../model/access.ts'
 import { accessOf, accessSettingsOf, isGenuineTicket, presentedTicket } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
@@ -16,7 +16,7 @@ import type { PassFault } from './notes.ts'
 
 /** What a plan changes in the access of its parent. */
 export interface AccessChange {
-  readonly order?: SignedOf<'access'> | undefined
+  readonly request?: SignedOf<'access'> | undefined
   readonly bans?: readonly SignedOf<'ban'>[]
   readonly passes?: readonly JoinTicket[]
   /** Vouchers behind these tickets that no plan has recorded yet. */
@@ -25,9 +25,9 @@ export interface AccessChange {
 
 /** The access after a change; the same object if it changes nothing. */
 export function changedAccess(before: Access, change: AccessChange): Access {
-  const { order, bans = [], passes = [], vouchers = [] } = change
-  if (order === undefined && bans.length + passes.length === 0) return before
-  const settings = order?.statement ?? before
+  const { request, bans = [], passes = [], vouchers = [] } = change
+  if (request === undefined && bans.length + passes.length === 0) return before
+  const settings = request?.statement ?? before
   const used = new Map(before.vouchers.map((entry) => [entry.voucher.key, entry]))
   for (const { signer } of passes) {
     const known = used.get(signer)
@@ -51,18 +51,18 @@ export function pendingAccess(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
   secrets: readonly Hash[],
-): Pick<AccessChange, 'order'> & { readonly bans: readonly SignedOf<'ban'>[] } {
+): Pick<AccessChange, 'request'> & { readonly bans: readonly SignedOf<'ban'>[] } {
   if (levelOf(parent.header) === 1) return { bans: [] }
   const { operators, serial, secret, banned } = accessOf(parent.body)
-  const isOrder = ({ signer }: SignedStatement): boolean => operators.includes(signer)
-  const [order] = statementsOf(statements, 'access', parent.header)
-    .filter((signed) => isOrder(signed) && signed.statement.serial > serial)
+  const isByOperator = ({ signer }: SignedStatement): boolean => operators.includes(signer)
+  const [request] = statementsOf(statements, 'access', parent.header)
+    .filter((signed) => isByOperator(signed) && signed.statement.serial > serial)
     .filter(({ statement }) => statement.secret === secret || secrets.includes(statement.secret))
     .toSorted((a, b) => b.statement.serial - a.statement.serial)
   const bans = statementsOf(statements, 'ban', parent.header).filter(
-    (signed) => isOrder(signed) && signed.statement.subjects.some((id) => !banned.includes(id)),
+    (signed) => isByOperator(signed) && signed.statement.subjects.some((id) => !banned.includes(id)),
   )
-  return { order, bans }
+  return { request, bans }
 }
 
 /** Machines that may join, and those that may not. */
@@ -94,9 +94,13 @@ export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[])
   const passes: JoinTicket[] = []
   const refused: { readonly node: NodeId; readonly fault: PassFault }[] = []
   for (const node of wanted) {
-    const shown = genuinePassOf(input.recordOf(node), { ...access, networkId: input.networkId }, input.crypto)
-    const former = retired.find(({ nodeId }) => nodeId === node)
-    const fault = faultOf(shown, former, used, clock)
+    const shown = genuineTicketOf(
+      input.recordOf(node),
+      { ...access, networkId: input.networkId },
+      input.crypto,
+    )
+    const previous = retired.find(({ nodeId }) => nodeId === node)
+    const fault = faultOf(shown, previous, used, clock)
     if (shown === undefined || fault !== undefined) {
       refused.push({ node, fault: fault ?? 'no-pass' })
       continue
@@ -126,13 +130,13 @@ export function provenClock({ newestPass }: Pick<Access, 'newestPass'>, clock: n
 
 function faultOf(
   shown: PresentedTicket | undefined,
-  former: Retired | undefined,
+  previous: Retired | undefined,
   used: ReadonlyMap<string, number>,
   clock: number,
 ): PassFault | undefined {
   if (shown === undefined) return 'no-pass'
   const { pass, voucher } = shown
-  if (!isNewEnough(pass, former)) return 'used-before'
+  if (!isNewEnough(pass, previous)) return 'used-before'
   if (voucher?.key !== pass.signer) return undefined
   if (clock > voucher.until) return 'voucher-over'
   const isFull = (used.get(voucher.key) ?? 0) >= voucher.machines
@@ -143,12 +147,12 @@ function faultOf(
  * The serial of the newest join ticket that a node may hold when it is retired, as far as this planner knows. The
  * operator may have admitted it again while it was in the cluster.
  */
-export function newestPassOf(
+export function newestTicketOf(
   id: NodeId,
   { access, networkId, crypto, recordOf }: Omit<AdmissionInput, 'retired' | 'clock'>,
   statements: readonly SignedStatement[],
 ): number {
-  const shown = genuinePassOf(recordOf(id), { ...access, networkId }, crypto)
+  const shown = genuineTicketOf(recordOf(id), { ...access, networkId }, crypto)
   const given = statements.flatMap(({ statement }) =>
     statement.kind === 'admit' && statement.subject === id ? [statement.serial] : [],
   )
@@ -156,8 +160,8 @@ export function newestPassOf(
 }
 
 /** Whether a ticket was signed after its node was retired. An older one is no longer valid. */
-export function isNewEnough(pass: JoinTicket, former: Pick<Retired, 'after'> | undefined): boolean {
-  return pass.serial > (former?.after ?? -1)
+export function isNewEnough(pass: JoinTicket, previous: Pick<Retired, 'after'> | undefined): boolean {
+  return pass.serial > (previous?.after ?? -1)
 }
 
 /** Cached per record, so that a ticket is verified once and not with every message. */
@@ -167,9 +171,9 @@ const checked = new WeakMap<
 >()
 
 /** The join ticket in a record, if its signature is valid. */
-export function genuinePassOf(
+export function genuineTicketOf(
   record: Pick<MemberRecord, 'nodeId' | 'specKeys'> | undefined,
-  rule: PassRule,
+  rule: TicketRule,
   crypto: Crypto,
 ): PresentedTicket | undefined {
   const shown = record && presentedTicket(record)

@@ -38,11 +38,11 @@ export function planCharter(input: CharterInput): CharterResult {
 
   const present = view.members.filter(isPresent).map((member) => member.record.nodeId)
   const level = Math.min(levelMax, ...view.members.map(({ record }) => announced(record.facts.version).level))
-  const founded = firstAccess(input.operatorKey, input.admission)
-  if (level === 1 && founded.admission !== 'open') return olderMachines(input)
+  const initialAccess = firstAccess(input.operatorKey, input.admission)
+  if (level === 1 && initialAccess.admission !== 'open') return olderMachines(input)
   const admission = admitNewcomers(
     {
-      access: founded,
+      access: initialAccess,
       networkId: input.networkId,
       retired: [],
       crypto,
@@ -56,7 +56,7 @@ export function planCharter(input: CharterInput): CharterResult {
   // More nodes may have a voucher than it is for. The surplus waits, and does not block the others.
   if (outside !== undefined && admitted.length < (input.quorum ?? promisers.length))
     return notLetIn(outside, input)
-  const everybody = sortedIds(admission.nodes)
+  const nodeIds = sortedIds(admission.nodes)
   const roster = {
     assignments: [],
     retired: [],
@@ -64,12 +64,12 @@ export function planCharter(input: CharterInput): CharterResult {
     prefix4: spec.addresses.ipv4,
     prefix6: input.prefix6,
   }
-  const enrolment = enrol(roster, everybody, view, crypto)
+  const enrolment = enrol(roster, nodeIds, view, crypto)
   if (enrolment.unserved.length > 0) {
     return {
       kind: 'refused',
       reason: 'AddressPoolFull',
-      message: `The overlay prefix ${spec.addresses.ipv4} has no address for ${enrolment.unserved.length} of ${everybody.length} nodes.`,
+      message: `The overlay prefix ${spec.addresses.ipv4} has no address for ${enrolment.unserved.length} of ${nodeIds.length} nodes.`,
       hint: 'Set a larger prefix in addresses.ipv4 on all nodes, for example 10.144.0.0/16.',
     }
   }
@@ -82,7 +82,7 @@ export function planCharter(input: CharterInput): CharterResult {
   const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
   const voters = charterVoters(admitted.map(candidateOf), canServe)
   const team = chooseTeam({
-    eligible: everybody.filter(canServe).map(candidateOf),
+    eligible: nodeIds.filter(canServe).map(candidateOf),
     voters,
     controlPlane: spec.controlPlane,
     chosenBefore: [],
@@ -96,7 +96,7 @@ export function planCharter(input: CharterInput): CharterResult {
     caHash: '',
     assignments: withTeam(enrolment.assignments, team ?? []),
     retired: [],
-    access: changedAccess(founded, admission),
+    access: changedAccess(initialAccess, admission),
     passes: admission.passes,
     evidence: [],
   })

@@ -6,7 +6,7 @@ import type { MemberOf, MemberView, ViewOf } from '../model/member.ts'
 import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { SignedStatement } from '../model/statement.ts'
-import type { Deed, Wait } from './notes.ts'
+import type { PlanAction, Wait } from './notes.ts'
 
 const plannedKeys = ['nodeId', 'networkId', 'incarnation', 'left', 'facts', 'plan', 'specKeys'] as const
 
@@ -89,7 +89,7 @@ export interface NextInput extends PlannerContext {
 
 /** The next plan, or why there is none to make now. */
 export type Planned =
-  | { readonly kind: 'propose'; readonly plan: ClusterPlan; readonly done: readonly Deed[] }
+  | { readonly kind: 'propose'; readonly plan: ClusterPlan; readonly done: readonly PlanAction[] }
   | { readonly kind: 'nothing'; readonly waits: readonly Wait[] }
 
 /** Whether a member is alive, installed and not leaving, so that a plan can count on it. */

@@ -19,7 +19,7 @@ import { bodyHash, planHash } from '../model/plan-hash.ts'
 import type { Rollout } from '../model/rollout.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { SignedStatement } from '../model/statement.ts'
-import type { Deed, Wait } from './notes.ts'
+import type { PlanAction, Wait } from './notes.ts'
 import { baselineHash, provenanceAfter } from './provenance.ts'
 import { level1Sentence } from './level1-causes.ts'
 
@@ -42,7 +42,7 @@ export interface Draft {
   readonly rollout: Rollout
   readonly evidence: readonly SignedStatement[]
   /** What this plan does. If there is nothing, no plan is proposed. */
-  readonly done: readonly Deed[]
+  readonly done: readonly PlanAction[]
   /** What cannot be done yet, and why. */
   readonly waits: readonly Wait[]
 }

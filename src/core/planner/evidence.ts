@@ -56,7 +56,7 @@ export interface DeathProof {
   readonly statements: readonly SignedOf<'dead'>[]
 }
 
-const nobody: ReadonlyMap<NodeId, DeathProof> = new Map()
+const noDeaths: ReadonlyMap<NodeId, DeathProof> = new Map()
 
 /**
  * All nodes that a majority of `parent`'s voters attests to be dead, each in one incarnation (the highest
@@ -66,10 +66,10 @@ export function provenDeaths(
   statements: readonly SignedStatement[],
   parent: PlanHeader,
 ): ReadonlyMap<NodeId, DeathProof> {
-  const said = statementsOf(statements, 'dead', parent)
-  if (said.length === 0) return nobody
+  const stated = statementsOf(statements, 'dead', parent)
+  if (stated.length === 0) return noDeaths
   const groups = new Map<string, SignedOf<'dead'>[]>()
-  for (const signed of said) {
+  for (const signed of stated) {
     const key = `${signed.statement.subject} ${signed.statement.incarnation}`
     groups.set(key, [...(groups.get(key) ?? []), signed])
   }
@@ -85,7 +85,7 @@ export function provenDeaths(
 }
 
 /** A ban needs no statements from the voters: the operator's signature is enough. */
-const byOrder: DeathProof = { incarnation: Number.MAX_SAFE_INTEGER, statements: [] }
+const byBan: DeathProof = { incarnation: Number.MAX_SAFE_INTEGER, statements: [] }
 
 /** All nodes that count as gone for a plan: banned, or attested dead by a majority of the parent's voters. */
 export function provenEnds(plan: ClusterPlan, parent: PlanHeader): ReadonlyMap<NodeId, DeathProof> {
@@ -98,7 +98,7 @@ export function withBanned(
   deaths: ReadonlyMap<NodeId, DeathProof>,
   banned: readonly NodeId[],
 ): ReadonlyMap<NodeId, DeathProof> {
-  return banned.length === 0 ? deaths : new Map([...deaths, ...banned.map((id) => [id, byOrder] as const)])
+  return banned.length === 0 ? deaths : new Map([...deaths, ...banned.map((id) => [id, byBan] as const)])
 }
 
 /** The request to remove this node, if it names the incarnation whose death is proven. */

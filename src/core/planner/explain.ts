@@ -11,12 +11,12 @@ export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
   const { header, body } = plan
   const assignment = assignmentOf(body, node)
   if (assignment === undefined) {
-    const former = body.retired.find((one) => one.nodeId === node)
-    if (former === undefined) return [`${shortId(node)} is not in plan generation ${header.generation}.`]
-    const heir = body.assignments.find((one) => one.address4 === former.address4)
-    const now = heir === undefined ? 'is free' : `now belongs to ${heir.name}`
+    const previous = body.retired.find((one) => one.nodeId === node)
+    if (previous === undefined) return [`${shortId(node)} is not in plan generation ${header.generation}.`]
+    const successor = body.assignments.find((one) => one.address4 === previous.address4)
+    const now = successor === undefined ? 'is free' : `now belongs to ${successor.name}`
     return [
-      `${former.name} is no longer in the cluster: ${causeText(former.reason)}. Its address ${former.address4} ${now}.`,
+      `${previous.name} is no longer in the cluster: ${causeText(previous.reason)}. Its address ${previous.address4} ${now}.`,
     ]
   }
   const { name, role, address4, address6, reason } = assignment

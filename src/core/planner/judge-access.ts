@@ -26,12 +26,12 @@ export function judgeAccess(
   const before =
     parent === undefined ? firstAccess(plan.body.operatorKey, access.admission) : accessOf(parent.body)
   return (
-    judgeOrders(before, access, plan) ??
+    judgeRequests(before, access, plan) ??
     judgeNewcomers(parent, access, plan, crypto) ??
     (sameData(
       access,
       changedAccess(before, {
-        order: statementsOf(evidence, 'access', plan.header)[0],
+        request: statementsOf(evidence, 'access', plan.header)[0],
         bans: statementsOf(evidence, 'ban', plan.header),
         passes: plan.body.passes ?? [],
         vouchers: access.vouchers.map(({ voucher }) => voucher),
@@ -42,12 +42,13 @@ export function judgeAccess(
   )
 }
 
-function judgeOrders(before: Access, after: Access, { header, body }: ClusterPlan): Violation | undefined {
-  const orders = statementsOf(body.evidence, 'access', header)
-  const [order] = orders
-  if (orders.length > 1) return violation('AccessOrders', 'the plan applies more than one admission request')
-  if (order === undefined) return undefined
-  const { serial, admission, operators } = order.statement
+function judgeRequests(before: Access, after: Access, { header, body }: ClusterPlan): Violation | undefined {
+  const requests = statementsOf(body.evidence, 'access', header)
+  const [request] = requests
+  if (requests.length > 1)
+    return violation('AccessOrders', 'the plan applies more than one admission request')
+  if (request === undefined) return undefined
+  const { serial, admission, operators } = request.statement
   if (serial <= before.serial) return violation('SerialUsed', 'the admission request is outdated')
   if (!sameData(operators, sortedIds(operators))) return violation('AccessForm', 'operators are not sorted')
   return operators.length === 0 && (admission !== 'open' || before.operators.length > 0)
@@ -68,8 +69,8 @@ function judgeNewcomers(
   const newcomers = assignments.flatMap(({ nodeId }) => (before.has(nodeId) ? [] : [nodeId]))
   const barred = newcomers.find((id) => access.banned.includes(id))
   if (barred !== undefined) return violation('Banned', `${barred} is banned and cannot rejoin`)
-  const former = new Map(parent?.body.retired.map((one) => [one.nodeId, one]))
-  const early = retired.find(({ nodeId, after = -1 }) => !former.has(nodeId) && after < access.newestPass)
+  const previous = new Map(parent?.body.retired.map((one) => [one.nodeId, one]))
+  const early = retired.find(({ nodeId, after = -1 }) => !previous.has(nodeId) && after < access.newestPass)
   if (early !== undefined)
     return violation('RetiredPass', `${early.name} could rejoin with its old join ticket`)
   const wanted = access.admission === 'open' ? [] : newcomers
@@ -86,7 +87,7 @@ function judgeNewcomers(
     const { nodeId, signer } = pass
     if (!isGenuineTicket({ pass, voucher: vouchers.get(signer) }, rule, crypto))
       return violation('PassForged', `no operator admitted ${nodeId}`)
-    if (!isNewEnough(pass, former.get(nodeId)))
+    if (!isNewEnough(pass, previous.get(nodeId)))
       return violation('PassUsed', `${nodeId} was removed, so its old join ticket is no longer valid`)
   }
   const full = access.vouchers.find(({ voucher, used }) => used > voucher.machines)

@@ -6,7 +6,7 @@ import { sameData } from '../model/same-data.ts'
 import { statementsOf } from './evidence.ts'
 import type { Violation } from './judge-rule.ts'
 import { violation } from './judge-rule.ts'
-import { changedRollout, serversWithTurn, votersAtOnce } from './rollout.ts'
+import { changedRollout, serversWithLease, votersAtOnce } from './rollout.ts'
 
 /**
  * Checks a rollout: it changes only by signed request or when a node returns its lease, one server holds a lease at a
@@ -23,14 +23,14 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
       : violation('RolloutEarly', 'the initial plan cannot contain a rollout')
   const before = rolloutOf(parent.body)
   const after = rolloutOf(body)
-  const orders = statementsOf(body.evidence, 'rollout', header)
-  const [order] = orders
-  if (orders.length > 1) return violation('RolloutOrders', 'the plan applies more than one rollout request')
-  if (order !== undefined && order.statement.serial <= before.serial)
+  const requests = statementsOf(body.evidence, 'rollout', header)
+  const [request] = requests
+  if (requests.length > 1) return violation('RolloutOrders', 'the plan applies more than one rollout request')
+  if (request !== undefined && request.statement.serial <= before.serial)
     return violation('SerialUsed', 'the rollout request is outdated')
   const given = after.turns.filter(({ number }) => number === header.generation).map(({ nodeId }) => nodeId)
   const wanted = changedRollout(before, {
-    order,
+    request,
     over: statementsOf(body.evidence, 'turn-over', header),
     given,
     assignments: body.assignments,
@@ -41,10 +41,10 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
       'RolloutChanged',
       'the rollout changed without a signed request or a report from the rebooting node',
     )
-  return judgeTurns(parent, plan, given)
+  return judgeLeases(parent, plan, given)
 }
 
-function judgeTurns(
+function judgeLeases(
   parent: ClusterPlan,
   { header, body }: ClusterPlan,
   given: readonly string[],
@@ -64,7 +64,7 @@ function judgeTurns(
     return violation('TurnHalted', 'no node may reboot while the rollout is paused or halted')
   if (turns.length !== new Set(turns.map(({ nodeId }) => nodeId)).size)
     return violation('TurnTwice', 'a node has two reboot leases')
-  const servers = serversWithTurn(turns, body.assignments)
+  const servers = serversWithLease(turns, body.assignments)
   if (servers.length > 1 && servers.some((id) => given.includes(id)))
     return violation('TurnOfServers', 'only one server may reboot at a time')
   const voters = header.voters.filter((id) => turns.some(({ nodeId }) => nodeId === id))

@@ -47,10 +47,10 @@ function judgeAssignment(one: NodeAssignment, plan: ClusterPlan, crypto: Crypto)
   let last = judged.get(one)
   if (last === undefined) judged.set(one, (last = new Memo()))
   const from = [plan.body.spec.addresses.ipv4, plan.body.prefix6, crypto.digest]
-  return last.of(0, from, () => findFlaw(one, plan, crypto))
+  return last.of(0, from, () => findViolation(one, plan, crypto))
 }
 
-function findFlaw(one: NodeAssignment, plan: ClusterPlan, crypto: Crypto): Violation | undefined {
+function findViolation(one: NodeAssignment, plan: ClusterPlan, crypto: Crypto): Violation | undefined {
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(one.name))
     return violation('NameForm', `${one.name} is not an RFC 1123 label`)
   const prefix = parsePrefix(plan.body.spec.addresses.ipv4)
@@ -76,8 +76,12 @@ function judgeSticky(parent: ClusterPlan, plan: ClusterPlan): Violation | undefi
       if (!kept) return violation('NotSticky', `the name and address of ${before.name} cannot change`)
       continue
     }
-    const grave = retired.get(before.nodeId)
-    if (grave === undefined || grave.name !== before.name || grave.address4 !== before.address4) {
+    const retiredEntry = retired.get(before.nodeId)
+    if (
+      retiredEntry === undefined ||
+      retiredEntry.name !== before.name ||
+      retiredEntry.address4 !== before.address4
+    ) {
       return violation('NodeLost', `${before.name} is neither assigned nor removed`)
     }
     if (before.role !== 'worker')
@@ -85,13 +89,17 @@ function judgeSticky(parent: ClusterPlan, plan: ClusterPlan): Violation | undefi
     const proof = proven.get(before.nodeId)
     if (proof === undefined)
       return violation('RetiredUnproven', `no majority of the voters confirms that ${before.name} is gone`)
-    const order = removalRequest(plan.body.evidence, parent, before.nodeId, proof)
-    if (isCause(grave.reason, 'removed-by-order') && order === undefined)
+    const request = removalRequest(plan.body.evidence, parent, before.nodeId, proof)
+    if (isCause(retiredEntry.reason, 'removed-by-order') && request === undefined)
       return violation('RemovalUnordered', `the operator did not request the removal of ${before.name}`)
-    if (typeof grave.reason !== 'string' && grave.reason.code === 'banned' && !banned.includes(before.nodeId))
+    if (
+      typeof retiredEntry.reason !== 'string' &&
+      retiredEntry.reason.code === 'banned' &&
+      !banned.includes(before.nodeId)
+    )
       return violation('BanUnordered', `the operator did not ban ${before.name}`)
-    const heir = holder.get(before.address4)
-    if (heir !== undefined)
+    const successor = holder.get(before.address4)
+    if (successor !== undefined)
       return violation('AddressReused', `${before.address4} cannot be reused by the plan that releases it`)
   }
   const known = new Set([...parent.body.assignments, ...parent.body.retired].map((one) => one.nodeId))

@@ -222,11 +222,12 @@ function judgeSpec(parent: ClusterPlan, plan: ClusterPlan, crypto: Crypto): Viol
   }
   if (operatorSerial < parent.body.operatorSerial)
     return violation('SerialUsed', 'the operator serial decreased')
-  const order = statementsOf(evidence, 'spec', plan.header).find(
+  const request = statementsOf(evidence, 'spec', plan.header).find(
     ({ statement }) =>
       statement.serial === operatorSerial && specDigest(statement.spec, crypto) === specDigest(spec, crypto),
   )
-  if (order === undefined) return violation('SpecUnordered', 'no signed request matches this serial and spec')
+  if (request === undefined)
+    return violation('SpecUnordered', 'no signed request matches this serial and spec')
   const verdict = checkSpecChange(parent.body.spec, spec, levelOf(parent.header))
   return verdict.allowed ? undefined : violation('SpecFrozen', verdict.message)
 }

@@ -50,12 +50,12 @@ export function enrol(
   const contested = contestedSlugs(claimants(roster, wanted, view))
   const returning = roster.retired.filter((entry) => wanted.includes(entry.nodeId))
   const names = new Set([...roster.assignments, ...roster.held, ...returning].map((entry) => entry.name))
-  const formerly = new Map(returning.map((entry) => [entry.nodeId, entry]))
+  const previously = new Map(returning.map((entry) => [entry.nodeId, entry]))
   const addresses = addressesFor(roster, wanted.slice(0, room), crypto)
   const added: NodeAssignment[] = []
   for (const [nodeId, address4] of addresses) {
-    const former = formerly.get(nodeId)
-    const name = former?.name ?? nodeName(nodeId, hostnameOf.get(nodeId) ?? '', contested, names)
+    const previous = previously.get(nodeId)
+    const name = previous?.name ?? nodeName(nodeId, hostnameOf.get(nodeId) ?? '', contested, names)
     names.add(name)
     added.push({
       nodeId,
@@ -63,7 +63,7 @@ export function enrol(
       name,
       address4,
       address6: address6(roster.prefix6, addressDigest(nodeId, crypto)),
-      reason: { code: former === undefined ? 'joined' : 'returned' } satisfies Cause,
+      reason: { code: previous === undefined ? 'joined' : 'returned' } satisfies Cause,
     })
   }
   const served = new Set(added.map((assignment) => assignment.nodeId))

@@ -5,7 +5,7 @@ import { membersById } from '../model/member.ts'
 import type { NodeAssignment, PlanBody } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
-import { changedAccess, newestPassOf, pendingAccess } from './access.ts'
+import { changedAccess, newestTicketOf, pendingAccess } from './access.ts'
 import type { NextInput, Planned, PlannedMember } from './context.ts'
 import type { PlanningContext } from './planning-context.ts'
 import { prepare } from './planning-context.ts'
@@ -20,10 +20,10 @@ import {
   stalledProof,
 } from './evidence.ts'
 import type { Candidate } from './fitness.ts'
-import type { Deed } from './notes.ts'
+import type { PlanAction } from './notes.ts'
 import { nextRoles } from './roles.ts'
 import { nextRoster } from './roster.ts'
-import { serversWithTurn } from './rollout.ts'
+import { serversWithLease } from './rollout.ts'
 import { pendingSpec } from './spec-change.ts'
 import { chooseOtherTeam, chooseTeam, teamMax } from './team.ts'
 import { nextLeases } from './reboot-leases.ts'
@@ -34,9 +34,9 @@ import { nextLeases } from './reboot-leases.ts'
  * operator's request, one change of the control plane, retirements, newcomers and voters, and before `active` a grant.
  */
 export function planNext(input: NextInput): Planned {
-  const desk = prepare(input)
-  const { plan } = desk
-  const activation = activate(desk)
+  const context = prepare(input)
+  const { plan } = context
+  const activation = activate(context)
   if (activation !== undefined) return activation
 
   let draft: Draft = {
@@ -53,18 +53,18 @@ export function planNext(input: NextInput): Planned {
     done: [],
     waits: [],
   }
-  draft = takeAccess(desk, takeOrder(desk, draft))
-  if (plan.header.phase === 'active') draft = controlPlane(desk, draft)
-  draft = nextLeases(desk, nextRoster(desk, draft))
-  if (plan.header.phase !== 'active') draft = grant(desk, draft)
-  return finish(desk, raiseLevel(desk, draft))
+  draft = takeAccess(context, takeSpecRequest(context, draft))
+  if (plan.header.phase === 'active') draft = controlPlane(context, draft)
+  draft = nextLeases(context, nextRoster(context, draft))
+  if (plan.header.phase !== 'active') draft = grant(context, draft)
+  return finish(context, raiseLevel(context, draft))
 }
 
 /** Activation comes before everything else, and changes nothing else, so that nothing competes with it. */
-function activate(desk: PlanningContext): Planned | undefined {
-  const { plan, crypto } = desk
+function activate(context: PlanningContext): Planned | undefined {
+  const { plan, crypto } = context
   if (plan.header.phase !== 'granted') return undefined
-  const ready = readyProof(desk.statements, plan.header, plan.body.assignments)
+  const ready = readyProof(context.statements, plan.header, plan.body.assignments)
   const caHash = ready?.[0]?.statement.caHash
   if (ready === undefined || caHash === undefined) return undefined
   const body: PlanBody = { ...plan.body, caHash, passes: [], evidence: sortedEvidence(ready, crypto) }
@@ -75,63 +75,63 @@ function activate(desk: PlanningContext): Planned | undefined {
   }
 }
 
-function takeOrder(desk: PlanningContext, draft: Draft): Draft {
-  const { order, waits } = pendingSpec(desk.plan, desk.statements)
-  if (order === undefined) return { ...draft, waits: [...draft.waits, ...waits] }
+function takeSpecRequest(context: PlanningContext, draft: Draft): Draft {
+  const { request, waits } = pendingSpec(context.plan, context.statements)
+  if (request === undefined) return { ...draft, waits: [...draft.waits, ...waits] }
   return {
     ...draft,
-    spec: order.statement.spec,
-    operatorSerial: order.statement.serial,
-    evidence: [...draft.evidence, order],
-    done: [...draft.done, { code: 'spec-changed', serial: order.statement.serial }],
+    spec: request.statement.spec,
+    operatorSerial: request.statement.serial,
+    evidence: [...draft.evidence, request],
+    done: [...draft.done, { code: 'spec-changed', serial: request.statement.serial }],
     waits: [...draft.waits, ...waits],
   }
 }
 
 /** Applies pending access requests and bans. */
-function takeAccess(desk: PlanningContext, draft: Draft): Draft {
-  const { order, bans } = pendingAccess(desk.plan, desk.statements, desk.secrets)
-  if (order === undefined && bans.length === 0) return draft
-  const access = changedAccess(draft.access, { order, bans })
+function takeAccess(context: PlanningContext, draft: Draft): Draft {
+  const { request, bans } = pendingAccess(context.plan, context.statements, context.secrets)
+  if (request === undefined && bans.length === 0) return draft
+  const access = changedAccess(draft.access, { request, bans })
   const banned = access.banned.filter((id) => !draft.access.banned.includes(id))
   return {
     ...draft,
     access,
-    evidence: [...draft.evidence, ...(order === undefined ? [] : [order]), ...bans],
+    evidence: [...draft.evidence, ...(request === undefined ? [] : [request]), ...bans],
     done: [
       ...draft.done,
-      ...(order === undefined ? [] : [{ code: 'access-changed', admission: access.admission } as const]),
+      ...(request === undefined ? [] : [{ code: 'access-changed', admission: access.admission } as const]),
       ...(banned.length === 0 ? [] : [{ code: 'nodes-banned', nodes: banned } as const]),
     ],
   }
 }
 
 /** The first grant, or another one when a majority of the voters sees the current one stalled. */
-function grant(desk: PlanningContext, draft: Draft): Draft {
-  const { plan } = desk
-  const former = plan.header.grant
-  const stalled = former === null ? [] : stalledProof(desk.statements, plan.header)
+function grant(context: PlanningContext, draft: Draft): Draft {
+  const { plan } = context
+  const previous = plan.header.grant
+  const stalled = previous === null ? [] : stalledProof(context.statements, plan.header)
   if (stalled === undefined) {
-    const initialiser = former?.team[0] ?? ''
+    const initialiser = previous?.team[0] ?? ''
     return { ...draft, waits: [...draft.waits, { code: 'team-not-ready', initialiser }] }
   }
   const eligible = draft.assignments
     .map((assignment) => assignment.nodeId)
-    .filter((id) => desk.present(id) && desk.canServe(id))
-    .map(desk.candidateOf)
+    .filter((id) => context.present(id) && context.canServe(id))
+    .map(context.candidateOf)
   const choice = { eligible, voters: draft.voters, controlPlane: draft.spec.controlPlane }
   const chosenBefore = draft.assignments
     .filter((one) => one.role === 'control-plane')
     .map((one) => one.nodeId)
-  const doubtful = former === null ? chosenBefore.filter(desk.suspected) : []
+  const doubtful = previous === null ? chosenBefore.filter(context.suspected) : []
   if (doubtful.length > 0 && eligible.length < Math.min(chosenBefore.length, teamMax)) {
     return { ...draft, waits: [...draft.waits, { code: 'team-in-doubt', nodes: doubtful }] }
   }
   const team =
-    former === null
+    previous === null
       ? chooseTeam({ ...choice, chosenBefore })
       : // It may be offline or halted by now. The rotation continues from its position anyway.
-        chooseOtherTeam(choice, desk.candidateOf(former.team[0] as NodeId))
+        chooseOtherTeam(choice, context.candidateOf(previous.team[0] as NodeId))
   if (team === undefined) return { ...draft, waits: [...draft.waits, { code: 'no-initialiser' }] }
   const initialiser = team[0] as NodeId
   return {
@@ -141,50 +141,50 @@ function grant(desk: PlanningContext, draft: Draft): Draft {
     evidence: [...draft.evidence, ...stalled],
     done: [
       ...draft.done,
-      former === null
+      previous === null
         ? { code: 'granted', initialiser, servers: team.length }
-        : { code: 'grant-revoked', from: former.team[0] ?? '', initialiser },
+        : { code: 'grant-revoked', from: previous.team[0] ?? '', initialiser },
     ],
   }
 }
 
-function controlPlane(desk: PlanningContext, draft: Draft): Draft {
-  const { plan, candidateOf } = desk
+function controlPlane(context: PlanningContext, draft: Draft): Draft {
+  const { plan, candidateOf } = context
   // While a server reboots, only urgent changes may take another one out of etcd.
-  const isUrgent = desk.deaths.size + desk.losses.size > 0 || changeOf(plan.header) !== null
-  if (!isUrgent && serversWithTurn(draft.rollout.turns, draft.assignments).length > 0) return draft
+  const isUrgent = context.deaths.size + context.losses.size > 0 || changeOf(plan.header) !== null
+  if (!isUrgent && serversWithLease(draft.rollout.turns, draft.assignments).length > 0) return draft
   // Computed on demand: a settled control plane needs no spares.
   let spares: readonly Candidate[] | undefined
-  const lists = memberLists(desk.statements, plan.header, plan.body)
-  const leaving = new Set(listReaders(desk.statements, plan.header).filter(desk.left))
+  const lists = memberLists(context.statements, plan.header, plan.body)
+  const leaving = new Set(listReaders(context.statements, plan.header).filter(context.left))
   // A node that is leaving, but still runs and whose k3s works.
   const isLeaver = (id: NodeId): boolean =>
-    desk.leavers.includes(id) &&
-    !desk.banned.has(id) &&
-    !desk.halted(id) &&
-    (desk.ready(id) || leaving.has(id))
-  const heard = lists.filter(({ signer }) => desk.present(signer) || isLeaver(signer))
+    context.leavers.includes(id) &&
+    !context.banned.has(id) &&
+    !context.halted(id) &&
+    (context.ready(id) || leaving.has(id))
+  const heard = lists.filter(({ signer }) => context.present(signer) || isLeaver(signer))
   // The list of a server whose k3s is not ready may be outdated.
-  const fresh = heard.filter(({ signer }) => desk.ready(signer))
+  const fresh = heard.filter(({ signer }) => context.ready(signer))
   const step = nextRoles({
     parent: plan,
     spec: draft.spec,
     assignments: draft.assignments,
-    deaths: desk.deaths,
-    losses: desk.losses,
+    deaths: context.deaths,
+    losses: context.losses,
     lists: fresh.length > 0 ? fresh : heard,
-    formerLists: formerLists(desk.statements, plan.header, plan.body).filter(
-      ({ signer }) => desk.present(signer) && !desk.halted(signer),
+    formerLists: formerLists(context.statements, plan.header, plan.body).filter(
+      ({ signer }) => context.present(signer) && !context.halted(signer),
     ),
     leaving,
     isLeaver,
-    isBanned: (id) => desk.banned.has(id),
-    etcdAnswers: desk.etcdAnswers || !servesHere(desk),
-    inGrace: desk.now < desk.graceUntil,
-    isPresent: desk.present,
-    hasHalted: desk.halted,
+    isBanned: (id) => context.banned.has(id),
+    etcdAnswers: context.etcdAnswers || !servesHere(context),
+    inGrace: context.now < context.graceUntil,
+    isPresent: context.present,
+    hasHalted: context.halted,
     candidateOf,
-    spares: () => (spares ??= sparesOf(desk, draft.assignments).map(candidateOf)),
+    spares: () => (spares ??= sparesOf(context, draft.assignments).map(candidateOf)),
   })
   if (!('openChange' in step)) return { ...draft, waits: [...draft.waits, ...step] }
   return {
@@ -197,14 +197,16 @@ function controlPlane(desk: PlanningContext, draft: Draft): Draft {
 }
 
 /** Workers that can become servers: those whose k3s is ready, or all of them if there are none. */
-function sparesOf(desk: PlanningContext, assignments: readonly NodeAssignment[]): readonly NodeId[] {
+function sparesOf(context: PlanningContext, assignments: readonly NodeAssignment[]): readonly NodeId[] {
   // A node with a reboot lease may reboot at any moment.
-  const { turns } = rolloutOf(desk.plan.body)
+  const { turns } = rolloutOf(context.plan.body)
   const isBusy = (id: NodeId): boolean => turns.some(({ nodeId }) => nodeId === id)
   const able = assignments.flatMap(({ nodeId: id, role }) =>
-    role === 'worker' && !isBusy(id) && desk.stable(id) && desk.canServe(id) && !desk.foreign(id) ? [id] : [],
+    role === 'worker' && !isBusy(id) && context.stable(id) && context.canServe(id) && !context.foreign(id)
+      ? [id]
+      : [],
   )
-  const ready = able.filter(desk.ready)
+  const ready = able.filter(context.ready)
   return ready.length > 0 ? ready : able
 }
 
@@ -215,44 +217,44 @@ function servesHere({ plan, self, halted }: PlanningContext): boolean {
 }
 
 /** Raises the level of the cluster to the highest one that each machine of the plan has announced. */
-function raiseLevel(desk: PlanningContext, draft: Draft): Draft {
-  const level = levelOf(desk.plan.header)
+function raiseLevel(context: PlanningContext, draft: Draft): Draft {
+  const level = levelOf(context.plan.header)
   if (level === levelMax) return draft
   // A banned server may stay in the plan until it is replaced, and is never upgraded.
   const levels = draft.assignments.flatMap(({ nodeId }) =>
-    draft.access.banned.includes(nodeId) ? [] : (desk.levelFor(nodeId) ?? level),
+    draft.access.banned.includes(nodeId) ? [] : (context.levelFor(nodeId) ?? level),
   )
   const common = Math.min(levelMax, ...levels)
   if (common <= level) return draft
-  const done: readonly Deed[] = [...draft.done, { code: 'level-raised', level: common }]
+  const done: readonly PlanAction[] = [...draft.done, { code: 'level-raised', level: common }]
   return { ...draft, header: { ...draft.header, level: common }, done }
 }
 
-function finish(desk: PlanningContext, draft: Draft): Planned {
+function finish(context: PlanningContext, draft: Draft): Planned {
   if (draft.done.length === 0) {
     return { kind: 'nothing', waits: draft.waits.length > 0 ? draft.waits : [{ code: 'all-is-well' }] }
   }
-  const level = draft.header.level ?? levelOf(desk.plan.header)
-  const members = membersById(desk.view)
+  const level = draft.header.level ?? levelOf(context.plan.header)
+  const members = membersById(context.view)
   const recordOf = (id: NodeId): PlannedMember['record'] | undefined => members.get(id)?.record
   const after = (id: NodeId): number =>
-    newestPassOf(id, { ...desk, access: draft.access, recordOf }, desk.statements)
+    newestTicketOf(id, { ...context, access: draft.access, recordOf }, context.statements)
   const body: PlanBody = {
-    ...desk.plan.body,
+    ...context.plan.body,
     spec: draft.spec,
     operatorSerial: draft.operatorSerial,
     assignments: draft.assignments,
     retired: draft.retired.map((one) =>
-      desk.plan.body.retired.includes(one) || level === 1 ? one : { ...one, after: after(one.nodeId) },
+      context.plan.body.retired.includes(one) || level === 1 ? one : { ...one, after: after(one.nodeId) },
     ),
     access: draft.access,
     passes: draft.passes,
     rollout: draft.rollout.serial === 0 ? null : draft.rollout,
-    evidence: sortedEvidence(draft.evidence, desk.crypto),
+    evidence: sortedEvidence(draft.evidence, context.crypto),
   }
   return {
     kind: 'propose',
-    plan: childPlan(desk.plan, draft.header, body, desk.crypto),
+    plan: childPlan(context.plan, draft.header, body, context.crypto),
     done: draft.done,
   }
 }

@@ -15,7 +15,7 @@ export interface FrozenKey {
 }
 
 /** What a plan does: a code with its values. `sentences.ts` has the texts. */
-export type Deed =
+export type PlanAction =
   | { readonly code: 'activated' }
   | { readonly code: 'level-raised'; readonly level: number }
   | { readonly code: 'spec-changed'; readonly serial: number }

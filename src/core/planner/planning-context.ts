@@ -43,8 +43,8 @@ export function prepare(input: NextInput): PlanningContext {
   const { clusterId } = plan.header
   const { promoteAfterMs } = plan.body.spec.timers
   const { bans } = pendingAccess(plan, input.statements, input.secrets)
-  const ordered = bans.flatMap(({ statement }) => statement.subjects)
-  const banned = new Set([...accessOf(plan.body).banned, ...ordered])
+  const requested = bans.flatMap(({ statement }) => statement.subjects)
+  const banned = new Set([...accessOf(plan.body).banned, ...requested])
   // A later incarnation refutes the proof of a death, and so does the fact that we hear the node.
   const attested = new Map(
     [...provenDeaths(input.statements, plan.header)].filter(([id, proof]) => {

@@ -3,51 +3,53 @@ import { changeOf } from '../model/plan.ts'
 import type { PlanningContext } from './planning-context.ts'
 import type { Draft } from './draft.ts'
 import { evidenceFits, isExactly, memberLists, serversOf } from './evidence.ts'
-import type { Deed } from './notes.ts'
+import type { PlanAction } from './notes.ts'
 import { scheduleOf } from './schedule.ts'
 import type { RolloutChange } from './rollout.ts'
 import { changedRollout, pendingRollout } from './rollout.ts'
 
 /** Applies a pending rollout request, ends returned reboot leases, and grants the next ones. */
-export function nextLeases(desk: PlanningContext, draft: Draft): Draft {
-  const { plan } = desk
+export function nextLeases(context: PlanningContext, draft: Draft): Draft {
+  const { plan } = context
   if (levelOf(plan.header) === 1) return draft
-  const { order, over: words } = pendingRollout(plan, desk.statements)
-  const over = words.filter((_, index) => evidenceFits(draft.evidence.length + index + 2))
+  const { request, over: returned } = pendingRollout(plan, context.statements)
+  const over = returned.filter((_, index) => evidenceFits(draft.evidence.length + index + 2))
   const { assignments } = draft
-  const base: RolloutChange = { order, over, assignments, generation: plan.header.generation + 1 }
+  const base: RolloutChange = { request, over, assignments, generation: plan.header.generation + 1 }
   const settled = changedRollout(draft.rollout, base)
   const { next } = scheduleOf({
     header: { ...plan.header, ...draft.header, voters: draft.voters },
     assignments,
     rollout: settled,
-    view: desk.view,
-    now: desk.now,
+    view: context.view,
+    now: context.now,
     deadAfterMs: plan.body.spec.timers.deadAfterMs,
-    clock: desk.clock,
-    isChanging: isChanging(desk, draft),
+    clock: context.clock,
+    isChanging: isChanging(context, draft),
   })
-  const given = next.filter((id) => desk.present(id))
+  const given = next.filter((id) => context.present(id))
   const rollout = given.length === 0 ? settled : changedRollout(draft.rollout, { ...base, given })
   if (rollout === draft.rollout) return draft
   return {
     ...draft,
     rollout,
-    evidence: [...draft.evidence, ...(order === undefined ? [] : [order]), ...over],
-    done: [...draft.done, ...deedsOf({ ...base, given })],
+    evidence: [...draft.evidence, ...(request === undefined ? [] : [request]), ...over],
+    done: [...draft.done, ...actionsOf({ ...base, given })],
   }
 }
 
-function deedsOf({ order, over = [], given = [] }: RolloutChange): readonly Deed[] {
+function actionsOf({ request, over = [], given = [] }: RolloutChange): readonly PlanAction[] {
   const well = over.filter(({ statement }) => statement.fault === '').map(({ signer }) => signer)
   return [
-    ...(order === undefined
+    ...(request === undefined
       ? []
       : [
           {
             code: 'rollout-ordered',
-            versions: [order.statement.image, order.statement.config].flatMap((one) => one?.version ?? []),
-            isPaused: order.statement.isPaused,
+            versions: [request.statement.image, request.statement.config].flatMap(
+              (one) => one?.version ?? [],
+            ),
+            isPaused: request.statement.isPaused,
           } as const,
         ]),
     ...(well.length === 0 ? [] : [{ code: 'turns-over', nodes: well } as const]),

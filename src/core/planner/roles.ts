@@ -12,7 +12,7 @@ import type { DeathProof, Loss, SignedOf } from './evidence.ts'
 import { isDoneButForLeftovers, isExactly, isMemberOf, sameMembers, serversOf, voterOf } from './evidence.ts'
 import type { Candidate } from './fitness.ts'
 import { compareCandidates, largestOdd, pickSpread } from './fitness.ts'
-import type { Deed, Wait } from './notes.ts'
+import type { PlanAction, Wait } from './notes.ts'
 
 // The control plane of an active cluster: one change at a time, always proven by what etcd itself lists.
 //
@@ -74,7 +74,7 @@ export interface RolesStep {
   readonly assignments: readonly NodeAssignment[]
   readonly openChange: Change | null
   readonly evidence: readonly SignedStatement[]
-  readonly done: readonly Deed[]
+  readonly done: readonly PlanAction[]
 }
 
 /** The next step of the control plane; or what it waits for, which is nothing in a settled one. */
@@ -90,7 +90,7 @@ export function nextRoles(input: RolesInput): RolesStep | readonly Wait[] {
     }
     return openNext(input, first, servers) ?? standingReasons(input, first, servers)
   }
-  const closed: Deed = { code: 'change-done', change: open }
+  const closed: PlanAction = { code: 'change-done', change: open }
   const matching = lists.find(({ statement }) => isExactly(statement.members, servers))
   if (matching !== undefined) {
     const next = openNext(input, matching, servers)
@@ -109,7 +109,7 @@ export function nextRoles(input: RolesInput): RolesStep | readonly Wait[] {
 }
 
 /** A step that does something else first. */
-function after(first: readonly Deed[], step: RolesStep): RolesStep {
+function after(first: readonly PlanAction[], step: RolesStep): RolesStep {
   return { ...step, done: [...first, ...step.done] }
 }
 
@@ -150,7 +150,7 @@ function giveUp(input: RolesInput, node: NodeId, servers: readonly NodeAssignmen
   const { assignments, lists } = input
   const step = (
     evidence: End['proof'],
-    cause: Extract<Deed, { code: 'addition-given-up' }>['cause'],
+    cause: Extract<PlanAction, { code: 'addition-given-up' }>['cause'],
     name = '',
   ): RolesStep => ({
     assignments: withRole(assignments, node, 'worker', cause),
@@ -211,9 +211,9 @@ function takeBack(input: RolesInput, servers: readonly NodeAssignment[]): RolesS
     const seen = { ...input, lists: [list] }
     const ends = servers.flatMap((server) => endOf(seen, server) ?? [])
     const [end] = ends
-    const former = input.assignments.find(({ nodeId }) => nodeId === list.signer)
-    const member = former && voterOf(members, former)
-    if (former === undefined || member === undefined || end === undefined) continue
+    const previous = input.assignments.find(({ nodeId }) => nodeId === list.signer)
+    const member = previous && voterOf(members, previous)
+    if (previous === undefined || member === undefined || end === undefined) continue
     if (ends.length < servers.length || !hasMajority(seen, members)) continue
     const cause: Cause = {
       code: 'serves-again',
@@ -224,7 +224,7 @@ function takeBack(input: RolesInput, servers: readonly NodeAssignment[]): RolesS
       assignments: withRole(input.assignments, list.signer, 'control-plane', cause),
       openChange: { kind: 'return', node: list.signer, etcdMemberId: member.id },
       evidence: [list, ...ends.flatMap(({ proof }) => proof)],
-      done: [{ code: 'role-changed', name: former.name, cause }],
+      done: [{ code: 'role-changed', name: previous.name, cause }],
     }
   }
   return undefined

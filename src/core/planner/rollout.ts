@@ -3,7 +3,7 @@ import type { NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan, NodeAssignment, PlanHeader } from '../model/plan.ts'
-import type { Rollout, RebootLease, TurnFailure } from '../model/rollout.ts'
+import type { Rollout, RebootLease, RolloutFailure } from '../model/rollout.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { SignedOf } from './evidence.ts'
@@ -13,7 +13,7 @@ import { statementsOf } from './evidence.ts'
 
 /** What a plan changes in the rollout of its parent. */
 export interface RolloutChange {
-  readonly order?: SignedOf<'rollout'> | undefined
+  readonly request?: SignedOf<'rollout'> | undefined
   /** Statements by which nodes return their reboot leases. */
   readonly over?: readonly SignedOf<'turn-over'>[]
   /** Nodes that get a reboot lease. */
@@ -31,26 +31,26 @@ export interface RolloutChange {
  * Only a signed request clears failures, and only those that the operator could see. Removing the node does not.
  */
 export function changedRollout(before: Rollout, change: RolloutChange): Rollout {
-  const { order, over = [], given = [], assignments, generation } = change
-  const { serial, image, config, pace, isPaused } = order?.statement ?? before
-  const without = order === undefined ? before.without : sortedIds(order.statement.without)
+  const { request, over = [], given = [], assignments, generation } = change
+  const { serial, image, config, pace, isPaused } = request?.statement ?? before
+  const without = request === undefined ? before.without : sortedIds(request.statement.without)
   const roles = new Map(assignments.map(({ nodeId, role }) => [nodeId, role]))
-  const words = over.filter(({ signer, statement }) =>
+  const returned = over.filter(({ signer, statement }) =>
     before.turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
   )
   const isOver = ({ nodeId }: RebootLease): boolean =>
-    words.some(({ signer }) => signer === nodeId) ||
+    returned.some(({ signer }) => signer === nodeId) ||
     !roles.has(nodeId) ||
     (without.includes(nodeId) && roles.get(nodeId) === 'worker')
   const open = before.turns.filter((turn) => !isOver(turn))
-  const counts = ({ nodeId }: TurnFailure): boolean => !without.includes(nodeId)
-  const seen = order?.statement.generation ?? -1
+  const counts = ({ nodeId }: RolloutFailure): boolean => !without.includes(nodeId)
+  const seen = request?.statement.generation ?? -1
   const known = before.failures.filter((one) => one.since > seen && counts(one))
-  const failed = words
+  const failed = returned
     .map(({ signer, statement }) => ({ nodeId: signer, fault: statement.fault, since: generation }))
     .filter((one) => one.fault !== '' && counts(one))
   const isSame =
-    order === undefined &&
+    request === undefined &&
     given.length + failed.length === 0 &&
     open.length === before.turns.length &&
     known.length === before.failures.length
@@ -79,21 +79,21 @@ function byNode(a: { readonly nodeId: NodeId }, b: { readonly nodeId: NodeId }):
 export function pendingRollout(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
-): Pick<RolloutChange, 'order'> & { readonly over: readonly SignedOf<'turn-over'>[] } {
+): Pick<RolloutChange, 'request'> & { readonly over: readonly SignedOf<'turn-over'>[] } {
   if (levelOf(parent.header) === 1) return { over: [] }
   const { operators } = accessOf(parent.body)
   const { serial, turns } = rolloutOf(parent.body)
-  const [order] = statementsOf(statements, 'rollout', parent.header)
+  const [request] = statementsOf(statements, 'rollout', parent.header)
     .filter(({ signer, statement }) => operators.includes(signer) && statement.serial > serial)
     .toSorted((a, b) => b.statement.serial - a.statement.serial)
   const over = statementsOf(statements, 'turn-over', parent.header).filter(({ signer, statement }) =>
     turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
   )
-  return { order, over }
+  return { request, over }
 }
 
 /** Servers that hold a reboot lease, by the roles in these assignments. */
-export function serversWithTurn(
+export function serversWithLease(
   turns: readonly RebootLease[],
   assignments: readonly NodeAssignment[],
 ): readonly NodeId[] {

@@ -12,16 +12,16 @@ import type { Draft } from './draft.ts'
 import { evidenceFits, isMemberOf, memberLists, removalRequest, serversOf, stalledProof } from './evidence.ts'
 import { enrol } from './newcomers.ts'
 import { membersById } from '../model/member.ts'
-import type { Deed, PassFault, Wait } from './notes.ts'
+import type { PlanAction, PassFault, Wait } from './notes.ts'
 import { nextVoters, voterForInitialiser } from './voters.ts'
 
 /** Retires nodes, takes in newcomers and replaces voters. Voters retire only if the others can go on without them. */
-export function nextRoster(desk: PlanningContext, draft: Draft): Draft {
-  const retired = replaceVoters(desk, welcome(desk, retire(desk, draft)))
+export function nextRoster(context: PlanningContext, draft: Draft): Draft {
+  const retired = replaceVoters(context, welcome(context, retire(context, draft)))
   const assigned = new Set(retired.assignments.map((one) => one.nodeId))
   const stuck = retired.voters.filter((id) => !assigned.has(id))
   if (stuck.length === 0) return retired
-  const staying = replaceVoters(desk, welcome(desk, draft))
+  const staying = replaceVoters(context, welcome(context, draft))
   return { ...staying, waits: [...staying.waits, { code: 'voters-cannot-leave', nodes: stuck }] }
 }
 
@@ -29,21 +29,21 @@ export function nextRoster(desk: PlanningContext, draft: Draft): Draft {
  * Retires banned workers, and those that left or were removed once a majority of the voters attests that they are gone.
  * Any other offline node stays in the plan.
  */
-function retire(desk: PlanningContext, draft: Draft): Draft {
-  const { plan } = desk
-  if (desk.deaths.size === 0) return draft
-  const openChange = openChangeOf(desk, draft)
-  const lists = memberLists(desk.statements, plan.header, plan.body)
+function retire(context: PlanningContext, draft: Draft): Draft {
+  const { plan } = context
+  if (context.deaths.size === 0) return draft
+  const openChange = openChangeOf(context, draft)
+  const lists = memberLists(context.statements, plan.header, plan.body)
   const listed = lists.flatMap(({ statement }) => statement.members)
   let result = draft
   for (const leaver of plan.body.assignments) {
-    const proof = desk.deaths.get(leaver.nodeId)
+    const proof = context.deaths.get(leaver.nodeId)
     if (proof === undefined) continue
-    const isBanned = desk.banned.has(leaver.nodeId)
-    const isLeaver = desk.left(leaver.nodeId)
-    const order =
-      isLeaver || isBanned ? undefined : removalRequest(desk.statements, plan, leaver.nodeId, proof)
-    if (!isLeaver && !isBanned && order === undefined) continue
+    const isBanned = context.banned.has(leaver.nodeId)
+    const isLeaver = context.left(leaver.nodeId)
+    const request =
+      isLeaver || isBanned ? undefined : removalRequest(context.statements, plan, leaver.nodeId, proof)
+    if (!isLeaver && !isBanned && request === undefined) continue
     const now = draft.assignments.find((one) => one.nodeId === leaver.nodeId)
     // A former server stays until etcd no longer lists it: an address in use is not free.
     const free = now?.role === 'worker' && leaver.role === 'worker' && openChange?.node !== leaver.nodeId
@@ -54,11 +54,11 @@ function retire(desk: PlanningContext, draft: Draft): Draft {
       result = { ...result, waits: [...result.waits, { code: 'leaver-needs-list', name: leaver.name }] }
       continue
     }
-    const evidence = [...result.evidence, ...proof.statements, ...(order === undefined ? [] : [order])]
+    const evidence = [...result.evidence, ...proof.statements, ...(request === undefined ? [] : [request])]
     if (!evidenceFits(evidence.length)) break
-    const cause: Extract<Deed, { code: 'node-retired' }>['cause'] = isBanned
+    const cause: Extract<PlanAction, { code: 'node-retired' }>['cause'] = isBanned
       ? 'banned'
-      : order === undefined
+      : request === undefined
         ? 'left'
         : 'removed-by-order'
     const { nodeId, name, address4 } = leaver
@@ -75,35 +75,35 @@ function retire(desk: PlanningContext, draft: Draft): Draft {
   return result
 }
 
-function openChangeOf(desk: PlanningContext, draft: Draft): Change | null {
-  return draft.header.openChange === undefined ? changeOf(desk.plan.header) : draft.header.openChange
+function openChangeOf(context: PlanningContext, draft: Draft): Change | null {
+  return draft.header.openChange === undefined ? changeOf(context.plan.header) : draft.header.openChange
 }
 
 /** Adds all waiting nodes in one plan. */
-function welcome(desk: PlanningContext, draft: Draft): Draft {
-  const { plan } = desk
+function welcome(context: PlanningContext, draft: Draft): Draft {
+  const { plan } = context
   const assigned = new Set(draft.assignments.map((one) => one.nodeId))
-  const waiting = desk.view.members
+  const waiting = context.view.members
     .filter(
       (member) =>
         !assigned.has(member.record.nodeId) &&
         isPresent(member) &&
-        member.record.networkId === desk.networkId &&
-        !desk.foreign(member.record.nodeId) &&
-        !desk.banned.has(member.record.nodeId),
+        member.record.networkId === context.networkId &&
+        !context.foreign(member.record.nodeId) &&
+        !context.banned.has(member.record.nodeId),
     )
     .map((member) => member.record.nodeId)
   const level = levelOf(plan.header)
-  const able = waiting.filter((id) => (desk.levelFor(id) ?? 1) >= level)
+  const able = waiting.filter((id) => (context.levelFor(id) ?? 1) >= level)
   const old = waiting.filter((id) => !able.includes(id))
-  const members = membersById(desk.view)
+  const members = membersById(context.view)
   const admission = admitNewcomers(
     {
       access: draft.access,
-      networkId: desk.networkId,
+      networkId: context.networkId,
       retired: draft.retired,
-      crypto: desk.crypto,
-      clock: desk.clock,
+      crypto: context.crypto,
+      clock: context.clock,
       recordOf: (id) => members.get(id)?.record,
     },
     able.toSorted(compareIds),
@@ -121,13 +121,13 @@ function welcome(desk: PlanningContext, draft: Draft): Draft {
       prefix6: plan.body.prefix6,
     },
     newcomers,
-    desk.view,
-    desk.crypto,
+    context.view,
+    context.crypto,
   )
   const { added, unserved } = enrolment
   const prefix = draft.spec.addresses.ipv4
   const full: readonly Wait[] = unserved.length === 0 ? [] : [{ code: 'no-address', prefix, nodes: unserved }]
-  const done: readonly Deed[] = added.length === 0 ? [] : [{ code: 'nodes-joined', nodes: added }]
+  const done: readonly PlanAction[] = added.length === 0 ? [] : [{ code: 'nodes-joined', nodes: added }]
   const passes = admission.passes.filter(({ nodeId }) => added.includes(nodeId))
   return {
     ...draft,
@@ -155,35 +155,35 @@ function makersOf({ plan, statements, present, canServe }: PlanningContext): {
 } {
   const { phase, grant } = plan.header
   const hasStalled = phase === 'granted' && stalledProof(statements, plan.header) !== undefined
-  const former = hasStalled ? grant?.team[0] : undefined
+  const previous = hasStalled ? grant?.team[0] : undefined
   return {
     isMaking: phase !== 'chartered' && !hasStalled,
-    canMake: (id) => id !== former && present(id) && canServe(id),
+    canMake: (id) => id !== previous && present(id) && canServe(id),
   }
 }
 
-function replaceVoters(desk: PlanningContext, draft: Draft): Draft {
-  const { plan, candidateOf } = desk
+function replaceVoters(context: PlanningContext, draft: Draft): Draft {
+  const { plan, candidateOf } = context
   const { voters: current, clusterId, generation } = plan.header
-  const banned = new Set(current.filter((id) => desk.banned.has(id)))
+  const banned = new Set(current.filter((id) => context.banned.has(id)))
   const retired = new Set(
     current.filter((id) => !banned.has(id) && !draft.assignments.some((one) => one.nodeId === id)),
   )
   const isOut = (id: NodeId): boolean => retired.has(id) || banned.has(id)
   const dead = new Set(
-    desk.now < desk.graceUntil ? [] : current.filter((id) => !isOut(id) && desk.deaths.has(id)),
+    context.now < context.graceUntil ? [] : current.filter((id) => !isOut(id) && context.deaths.has(id)),
   )
-  const { isMaking, canMake } = makersOf(desk)
+  const { isMaking, canMake } = makersOf(context)
   const canInitialise = isMaking || current.some(canMake)
   // There is no room for another voter, and all of them stay: no need to look at other nodes.
   if (current.length === votersMax && retired.size + banned.size + dead.size === 0 && canInitialise)
     return draft
   const assigned = new Set(draft.assignments.map((one) => one.nodeId))
-  const acknowledged = desk.view.members
+  const acknowledged = context.view.members
     .filter(({ record }) => record.plan.clusterId === clusterId && record.plan.generation >= generation)
     .map(({ record }) => record.nodeId)
   const spares = acknowledged
-    .filter((id) => assigned.has(id) && !current.includes(id) && desk.stable(id))
+    .filter((id) => assigned.has(id) && !current.includes(id) && context.stable(id))
     .map(candidateOf)
   // No voter can be added, and none must go: an odd number of voters stays as it is.
   const isSettled = retired.size + banned.size === 0 && dead.size < 2 && current.length % 2 === 1
@@ -196,7 +196,7 @@ function replaceVoters(desk: PlanningContext, draft: Draft): Draft {
     retired,
     banned,
     candidateOf,
-    isPresent: desk.present,
+    isPresent: context.present,
     isServer,
     spares,
   })
@@ -217,7 +217,7 @@ function replaceVoters(desk: PlanningContext, draft: Draft): Draft {
   if (joined.length === 0 && gone.length === 0) return draft
   // If a voter also leaves the plan, the draft holds the proof already.
   const evidence = [
-    ...new Set([...draft.evidence, ...gone.flatMap((id) => desk.deaths.get(id)?.statements ?? [])]),
+    ...new Set([...draft.evidence, ...gone.flatMap((id) => context.deaths.get(id)?.statements ?? [])]),
   ]
   if (!evidenceFits(evidence.length)) return draft
   return {

@@ -65,7 +65,7 @@ export function scheduleOf(input: ScheduleInput): RolloutSchedule {
   if (rollout.failures.length > 0) return waiting({ code: 'halted', failures: rollout.failures })
   if (lacking.length === 0 && rollout.turns.length === 0) return { next: [], wait: undefined, lacking }
   if (rollout.isPaused) return waiting({ code: 'paused' })
-  const lost = lostWithTurn(input)
+  const lost = lostLeaseHolders(input)
   if (lost.length > 0) return waiting({ code: 'lost', nodes: lost })
   if (header.phase !== 'active') return waiting({ code: 'not-active' })
   const { window } = rollout.pace
@@ -85,7 +85,7 @@ export function scheduleOf(input: ScheduleInput): RolloutSchedule {
   return check === undefined ? { next: found, wait: undefined, lacking } : waiting(check)
 }
 
-function lostWithTurn({ rollout, view, now, deadAfterMs }: ScheduleInput): readonly NodeId[] {
+function lostLeaseHolders({ rollout, view, now, deadAfterMs }: ScheduleInput): readonly NodeId[] {
   const members = membersById(view)
   return rollout.turns
     .map(({ nodeId }) => nodeId)
@@ -249,7 +249,7 @@ function minuteOf(clock: number): number {
 }
 
 /** Seconds until the reboot window next opens or closes; infinite without one. */
-export function untilWindowTurns({ window }: RolloutStrategy, clock: number): number {
+export function untilWindowChanges({ window }: RolloutStrategy, clock: number): number {
   if (window === null) return Number.POSITIVE_INFINITY
   const until = (minute: number): number => {
     const seconds = minute * 60 - (clock % (minutesOfDay * 60))

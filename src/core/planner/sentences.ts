@@ -3,7 +3,7 @@ import { shortId } from '../model/ids.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Change } from '../model/plan.ts'
 import { causeOfLevel1 } from './level1-causes.ts'
-import type { Deed, FrozenKey, PassFault, Wait } from './notes.ts'
+import type { PlanAction, FrozenKey, PassFault, Wait } from './notes.ts'
 
 // The planner's codes as sentences for users. No program reads them: decisions compare codes (notes.ts,
 // model/cause.ts).
@@ -70,65 +70,65 @@ function endSentence(end: ServerEnd): string {
 }
 
 /** What a plan does. */
-export function deedSentence(deed: Deed): string {
-  switch (deed.code) {
+export function actionSentence(action: PlanAction): string {
+  switch (action.code) {
     case 'activated':
       return 'All initial servers are ready: the cluster becomes active.'
     case 'level-raised':
-      return `All nodes support protocol level ${deed.level}: the cluster switches to it.`
+      return `All nodes support protocol level ${action.level}: the cluster switches to it.`
     case 'spec-changed':
-      return `Signed request ${deed.serial} changes the spec.`
+      return `Signed request ${action.serial} changes the spec.`
     case 'access-changed':
-      return `The operator changed the access settings: admission is ${deed.admission}.`
+      return `The operator changed the access settings: admission is ${action.admission}.`
     case 'nodes-banned':
-      return `The operator banned ${named(deed.nodes)}.`
+      return `The operator banned ${named(action.nodes)}.`
     case 'rollout-ordered': {
-      if (deed.versions.length === 0) return 'The operator ended the rollout.'
-      const what = `The operator requested a rollout of ${deed.versions.join(' and ')}`
-      return deed.isPaused ? `${what} (paused).` : `${what}.`
+      if (action.versions.length === 0) return 'The operator ended the rollout.'
+      const what = `The operator requested a rollout of ${action.versions.join(' and ')}`
+      return action.isPaused ? `${what} (paused).` : `${what}.`
     }
     case 'turns-over':
-      return `The rollout no longer waits for ${named(deed.nodes)} to reboot.`
+      return `The rollout no longer waits for ${named(action.nodes)} to reboot.`
     case 'turn-failed':
-      return `The rollout is halted: ${shortId(deed.node)} rolled back: ${deed.fault}.`
+      return `The rollout is halted: ${shortId(action.node)} rolled back: ${action.fault}.`
     case 'turns-given':
-      return `${named(deed.nodes)} may reboot for the rollout.`
+      return `${named(action.nodes)} may reboot for the rollout.`
     case 'granted':
-      return `${shortId(deed.initialiser)} is the first server and creates the cluster (initial servers: ${deed.servers}).`
+      return `${shortId(action.initialiser)} is the first server and creates the cluster (initial servers: ${action.servers}).`
     case 'grant-revoked':
-      return `${shortId(deed.from)} made no progress as the first server; ${shortId(deed.initialiser)} creates the cluster instead.`
+      return `${shortId(action.from)} made no progress as the first server; ${shortId(action.initialiser)} creates the cluster instead.`
     case 'nodes-joined':
-      return `${deed.nodes.length === 1 ? 'A node joins' : `${deed.nodes.length} nodes join`}: ${named(deed.nodes)}.`
+      return `${action.nodes.length === 1 ? 'A node joins' : `${action.nodes.length} nodes join`}: ${named(action.nodes)}.`
     case 'node-retired':
-      return `${deed.name} ${deed.cause === 'left' ? 'has left' : deed.cause === 'banned' ? 'is banned' : 'is removed'}; its address ${deed.address4} is released.`
+      return `${action.name} ${action.cause === 'left' ? 'has left' : action.cause === 'banned' ? 'is banned' : 'is removed'}; its address ${action.address4} is released.`
     case 'voters-changed': {
-      const why = deed.forInitialiser
+      const why = action.forInitialiser
         ? 'A node that can be the first server becomes a voter'
         : 'The voters change'
       const changes = [
-        ...deed.joined.map((id) => `+${shortId(id)}`),
-        ...deed.gone.map((id) => `-${shortId(id)}`),
+        ...action.joined.map((id) => `+${shortId(id)}`),
+        ...action.gone.map((id) => `-${shortId(id)}`),
       ]
       return `${why}: ${changes.join(' ')}.`
     }
     case 'change-done':
-      return doneSentence(deed.change)
+      return doneSentence(action.change)
     case 'addition-given-up':
-      return `Adding ${shortId(deed.node)} as a server is cancelled: ${givenUpBecause(deed)}.`
+      return `Adding ${shortId(action.node)} as a server is cancelled: ${givenUpBecause(action)}.`
     case 'dead-goes-first':
-      return `etcd cannot remove ${shortId(deed.node)} before ${deed.name}.`
+      return `etcd cannot remove ${shortId(action.node)} before ${action.name}.`
     case 'member-left-over':
-      return `${deed.name} is a worker, but etcd still lists it: its member ${deed.memberId} is removed.`
+      return `${action.name} is a worker, but etcd still lists it: its member ${action.memberId} is removed.`
     case 'dead-and-out-of-etcd':
-      return `${deed.name} is dead and no longer in etcd.`
+      return `${action.name} is dead and no longer in etcd.`
     case 'role-changed':
-      return `${deed.name} ${causeSentence(deed.cause)
+      return `${action.name} ${causeSentence(action.cause)
         .replace(/^left /, 'leaves ')
         .replace(/^reinstated /, 'is reinstated ')}.`
   }
 }
 
-function givenUpBecause({ cause, name }: Extract<Deed, { code: 'addition-given-up' }>): string {
+function givenUpBecause({ cause, name }: Extract<PlanAction, { code: 'addition-given-up' }>): string {
   if (cause.code === 'could-not-join') return 'it could not join'
   return name === ''
     ? `it ${ends[cause.end]}`
@@ -139,7 +139,7 @@ function doneSentence({ kind, node }: Change): string {
   return kind === 'remove' ? `${shortId(node)} was removed from etcd.` : `${shortId(node)} has joined etcd.`
 }
 
-const passFaults: Readonly<Record<PassFault, string>> = {
+const ticketFaults: Readonly<Record<PassFault, string>> = {
   'no-pass': 'not admitted (run `muster admit`)',
   'used-before': 'removed from the cluster earlier (run `muster admit` again)',
   'voucher-full': 'the voucher is used up (run `muster admit`, or use a new voucher)',
@@ -164,7 +164,7 @@ export function waitSentence(wait: Wait): string {
     case 'too-old':
       return `${named(wait.nodes)} cannot join: its muster is too old for this cluster (protocol level ${wait.level}). Upgrade it.`
     case 'not-let-in':
-      return `${named(wait.nodes)} cannot join: ${passFaults[wait.fault]}.`
+      return `${named(wait.nodes)} cannot join: ${ticketFaults[wait.fault]}.`
     case 'spec-refused':
       return `Signed request ${wait.serial} is refused: ${frozenSentence(wait.frozen)}.`
     case 'team-not-ready':

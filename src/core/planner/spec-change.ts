@@ -92,7 +92,7 @@ export function specDigest(spec: ClusterSpec, crypto: Crypto): Hash {
 export function pendingSpec(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
-): { readonly order: SignedOf<'spec'> | undefined; readonly waits: readonly Wait[] } {
+): { readonly request: SignedOf<'spec'> | undefined; readonly waits: readonly Wait[] } {
   const { operatorSerial, spec } = parent.body
   const { operators } = accessOf(parent.body)
   const waits: Wait[] = []
@@ -105,5 +105,5 @@ export function pendingSpec(
       return verdict.allowed
     })
     .toSorted((a, b) => b.statement.serial - a.statement.serial)
-  return { order: fresh[0], waits }
+  return { request: fresh[0], waits }
 }

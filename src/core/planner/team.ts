@@ -45,12 +45,12 @@ export function chooseTeam(input: TeamInput): readonly NodeId[] | undefined {
  */
 export function chooseOtherTeam(
   { eligible, voters }: Pick<TeamInput, 'eligible' | 'voters'>,
-  former: Pick<Candidate, 'id' | 'rank'>,
+  previous: Pick<Candidate, 'id' | 'rank'>,
 ): readonly NodeId[] | undefined {
   const round = eligible
     .filter((one) => voters.includes(one.id))
     .toSorted((a, b) => (a.rank < b.rank ? -1 : 1))
-  const initialiser = round.find((one) => one.rank > former.rank && one.id !== former.id) ?? round[0]
+  const initialiser = round.find((one) => one.rank > previous.rank && one.id !== previous.id) ?? round[0]
   return initialiser && [initialiser.id]
 }
 

@@ -7,9 +7,7 @@ import { clockHint, expirySentence } from '../planner/voucher-expiry.ts'
 import { type ConditionDraft, draft, relayed, waitFor, type WaitingDraft } from './condition-log.ts'
 import { lockoutOf } from './lockout.ts'
 import { counted, listed } from './phrases.ts'
-import type { StatusInput } from './types.ts'
-
-type Guest = StatusInput['door']['guests'][number]
+import type { PendingNode, StatusInput } from './types.ts'
 
 /** Why a machine with the token cannot join. Follows its name or `This machine`. */
 export const whyOutside: Readonly<Record<PassFault, string>> = {
@@ -21,7 +19,7 @@ export const whyOutside: Readonly<Record<PassFault, string>> = {
 
 const strangerHint = 'If you do not recognise the machine, your token has leaked: run `muster token rotate`.'
 
-function nameOf({ hostname, nodeId }: Guest): string {
+function nameOf({ hostname, nodeId }: PendingNode): string {
   return hostname === '' ? shortId(nodeId) : hostname
 }
 
@@ -43,22 +41,22 @@ function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): s
 /** Who may join, and which nodes are pending. */
 export function admission(input: StatusInput): ConditionDraft {
   const { door } = input
-  const { guests } = door
+  const { guests: pending } = door
   if (door.admission === 'open' && !door.isTurnedAway)
     return draft('Admission', 'true', 'Open', 'Admission is open: any machine with the token can join.')
-  const [guest] = guests
-  if (guest === undefined)
+  const [first] = pending
+  if (first === undefined)
     return draft('Admission', 'true', 'Guarded', 'Only machines that the operator admits can join.')
-  const late = guests.find(({ fault }) => fault === 'voucher-over')
+  const late = pending.find(({ fault }) => fault === 'voucher-over')
   const hint =
     late === undefined ? strangerHint : `${expiry(input, late.nodeId, late.voucherUntil)} ${strangerHint}`
-  if (guests.length === 1) {
-    const name = nameOf(guest)
-    const message = `${name} ${whyOutside[guest.fault]}. If its console shows fingerprint ${guest.fingerprint}, admit it with ${admit(guest.fingerprint)}.`
+  if (pending.length === 1) {
+    const name = nameOf(first)
+    const message = `${name} ${whyOutside[first.fault]}. If its console shows fingerprint ${first.fingerprint}, admit it with ${admit(first.fingerprint)}.`
     return draft('Admission', 'false', 'MachinesWait', message, hint)
   }
-  const names = guests.map((one) => `${nameOf(one)} (${one.fingerprint})`)
-  const message = `${counted(guests.length, 'node')} are pending admission: ${listed(names)}. Compare each fingerprint with the machine's console, then run ${admit('FINGERPRINT')}.`
+  const names = pending.map((one) => `${nameOf(one)} (${one.fingerprint})`)
+  const message = `${counted(pending.length, 'node')} are pending admission: ${listed(names)}. Compare each fingerprint with the machine's console, then run ${admit('FINGERPRINT')}.`
   return draft('Admission', 'false', 'MachinesWait', message, hint)
 }
 

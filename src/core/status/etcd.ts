@@ -124,7 +124,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)
   }
   const isOnlyBanned = away.every(({ nodeId }) => input.door.banned.includes(nodeId))
-  const heir = view.members.some((member) => isSpare(member, plan.plan))
+  const promotion = view.members.some((member) => isSpare(member, plan.plan))
     ? 'A worker is promoted automatically'
     : `${isOnlyBanned ? 'Add' : 'Bring the missing servers back, or add'} a node that can be a server: it is promoted automatically`
   const voter = header.voters.includes(self) ? undefined : header.voters.find(isHere)
@@ -148,6 +148,6 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
       ? whyUnready
       : !canDecide(input) || lockoutOf(input) !== undefined
         ? lostMajorityHint(input)
-        : `${heir}${when}.${more}`,
+        : `${promotion}${when}.${more}`,
   )
 }

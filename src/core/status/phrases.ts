@@ -12,7 +12,7 @@ export function otherNodes({ plan, self, door }: StatusInput): readonly NodeAssi
 }
 
 /** Whether the plan has other nodes, and none of them is reachable. */
-export function hearsNobody(input: StatusInput): boolean {
+export function isIsolated(input: StatusInput): boolean {
   const isHeard = ({ record, liveness }: StatusInput['view']['members'][number]): boolean =>
     record.nodeId !== input.self && (liveness === 'alive' || liveness === 'suspect')
   return otherNodes(input).length > 0 && !input.view.members.some(isHeard)
@@ -28,7 +28,7 @@ export function lostMajorityHint(input: StatusInput): string {
   const voters = input.plan?.plan.header.voters ?? []
   const left = voters.filter((id) => !input.door.banned.includes(id))
   if (left.length < Math.min(voters.length, majorityOf(voters.length))) return bannedHint
-  return hearsNobody(input) ? cutOffHint : lostHint
+  return isIsolated(input) ? cutOffHint : lostHint
 }
 
 /** Where to read on if a majority never comes back. */
@@ -98,8 +98,8 @@ export function missedOrHere({
 }
 
 /** The text with a capital letter and a full stop. */
-export function sentence(words: string): string {
-  const whole = words.endsWith('.') ? words : `${words}.`
+export function sentence(text: string): string {
+  const whole = text.endsWith('.') ? text : `${text}.`
   return `${(whole[0] ?? '').toUpperCase()}${whole.slice(1)}`
 }
 

@@ -43,11 +43,11 @@ export function machineOf(
   const member = membersById(view).get(nodeId)
   const shown = member && shownRelease(member.record, rollout.serial)
   const failure = rollout.failures.find((one) => one.nodeId === nodeId)
-  const hasTurn = rollout.turns.some((turn) => turn.nodeId === nodeId)
+  const hasLease = rollout.turns.some((turn) => turn.nodeId === nodeId)
   const progress = ((): RolloutProgress => {
     if (failure !== undefined) return 'refused'
     if (shown?.state === 'done' || shown?.state === 'foreign') return shown.state
-    if (hasTurn) return shown?.state === 'trial' && isPresent(member) ? 'trial' : 'restarting'
+    if (hasLease) return shown?.state === 'trial' && isPresent(member) ? 'trial' : 'restarting'
     if (rollout.without.includes(nodeId)) return 'left-out'
     if (!isPresent(member)) return 'off'
     return shown?.state ?? 'silent'

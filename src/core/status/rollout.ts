@@ -28,11 +28,11 @@ export interface RolloutNews {
   readonly machines: readonly RolloutMachine[]
 }
 
-type News = Omit<RolloutNews, 'machines'>
+type Summary = Omit<RolloutNews, 'machines'>
 
 export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now' | 'clock'>
 
-const nothing: News = {
+const nothing: Summary = {
   state: 'none',
   reason: 'NothingOrdered',
   message: 'No rollout is in progress.',
@@ -56,12 +56,12 @@ export function rolloutNews(input: RolloutInput): RolloutNews {
     .filter((id) => !banned.includes(id))
     .map((id) => machineOf(id, rollout, input))
   if (!hasTarget(rollout)) return { ...nothing, machines }
-  const scene = { rollout, machines, lacking, name: namesOf(input), what: targetText(rollout) }
-  return { ...(ended(scene) ?? underWay(scene, next, wait)), machines }
+  const context = { rollout, machines, lacking, name: namesOf(input), what: targetText(rollout) }
+  return { ...(ended(context) ?? underWay(context, next, wait)), machines }
 }
 
 /** What the sentences are made of. */
-interface Scene {
+interface RolloutContext {
   readonly rollout: Rollout
   readonly machines: readonly RolloutMachine[]
   readonly lacking: readonly NodeId[]
@@ -70,11 +70,14 @@ interface Scene {
 }
 
 /** The names of machines that are this far. */
-function those({ machines, name }: Scene, ...progress: readonly RolloutProgress[]): readonly string[] {
+function namesWith(
+  { machines, name }: RolloutContext,
+  ...progress: readonly RolloutProgress[]
+): readonly string[] {
   return machines.filter((one) => progress.includes(one.progress)).map(({ nodeId }) => name(nodeId))
 }
 
-function goOnWithout(names: readonly string[]): string {
+function resumeCommand(names: readonly string[]): string {
   return `\`muster rollout resume ${names.map((name) => `--without ${name}`).join(' ')} --key FILE\``
 }
 
@@ -83,8 +86,8 @@ function withoutStop(text: string): string {
 }
 
 /** The status of a rollout that is halted or finished; undefined while it can still make progress. */
-function ended(scene: Scene): News | undefined {
-  const { rollout, machines, lacking, name, what } = scene
+function ended(context: RolloutContext): Summary | undefined {
+  const { rollout, machines, lacking, name, what } = context
   const { failures, turns } = rollout
   if (failures.length > 0) {
     const faults = failures.map(({ nodeId, fault }) => `${name(nodeId)}: ${withoutStop(fault)}`)
@@ -92,16 +95,16 @@ function ended(scene: Scene): News | undefined {
       state: 'halted',
       reason: 'Halted',
       message: `The rollout of ${what} is halted. It failed on ${listed(faults, 3)}.`,
-      hint: `Roll out a fixed version, continue on the other nodes with ${goOnWithout(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout abort --key FILE\`.`,
+      hint: `Roll out a fixed version, continue on the other nodes with ${resumeCommand(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout abort --key FILE\`.`,
     }
   }
   const isStuck = ({ nodeId, progress }: RolloutMachine): boolean =>
     !lacking.includes(nodeId) || ['off', 'unable', 'refused'].includes(progress)
   if (turns.length > 0 || !machines.every(isStuck)) return undefined
   const unable = machines.filter(({ progress }) => progress === 'unable' || progress === 'refused')
-  const off = those(scene, 'off')
-  const leftOut = those(scene, 'left-out')
-  const foreign = those(scene, 'foreign')
+  const off = namesWith(context, 'off')
+  const leftOut = namesWith(context, 'left-out')
+  const foreign = namesWith(context, 'foreign')
   return {
     state: 'done',
     reason: unable.length > 0 ? 'SomeCannot' : 'Done',
@@ -122,8 +125,8 @@ function ended(scene: Scene): News | undefined {
   }
 }
 
-function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | undefined): News {
-  const { machines, lacking, name, what } = scene
+function underWay(context: RolloutContext, next: readonly NodeId[], wait: RolloutWait | undefined): Summary {
+  const { machines, lacking, name, what } = context
   if (wait === undefined) {
     const message = next.length === 0 ? 'not chosen yet' : listed(next.map(name))
     return {
@@ -146,7 +149,7 @@ function underWay(scene: Scene, next: readonly NodeId[], wait: RolloutWait | und
     ({ nodeId, progress }) =>
       lacking.includes(nodeId) && !['off', 'unable', 'refused', 'restarting', 'trial'].includes(progress),
   )
-  const until = reasonOf(scene, wait)
+  const until = reasonOf(context, wait)
   const message =
     first === undefined
       ? `Rolling out ${what}. Waiting ${until.text}.`
@@ -163,8 +166,8 @@ interface Until {
   readonly hint?: string
 }
 
-function reasonOf(scene: Scene, wait: RolloutWait): Until {
-  const { name } = scene
+function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
+  const { name } = context
   switch (wait.code) {
     case 'turns': {
       const have = wait.nodes.length === 1 ? 'has' : 'have'
@@ -175,12 +178,12 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
       const text = `for ${listed(wait.nodes.map(name))}, which rebooted and did not come back`
       const names = wait.nodes.map(name)
       const removal = `\`muster remove ${names[0]} --key FILE\``
-      const hint = `Check that machine's console. To continue without it, run ${goOnWithout(names)} for a worker, or ${removal} for a server.`
+      const hint = `Check that machine's console. To continue without it, run ${resumeCommand(names)} for a worker, or ${removal} for a server.`
       return { reason: 'NotBack', text, isCalm: false, hint }
     }
     case 'getting':
     case 'unable':
-      return gettingReason(scene, wait.nodes)
+      return gettingReason(context, wait.nodes)
     case 'not-active':
       return { reason: 'NotActive', text: 'until the cluster is active', isCalm: false }
     case 'change-open':
@@ -214,8 +217,8 @@ function reasonOf(scene: Scene, wait: RolloutWait): Until {
 }
 
 /** No node that could reboot next has the release. A server that never gets it blocks the workers. */
-function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
-  const { machines, name } = scene
+function gettingReason(context: RolloutContext, nodes: readonly NodeId[]): Until {
+  const { machines, name } = context
   const own = machines.filter(({ nodeId }) => nodes.includes(nodeId))
   const active = own.filter(({ progress }) => !['off', 'unable', 'refused'].includes(progress))
   const getting = active.filter(({ progress }) => progress !== 'resting')
@@ -240,7 +243,7 @@ function gettingReason(scene: Scene, nodes: readonly NodeId[]): Until {
     reason: own.some(({ progress }) => progress === 'off') ? 'ServerMissing' : 'ServerCannot',
     text: `for ${listed(why, 3)}`,
     isCalm: false,
-    hint: `Workers reboot only after all servers. To continue anyway, run ${goOnWithout(names)}.`,
+    hint: `Workers reboot only after all servers. To continue anyway, run ${resumeCommand(names)}.`,
   }
 }
 

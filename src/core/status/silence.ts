@@ -4,7 +4,7 @@ import type { NodeAssignment } from '../model/plan.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { etcdQuorum } from './etcd.ts'
 import { lockoutOf } from './lockout.ts'
-import { are, canDecide, hearsNobody, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
+import { are, canDecide, isIsolated, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 // Nodes of the plan that are unreachable. A node that is off looks the same as one that is cut off, so the hints never
@@ -18,7 +18,7 @@ export function membersHeard(input: StatusInput): ConditionDraft {
   const { plan, view } = input
   if (plan === undefined)
     return draft('MembersHeard', 'unknown', 'NoPlan', 'The cluster has not been bootstrapped yet.')
-  if (hearsNobody(input) || lockoutOf(input) !== undefined)
+  if (isIsolated(input) || lockoutOf(input) !== undefined)
     return draft('MembersHeard', 'unknown', 'Alone', 'This node cannot reach any other node.')
   const members = membersById(view)
   const silent = otherNodes(input).filter(
@@ -45,20 +45,20 @@ function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): stri
       ? 'Removal is requested. A server stays in the plan until another node has replaced it.'
       : 'Removal is requested: waiting for the voters to apply it.'
   const again = missed.flatMap((one) => {
-    const heir = heirOf(input, one, silent)
-    return heir === undefined
+    const successor = successorOf(input, one, silent)
+    return successor === undefined
       ? []
-      : [`If ${one.name} was reinstalled as ${heir}, remove the old node with ${removal(one.name)}.`]
+      : [`If ${one.name} was reinstalled as ${successor}, remove the old node with ${removal(one.name)}.`]
   })
   const [it, its] = missed.length === 1 ? ['it', 'it is'] : ['them', 'they are']
-  const look = `${again.length > 0 ? 'Otherwise check' : 'Check'} that ${its} powered on, then check the cables, switches and firewalls on the way to ${it}.`
+  const checkNetwork = `${again.length > 0 ? 'Otherwise check' : 'Check'} that ${its} powered on, then check the cables, switches and firewalls on the way to ${it}.`
   const gone = missed.filter(({ nodeId }) => isLongSilent(input, nodeId))
   const [first] = gone
   const last =
     first === undefined || again.length > 0
       ? []
       : [`If ${first.name} is permanently gone, remove it with ${removal(first.name)}.`]
-  return [...again.slice(0, 1), look, ...last].join(' ')
+  return [...again.slice(0, 1), checkNetwork, ...last].join(' ')
 }
 
 function removal(name: string): string {
@@ -66,7 +66,7 @@ function removal(name: string): string {
 }
 
 /** The only live node with the hostname of an unreachable one: probably the same machine, reinstalled. */
-function heirOf(
+function successorOf(
   input: StatusInput,
   { nodeId, name }: NodeAssignment,
   silent: readonly NodeAssignment[],
@@ -77,9 +77,9 @@ function heirOf(
   const namesakes = input.view.members.filter(
     ({ record, liveness }) => liveness === 'alive' && record.facts.hostname === host,
   )
-  const [heir] = namesakes
+  const [successor] = namesakes
   const isOnly = namesakes.length === 1 && silent.filter((one) => hostOf(one.nodeId) === host).length <= 1
-  return heir === undefined || !isOnly ? undefined : namesOf(input)(heir.record.nodeId)
+  return successor === undefined || !isOnly ? undefined : namesOf(input)(successor.record.nodeId)
 }
 
 function isLongSilent({ view, now }: StatusInput, id: NodeId): boolean {

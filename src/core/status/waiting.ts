@@ -28,19 +28,19 @@ const calm: ReadonlySet<Wait['code']> = new Set([
   'not-let-in',
 ])
 
-function isWorthTelling({ code }: Wait): boolean {
+function isReported({ code }: Wait): boolean {
   return !calm.has(code)
 }
 
 /** What this node waits for, most important first; empty when it is ready and the cluster lacks nothing. */
 export function waitsOf(input: StatusInput): readonly WaitingDraft[] {
   if (input.plan === undefined) return beforeCharter(input)
-  const goodbye = departed(input)[0]
+  const departure = departed(input)[0]
   const outside = admissionWait(input)
-  if (goodbye === undefined)
-    return outside.length > 0 ? outside : [...decision(input), ...ownWay(input), ...rolloutWaits(input)]
-  if (goodbye.status === 'true') return []
-  return [waitFor('departure', goodbye.message), ...decision(input)]
+  if (departure === undefined)
+    return outside.length > 0 ? outside : [...decision(input), ...localWaits(input), ...rolloutWaits(input)]
+  if (departure.status === 'true') return []
+  return [waitFor('departure', departure.message), ...decision(input)]
 }
 
 function beforeCharter(input: StatusInput): readonly WaitingDraft[] {
@@ -62,9 +62,9 @@ function votes(input: StatusInput, what: string): readonly WaitingDraft[] {
   const { have, need, missing, refusals, retryAt } = input.consensus
   if (need === 0 || have >= need) return []
   const name = namesOf(input)
-  const said = refusals.map((one) => `${name(one.voter)} refuses (${one.reason}: ${one.message})`)
+  const refused = refusals.map((one) => `${name(one.voter)} refuses (${one.reason}: ${one.message})`)
   const silent = missing.map(name)
-  const detail = [...said, ...(silent.length === 0 ? [] : [`no answer from ${listed(silent)}`])]
+  const detail = [...refused, ...(silent.length === 0 ? [] : [`no answer from ${listed(silent)}`])]
   const message = `Waiting for votes on ${what}: ${have} of ${need}${detail.length === 0 ? '' : `; ${listed(detail, 3)}`}.`
   return [waitFor('votes', message, { have, need, missing: silent, retryAt })]
 }
@@ -89,8 +89,8 @@ function majority(
 /** What an active cluster still lacks. Only called with a majority of the voters: without it, nothing else matters. */
 function shortcomings(input: StatusInput, plan: ClusterPlan): readonly WaitingDraft[] {
   const servers = votingServers(input, plan).map(({ nodeId }) => nodeId)
-  const told = input.planning.filter(isWorthTelling)
-  const message = told.map(waitSentence).join(' ')
+  const reported = input.planning.filter(isReported)
+  const message = reported.map(waitSentence).join(' ')
   return [...majority(input, 'servers', servers), ...(message === '' ? [] : [waitFor('next plan', message)])]
 }
 
@@ -132,7 +132,7 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
 }
 
 /** What this machine itself waits for until it is ready. */
-function ownWay(input: StatusInput): readonly WaitingDraft[] {
+function localWaits(input: StatusInput): readonly WaitingDraft[] {
   const { plan, overlay, k3s, self } = input
   const assignment = plan?.plan.body.assignments.find((one) => one.nodeId === self)
   if (assignment === undefined)

@@ -4,7 +4,7 @@ import type { NodeStatus } from './types.ts'
 import { correctNumber, formatAge } from './phrases.ts'
 
 /** Conditions that waiting does not resolve, most serious first. They are shown before the waits. */
-const obstacles: readonly string[] = [
+const blockers: readonly string[] = [
   'StateWritable',
   'IdentityTrusted',
   'AccessGranted',
@@ -26,7 +26,7 @@ const unknownHint: string =
   'Check that they are powered on, on this network, and have this token. To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, list one node under `muster.peers`.'
 
 /** Conditions that follow from others, or block nothing: they come last. */
-const afterthoughts: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
+const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
 
 /** The risk of bootstrapping without a declared number of nodes. */
 export const autoCaveat: string =
@@ -42,13 +42,13 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
   const failed = status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now))
   const ofTypes = (types: readonly string[]): readonly Condition[] =>
     types.flatMap((type) => failed.filter((one) => one.type === type))
-  const others = failed.filter(({ type }) => !obstacles.includes(type) && !afterthoughts.includes(type))
-  const told = new Set<string>()
-  const first = ofTypes(obstacles).flatMap((one) => explained(one, told))
+  const others = failed.filter(({ type }) => !blockers.includes(type) && !minorConditions.includes(type))
+  const shown = new Set<string>()
+  const first = ofTypes(blockers).flatMap((one) => explained(one, shown))
   const lines = [
     ...first,
-    ...status.waiting.filter(({ message }) => !told.has(message)).map((wait) => awaited(wait, status, now)),
-    ...[...others, ...ofTypes(afterthoughts)].flatMap((one) => explained(one, told)),
+    ...status.waiting.filter(({ message }) => !shown.has(message)).map((wait) => awaited(wait, status, now)),
+    ...[...others, ...ofTypes(minorConditions)].flatMap((one) => explained(one, shown)),
   ]
   const departure = status.conditions.find((one) => one.type === 'Departed' && one.status === 'true')
   // What a node that has left still sees of the cluster does not concern it.
@@ -80,12 +80,12 @@ function fewerHint(status: NodeStatus, { have, need }: Waiting): string {
 }
 
 /** @param shown messages and hints that were already printed: each is printed once */
-function explained({ type, message, hint }: Condition, told: Set<string>): readonly string[] {
-  const news = [message, hint].filter((text) => text !== '' && !told.has(text))
-  told.add(message).add(hint)
-  return news.length === 0
+function explained({ type, message, hint }: Condition, shown: Set<string>): readonly string[] {
+  const unshown = [message, hint].filter((text) => text !== '' && !shown.has(text))
+  shown.add(message).add(hint)
+  return unshown.length === 0
     ? []
-    : [`${type}: ${[message, ...news.filter((text) => text !== message)].join(' ')}`]
+    : [`${type}: ${[message, ...unshown.filter((text) => text !== message)].join(' ')}`]
 }
 
 /** If a server refuses k3s, it tries forever, and only its journal says so: a start this long is reported. */

@@ -15,7 +15,7 @@ const usual = { name: 'muster', operatorKey: 'none', addresses4: defaultSpec.add
 
 const idBytes = 32
 const prefixBytes = 7
-const foundingBytes = idBytes + prefixBytes + 32
+const originBytes = idBytes + prefixBytes + 32
 
 /** Bytes of the document. Throws `CodecError` if `network` is invalid; the other fields must be valid. */
 export function encodeCompact(token: NetworkToken): Uint8Array {
@@ -28,7 +28,7 @@ export function encodeCompact(token: NetworkToken): Uint8Array {
     ...(bootstrapPeers.length === 0 ? {} : { p: [...bootstrapPeers] }),
     ...(bootstrap === undefined ? {} : { b: bootstrap.mode === 'expect' ? bootstrap.expect : bootstrap }),
     ...(controlPlane === undefined ? {} : { c: controlPlane }),
-    ...(network === undefined ? {} : { f: packFounding(network) }),
+    ...(network === undefined ? {} : { f: packOrigin(network) }),
   })
 }
 
@@ -48,7 +48,7 @@ export function decodeCompact(encoded: Uint8Array): NetworkToken {
       },
       '',
     ),
-    ...(f instanceof Uint8Array && f.length === foundingBytes ? { network: unpackFounding(f) } : {}),
+    ...(f instanceof Uint8Array && f.length === originBytes ? { network: unpackOrigin(f) } : {}),
   }
   // Whatever was not understood is missing here.
   if (!equal(encodeCompact(token), encoded))
@@ -56,15 +56,15 @@ export function decodeCompact(encoded: Uint8Array): NetworkToken {
   return token
 }
 
-function packFounding({ id, prefix6, overlayKey }: NetworkOrigin): Uint8Array {
+function packOrigin({ id, prefix6, overlayKey }: NetworkOrigin): Uint8Array {
   const packed = concat(fromHex(id), prefix6Bytes(prefix6), overlayKey)
-  const again = packed.length === foundingBytes ? unpackFounding(packed) : undefined
+  const again = packed.length === originBytes ? unpackOrigin(packed) : undefined
   if (again?.id !== id || again.prefix6 !== prefix6)
     throw new CodecError('.network', 'a valid network ID, IPv6 prefix and overlay key')
   return packed
 }
 
-function unpackFounding(packed: Uint8Array): NetworkOrigin {
+function unpackOrigin(packed: Uint8Array): NetworkOrigin {
   const prefixEnd = idBytes + prefixBytes
   return {
     id: hex(packed.subarray(0, idBytes)),

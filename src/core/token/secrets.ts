@@ -15,8 +15,8 @@ const keptCodec: Codec<KeptSecrets> = ownState({
 })
 
 /** The secrets to keep, the newest first, once a node has a new one. The oldest are forgotten. */
-export function withSecret(secret: string, former: readonly string[]): readonly string[] {
-  return [secret, ...former].slice(0, secretsMax)
+export function withSecret(secret: string, previous: readonly string[]): readonly string[] {
+  return [secret, ...previous].slice(0, secretsMax)
 }
 
 /**

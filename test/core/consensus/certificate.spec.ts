@@ -27,7 +27,7 @@ const next = certifiedAfter(charter)
 const ballot = next.certificate.ballot
 const other: Ballot = { number: 1, proposer: id(1) }
 
-function flaw(of: CertifiedPlan, by: Electorate, header = of.plan.header): string | undefined {
+function violation(of: CertifiedPlan, by: Electorate, header = of.plan.header): string | undefined {
   return certificateViolation(by, header, of.certificate, digests)
 }
 
@@ -41,8 +41,8 @@ function vote(rank: number, at: Ballot = ballot, mark = 1): Vote {
 
 describe('a certificate', () => {
   it('of a quorum proves the charter and the plan after it', () => {
-    expect(flaw(charter, charterElectorate)).toBeUndefined()
-    expect(flaw(next, electorate)).toBeUndefined()
+    expect(violation(charter, charterElectorate)).toBeUndefined()
+    expect(violation(next, electorate)).toBeUndefined()
   })
 
   it.each<[string, string, Certificate]>([
@@ -81,7 +81,7 @@ describe('a certificate', () => {
     ['open change', { openChange: { kind: 'remove', node: id(2), etcdMemberId: '1' } }, 'a forged vote'],
     ['body', { bodyHash: 'f'.repeat(64) }, 'a forged vote'],
   ])('is void for a header with another %s', (_, change, expected) => {
-    expect(flaw(next, electorate, { ...next.plan.header, ...change })).toBe(expected)
+    expect(violation(next, electorate, { ...next.plan.header, ...change })).toBe(expected)
   })
 
   it('is void with any bit of any signature turned', () => {

@@ -124,7 +124,7 @@ describe('a chain takes no', () => {
     const foreign = certifiedCharter(2)
     const votes = foreign.certificate.votes.slice(1)
     const link = { header: foreign.plan.header, certificate: { ...foreign.certificate, votes } }
-    expect(offer(upTo(1), [link])).toEqual({ kind: 'invalid', flaw: 'fewer votes than a quorum' })
+    expect(offer(upTo(1), [link])).toEqual({ kind: 'invalid', violation: 'fewer votes than a quorum' })
   })
 
   it('header without a quorum, wherever it stands in the offer', () => {
@@ -133,7 +133,10 @@ describe('a chain takes no', () => {
         const bent = headers.map((link, index) =>
           index === bad ? { ...link, certificate: { ...link.certificate, votes: [] } } : link,
         )
-        expect(offer(emptyChain, bent, at(4))).toEqual({ kind: 'invalid', flaw: 'fewer votes than a quorum' })
+        expect(offer(emptyChain, bent, at(4))).toEqual({
+          kind: 'invalid',
+          violation: 'fewer votes than a quorum',
+        })
       }),
     )
   })
@@ -141,7 +144,7 @@ describe('a chain takes no', () => {
   it('body that the header does not name', () => {
     const body = { ...at(1).plan.body, prefix6: 'fd00::/64' }
     const swapped = { ...at(1), plan: { ...at(1).plan, body } }
-    expect(offer(upTo(0), [headers[1]!], swapped)).toEqual({ kind: 'invalid', flaw: 'wrong body' })
+    expect(offer(upTo(0), [headers[1]!], swapped)).toEqual({ kind: 'invalid', violation: 'wrong body' })
   })
 
   it('other cluster id, although its voters signed it', () => {
@@ -153,7 +156,7 @@ describe('a chain takes no', () => {
     expect(offer(upTo(0), [{ header: renamed.header, certificate }], { plan: renamed, certificate })).toEqual(
       {
         kind: 'invalid',
-        flaw: 'another cluster id',
+        violation: 'another cluster id',
       },
     )
   })
@@ -161,7 +164,7 @@ describe('a chain takes no', () => {
   it('plan of another network', () => {
     expect(extendChain(emptyChain, 'b'.repeat(64), headers, at(4), digests)).toEqual({
       kind: 'invalid',
-      flaw: 'another network',
+      violation: 'another network',
     })
   })
 })

@@ -118,8 +118,8 @@ describe('terms are refused', () => {
     ['wrong quorum', { ...sound, quorum: 2 }],
     ['wrong quorum', { ...sound, quorum: 3, without: [id(0)] }],
     ['wrong quorum', { setting: auto, quorum: 0, list: [], without: [] }],
-  ])('%s (case %#)', (flaw, terms) => {
-    expect(termsViolation(terms)).toBe(flaw)
+  ])('%s (case %#)', (violation, terms) => {
+    expect(termsViolation(terms)).toBe(violation)
   })
 })
 

@@ -85,7 +85,7 @@ describe('an order for the founding', () => {
     const without = said({ kind: 'without', networkId, serial: 1, without: [id(2)] })
     expect(held.add(without, { ...scope, clusterId: '' })).toBe('added')
     expect(new StatementBook(digests).add(without, scope)).toEqual({
-      flaw: 'the cluster is already bootstrapped',
+      violation: 'the cluster is already bootstrapped',
     })
   })
 })

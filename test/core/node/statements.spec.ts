@@ -77,7 +77,7 @@ it('a new voter is told what was said before it became one', () => {
   const now = { plan: granted(1, voters[1]!) }
   const { words, outbox } = wordsUnder(now)
   words.adopted(now.plan)
-  words.say({ kind: 'initialised', grant: 1, caHash: 'aa' })
+  words.publish({ kind: 'initialised', grant: 1, caHash: 'aa' })
   outbox.drain()
   const { header } = now.plan
   now.plan = { ...now.plan, header: { ...header, voters: [...header.voters, id(5)] } }

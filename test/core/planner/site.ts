@@ -19,7 +19,7 @@ import { planCharter } from '../../../src/core/planner/charter.ts'
 import type { CharterResult, NextInput, Planned } from '../../../src/core/planner/context.ts'
 import { judge } from '../../../src/core/planner/judge.ts'
 import { planNext } from '../../../src/core/planner/next.ts'
-import { deedSentence, waitSentence } from '../../../src/core/planner/sentences.ts'
+import { actionSentence, waitSentence } from '../../../src/core/planner/sentences.ts'
 
 export const networkId = 'ab'.repeat(32)
 export const clusterId = 'c1'.repeat(16)
@@ -261,7 +261,7 @@ export class Site {
       this.report()
       const planned = this.next()
       if (planned.kind === 'nothing') return done
-      done.push(planned.done.map(deedSentence).join(' '))
+      done.push(planned.done.map(actionSentence).join(' '))
       this.certify(planned.plan)
     }
     throw new Error(`does not settle: ${done.slice(-4).join(' | ')}`)

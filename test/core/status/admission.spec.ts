@@ -16,7 +16,7 @@ const closed: AdmissionView = {
   isTurnedAway: false,
   banned: [],
 }
-const guest = (hostname: string, print: string, fault: PendingNode['fault'] = 'no-pass'): PendingNode => ({
+const first = (hostname: string, print: string, fault: PendingNode['fault'] = 'no-pass'): PendingNode => ({
   nodeId: node(7),
   hostname,
   fingerprint: print,
@@ -55,12 +55,12 @@ it('an admitted machine whose file has only the token disagrees with nobody', ()
 })
 
 it('a member says who waits outside, what to compare, and what to do about strangers', () => {
-  const one = inputOf(running(), { door: { ...closed, guests: [guest('edge7', '1-2')] } })
+  const one = inputOf(running(), { door: { ...closed, guests: [first('edge7', '1-2')] } })
   expect(why(statusOf(one), one.now)).toEqual([
     'Admission: edge7 is not admitted. If its console shows fingerprint 1-2, admit it with `muster admit 1-2 --key FILE`. If you do not recognise the machine, your token has leaked: run `muster token rotate`.',
   ])
-  const guests = [guest('edge7', '1-2'), { ...guest('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
-  const two = inputOf(running(), { door: { ...closed, guests }, clock: 200_000 })
+  const pending = [first('edge7', '1-2'), { ...first('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
+  const two = inputOf(running(), { door: { ...closed, guests: pending }, clock: 200_000 })
   expect(why(statusOf(two), two.now)[0]).toMatch(
     /^Admission: 2 nodes are pending admission: edge7 \(1-2\), \w+ \(3-4\)\. Compare each fingerprint/,
   )
@@ -74,7 +74,7 @@ it('a node that got a plan before admission closed says that it is not admitted'
 
 it('a new node says that the voters answer without a join ticket from its key', () => {
   const following = [{ clusterId: 'c'.repeat(32), generation: 9, have: [], need: 1, missing: [node(7)] }]
-  const door = { ...closed, guests: [guest('edge-7', fingerprint)] }
+  const door = { ...closed, guests: [first('edge-7', fingerprint)] }
   const [wait] = statusOf(inputOf(running(), { door, following, plan: undefined })).waiting
   expect(wait?.message).toContain('edge-7 answered, but without a join ticket')
 })

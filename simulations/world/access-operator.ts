@@ -26,7 +26,7 @@ import { reportedBy } from './reported.ts'
 import { isLive, signedBy } from './wishes.ts'
 
 /** How often the operator polls the site. */
-const lookMs = 2_000
+const pollMs = 2_000
 /** A machine that stays pending for this long is admitted manually, and gets the current token. */
 const outsideMs = 15_000
 /** An accepted request that no plan has applied is repeated after this. */
@@ -42,7 +42,7 @@ const voucherSerial = serialAt(voucherSignedAt)
 const voucherLastsMs = 1_000 * 86_400_000
 
 /** A join ticket as it was signed: with an operator key, or with a voucher. */
-export interface Leave {
+export interface IssuedTicket {
   readonly at: number
   readonly signer: string
 }
@@ -74,7 +74,7 @@ interface Ban {
  * request at a time, on any machine that accepts it, like a person who watches `muster access`. A hasty request is
  * submitted once, on the machine that the plan names, regardless of what is pending.
  */
-export class Gatekeeper {
+export class AccessOperator {
   readonly #keys: OperatorKeys
   readonly #site: Site
   readonly #voucherKey: Identity
@@ -87,10 +87,10 @@ export class Gatekeeper {
   #wasHasty = false
   /** The key with which the operator signs now. */
   #key: Identity
-  #desk = 0
+  #target = 0
   #stepTakenAt = Number.NEGATIVE_INFINITY
   /** Passes that were signed, by node. */
-  readonly leaves = new Map<NodeId, Leave[]>()
+  readonly tickets = new Map<NodeId, IssuedTicket[]>()
   /** Nodes whose ban the operator has signed. */
   readonly ordered = new Set<NodeId>()
   /** Those of them that are banned: a machine said so or enforces it, or a plan names it. Nothing is expected of them any more. */
@@ -190,7 +190,7 @@ export class Gatekeeper {
 
   /** Bans nodes, on any other machine. */
   ban(subjects: readonly NodeId[], on: Machine, isForced = false): void {
-    this.#desk = on.index
+    this.#target = on.index
     const until = this.#site.timeline.now + insistsMs
     this.#bans.push({ subjects: subjects.toSorted(), until, isForced, isTaken: false, againAt: 0 })
     this.#watch()
@@ -217,7 +217,7 @@ export class Gatekeeper {
     const plan = planOf(on)
     this.#wasHasty ||= isHasty
     if (!isHasty) {
-      this.#desk = on.index
+      this.#target = on.index
       this.#steps.push(step)
     } else if (plan !== undefined && levelOf(plan.header) > 1) this.#request(on, plan, step, requests.hasty)
     this.#watch()
@@ -230,30 +230,30 @@ export class Gatekeeper {
   }
 
   #note(nodeId: NodeId, signer: string): void {
-    const before = this.leaves.get(nodeId) ?? []
-    if (before.some((leave) => leave.signer === signer && signer === this.#voucherKey.id)) return
+    const before = this.tickets.get(nodeId) ?? []
+    if (before.some((ticket) => ticket.signer === signer && signer === this.#voucherKey.id)) return
     const at = signer === this.#voucherKey.id ? voucherSignedAt : this.#site.timeline.now
-    this.leaves.set(nodeId, [...before, { at, signer }])
+    this.tickets.set(nodeId, [...before, { at, signer }])
   }
 
   #watch(): void {
     if (this.#isWatching) return
     this.#isWatching = true
-    const look = (): void => {
-      this.#look()
-      this.#site.timeline.after(lookMs, look)
+    const poll = (): void => {
+      this.#poll()
+      this.#site.timeline.after(pollMs, poll)
     }
-    this.#site.timeline.after(0, look)
+    this.#site.timeline.after(0, poll)
   }
 
-  #look(): void {
+  #poll(): void {
     const newest = this.#newest()
     this.#key = this.#keys.under(newest)
-    const desk = this.#chooseDesk()
-    const plan = planOf(desk)
-    if (desk !== undefined && plan !== undefined && levelOf(plan.header) > 1) {
-      this.#takeStep(desk, plan)
-      this.#takeBan(desk, plan)
+    const target = this.#chooseTarget()
+    const plan = planOf(target)
+    if (target !== undefined && plan !== undefined && levelOf(plan.header) > 1) {
+      this.#takeStep(target, plan)
+      this.#takeBan(target, plan)
     }
     if (newest !== undefined) {
       const { admission, secret, operators, banned } = accessOf(newest.body)
@@ -266,7 +266,7 @@ export class Gatekeeper {
         admission: admission === 'open' ? 'open' : (this.#site.plan.admission ?? 'open'),
       }
     }
-    for (const machine of this.#site.machines) this.#lookAfter(machine, newest, desk)
+    for (const machine of this.#site.machines) this.#admitIfPending(machine, newest, target)
   }
 
   /** The newest plan on any disk. */
@@ -280,20 +280,20 @@ export class Gatekeeper {
   }
 
   /** The next machine that can take a request: a different one each time, since one may be cut off. */
-  #chooseDesk(): Machine | undefined {
+  #chooseTarget(): Machine | undefined {
     const { machines } = this.#site
     const subjects = this.#bans[0]?.subjects ?? []
-    const from = this.#desk
+    const from = this.#target
     const able = ({ id, release }: Machine): boolean =>
       id !== undefined && release !== '0.1.0' && !this.banned.has(id) && !subjects.includes(id)
     const chosen = machines
       .map((_, step) => machines[(from + step) % machines.length] as Machine)
       .find((machine) => able(machine) && planOf(machine) !== undefined)
-    this.#desk = (chosen?.index ?? from) + 1
+    this.#target = (chosen?.index ?? from) + 1
     return chosen
   }
 
-  #takeStep(desk: Machine, plan: ClusterPlan): void {
+  #takeStep(target: Machine, plan: ClusterPlan): void {
     const [step] = this.#steps
     if (step === undefined) return
     const settings = accessSettingsOf(accessOf(plan.body))
@@ -301,23 +301,23 @@ export class Gatekeeper {
       this.#steps.shift()
       // `operator remove` ends by admitting the members again, with the key that is left.
       if (settings.admission !== 'open' && !settings.operators.includes(this.firstKey.id))
-        for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, desk)
+        for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, target)
       this.#stepTakenAt = Number.NEGATIVE_INFINITY
       return
     }
     if (this.#site.timeline.now >= this.#stepTakenAt + againMs)
-      this.#request(desk, plan, step, requests.access)
+      this.#request(target, plan, step, requests.access)
   }
 
   /** Signs a change of what this node reports, as the command line does. */
-  #request(desk: Machine, plan: ClusterPlan, step: Step, requestId: number): void {
-    const { settings, pending, binding } = reportedBy(desk, plan, 'access')
+  #request(target: Machine, plan: ClusterPlan, step: Step, requestId: number): void {
+    const { settings, pending, binding } = reportedBy(target, plan, 'access')
     const change = step(settings)
     const wanted = accessSettingsOf({ ...settings, ...change })
     const { secret } = accessOf(plan.body)
     // Newcomers follow only machines that the operator let in, and so do those that know another key.
     if (wanted.admission !== 'open' && wanted.secret === secret)
-      for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, desk)
+      for (const { nodeId } of plan.body.assignments) this.#letIn(nodeId, target)
     const known = this.secrets.get(change.secret ?? '')
     const request = {
       kind: 'access',
@@ -329,10 +329,10 @@ export class Gatekeeper {
     const inherited = [pending, request].flatMap((one) => (one && this.intents.get(this.keyOf(one))) ?? [])
     this.intents.set(this.keyOf(request), [...inherited, ...Object.keys(change)])
     this.#give(
-      desk,
+      target,
       requestId,
       request,
-      known === undefined || desk.secrets.includes(known) ? {} : { secret: known },
+      known === undefined || target.secrets.includes(known) ? {} : { secret: known },
     )
   }
 
@@ -341,7 +341,7 @@ export class Gatekeeper {
     return this.firstKey.crypto.digest('muster/order/1', request)
   }
 
-  #takeBan(desk: Machine, plan: ClusterPlan): void {
+  #takeBan(target: Machine, plan: ClusterPlan): void {
     const [ban] = this.#bans
     const { now } = this.#site.timeline
     if (ban === undefined || now < ban.againAt) return
@@ -349,11 +349,11 @@ export class Gatekeeper {
     const isDone = subjects.every((id) => accessOf(plan.body).banned.includes(id))
     if (isDone || (!ban.isTaken && now > ban.until)) return void this.#bans.shift()
     for (const id of subjects) this.ordered.add(id)
-    this.#give(desk, requests.ban, { kind: 'ban', ...aboutOf(plan), subjects }, { isForced })
+    this.#give(target, requests.ban, { kind: 'ban', ...aboutOf(plan), subjects }, { isForced })
   }
 
   /** Lets in a machine of the site that stays outside, and brings its file up to date. */
-  #lookAfter(machine: Machine, newest: ClusterPlan | undefined, desk: Machine | undefined): void {
+  #admitIfPending(machine: Machine, newest: ClusterPlan | undefined, target: Machine | undefined): void {
     const { id } = machine
     const { plan, timeline, isLeaving, restart } = this.#site
     if (id === undefined || machine.release === '0.1.0') return
@@ -376,11 +376,14 @@ export class Gatekeeper {
     // A live system needs no more than a token that counts.
     if (isLive(plan, machine.index) || isAssigned) return
     // `operator remove` admits the members again with the key that is left. A hasty operator has not waited for that.
-    if (isClosed && this.#wasHasty && desk !== undefined && newest !== undefined)
-      for (const { nodeId } of newest.body.assignments) this.#letIn(nodeId, desk)
+    if (isClosed && this.#wasHasty && target !== undefined && newest !== undefined)
+      for (const { nodeId } of newest.body.assignments) this.#letIn(nodeId, target)
     // The order may be given on the machine itself or on another one.
     if (isClosed)
-      this.#letIn(id, machine.index % 2 === 0 && planOf(machine) === undefined ? machine : (desk ?? machine))
+      this.#letIn(
+        id,
+        machine.index % 2 === 0 && planOf(machine) === undefined ? machine : (target ?? machine),
+      )
   }
 
   /** Before there is a cluster, a voucher is enough, unless a node reports that it is used up or expired. */

@@ -7,15 +7,15 @@ import type { Endpoint } from './endpoint.ts'
 export type AccessEffect = Extract<Effect, { readonly kind: 'door' | 'secrets' }>
 
 /** Why two machines do not connect, as one of them says it. */
-interface DoorRefusal {
+interface GateRefusal {
   readonly code: RefusalCode
   readonly detail: string
 }
 
 /** Gates connections by the rules of the production adapter: protocol versions, secrets, members and bans. */
-export class Doors {
+export class ConnectionGater {
   readonly #endpoints: readonly Endpoint[]
-  readonly #doors = new Map<number, AccessList>()
+  readonly #accessLists = new Map<number, AccessList>()
   readonly #secrets = new Map<number, readonly string[]>()
 
   constructor(endpoints: readonly Endpoint[]) {
@@ -24,12 +24,12 @@ export class Doors {
 
   /** An agent starts: it has chosen its secrets, and its core has not said yet who may come in. */
   started(index: number): void {
-    this.#doors.delete(index)
+    this.#accessLists.delete(index)
     this.#secrets.set(index, this.#endpoints[index]?.secrets ?? [])
   }
 
   change(index: number, effect: AccessEffect): void {
-    if (effect.kind === 'door') this.#doors.set(index, effect.door)
+    if (effect.kind === 'door') this.#accessLists.set(index, effect.door)
     else this.#secrets.set(index, effect.secrets)
   }
 
@@ -37,7 +37,7 @@ export class Doors {
    * Why these two refuse each other.
    * @param held the identity with which the other one is connected: then they did have a common secret
    */
-  refusal(index: number, other: number, held?: NodeId): DoorRefusal | undefined {
+  refusal(index: number, other: number, held?: NodeId): GateRefusal | undefined {
     const [own, its] = [this.#endpoints[index], this.#endpoints[other]]
     if (own?.version !== its?.version) {
       return { code: 'ProtocolVersion', detail: `protocol versions ${own?.version} and ${its?.version}` }
@@ -50,12 +50,12 @@ export class Doors {
     return this.#bar(index, held ?? this.#endpoints[other]?.id, secret) ?? this.#bar(other, own?.id, secret)
   }
 
-  #bar(index: number, id: NodeId | undefined, secret: string | undefined): DoorRefusal | undefined {
-    const door = this.#doors.get(index)
-    if (door?.banned.includes(id ?? '') === true) {
+  #bar(index: number, id: NodeId | undefined, secret: string | undefined): GateRefusal | undefined {
+    const accessList = this.#accessLists.get(index)
+    if (accessList?.banned.includes(id ?? '') === true) {
       return { code: 'NotAdmitted', detail: 'this machine was banned by the operator' }
     }
-    if (secret === this.#secrets.get(index)?.[0] || door?.members.includes(id ?? '') === true)
+    if (secret === this.#secrets.get(index)?.[0] || accessList?.members.includes(id ?? '') === true)
       return undefined
     return { code: 'NotAdmitted', detail: 'the token is an old one: this network has a new secret' }
   }

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import type { ReleaseState, Rollout, SystemReport } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
-import type { TurnSituation, TurnStep } from '../../../src/core/node/reboot-step.ts'
+import type { LeaseSituation, LeaseStep } from '../../../src/core/node/reboot-step.ts'
 import { stepWith } from '../../../src/core/node/reboot-step.ts'
 
 const hash = 'b1'.repeat(32)
@@ -14,7 +14,7 @@ function reportOf(state: ReleaseState, change: Partial<SystemReport> = {}): Syst
   return { serial: 7, state, detail: '', turn: null, check: null, answers: 2, ...change }
 }
 
-function step(report: SystemReport | undefined, change: Partial<TurnSituation> = {}): TurnStep {
+function step(report: SystemReport | undefined, change: Partial<LeaseSituation> = {}): LeaseStep {
   const calm = { rollout: going, allowedIn: 1, phase: 'k3s-ready', canGo: true, isLate: false } as const
   return stepWith({ ...calm, report, ...change })
 }
@@ -31,7 +31,7 @@ it('is over when the machine is well with the release, or went back', () => {
   expect(step(reportOf('done'))).toEqual({ kind: 'over', fault: '' })
   expect(step(reportOf('done'), { phase: 'k3s-starting' })).toEqual({ kind: 'stay' })
   const detail = `k3s is\nnot ready ${'!'.repeat(2_000)}`
-  const { fault } = step(reportOf('refused', { detail })) as Extract<TurnStep, { kind: 'over' }>
+  const { fault } = step(reportOf('refused', { detail })) as Extract<LeaseStep, { kind: 'over' }>
   expect(fault).toMatch(/^k3s is not ready !+$/)
   expect(fault.length).toBeLessThan(256)
   expect(step(reportOf('refused'))).toMatchObject({ fault: 'it did not become healthy' })

@@ -1,5 +1,5 @@
-import type { EventWord, Scenario, ScenarioEvent } from './schema.ts'
-import { eventWords } from './schema.ts'
+import type { EventKind, Scenario, ScenarioEvent } from './schema.ts'
+import { eventKinds } from './schema.ts'
 
 const unitsMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 }
 
@@ -31,19 +31,19 @@ export function nameOf(index: number): string {
 }
 
 /** The keys of an event that say what happens; exactly one in a valid scenario. */
-export function wordsOf(event: ScenarioEvent): readonly EventWord[] {
-  return (Object.keys(eventWords) as EventWord[]).filter((word) => event[word] !== undefined)
+export function kindsOf(event: ScenarioEvent): readonly EventKind[] {
+  return (Object.keys(eventKinds) as EventKind[]).filter((kind) => event[kind] !== undefined)
 }
 
 /** Numbers of the machines that an event names; none for a partition or an order of the operator. */
 export function machinesOf(event: ScenarioEvent, count: number): readonly number[] {
-  const [word] = wordsOf(event)
-  if (word === undefined || word === 'partition' || word === 'control_plane') return []
-  return machinesIn(event[word] ?? '', count)
+  const [kind] = kindsOf(event)
+  if (kind === undefined || kind === 'partition' || kind === 'control_plane') return []
+  return machinesIn(event[kind] ?? '', count)
 }
 
 /** Events after which the agent of a machine does not answer. */
-const silencing: ReadonlySet<EventWord> = new Set<EventWord>(['power_cut', 'stop', 'wipe', 'pause', 'leave'])
+const silencing: ReadonlySet<EventKind> = new Set<EventKind>(['power_cut', 'stop', 'wipe', 'pause', 'leave'])
 
 /** When an event is over, whatever the length of the scenario. A disk is replaced within a second. */
 export function endOf(event: ScenarioEvent): number {
@@ -54,11 +54,11 @@ export function endOf(event: ScenarioEvent): number {
 /** The machine on which the operator gives an order at this moment: the first one that answers then. */
 export function operatorHost({ machines, timeline = [] }: Scenario, atMs: number): number {
   const silent = timeline.flatMap((event) => {
-    const [word] = wordsOf(event)
-    if (word === undefined) return []
+    const [kind] = kindsOf(event)
+    if (kind === undefined) return []
     const beginMs = spanMs(event.at)
     const isSilent =
-      word === 'start' ? beginMs > atMs : silencing.has(word) && beginMs <= atMs && atMs < endOf(event)
+      kind === 'start' ? beginMs > atMs : silencing.has(kind) && beginMs <= atMs && atMs < endOf(event)
     return isSilent ? machinesOf(event, machines) : []
   })
   return Math.max(
