@@ -43,7 +43,7 @@ function same(answer: Uint8Array | string, expected: Uint8Array): void {
 /** Everything that port `ChunkExchange` promises. */
 export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
   {
-    name: 'hands out the pieces that a machine has, several at once, and says which it does not have',
+    name: 'hands out the chunks that a machine has, several at once, and says which it does not have',
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const all = ['one', 'two', 'three', 'four'].map(content)
@@ -56,7 +56,7 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
     },
   },
   {
-    name: 'waits a moment for a piece that is on its way to the other machine, and not for ever',
+    name: 'waits a moment for a chunk that is on its way to the other machine, and not forever',
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const [soon, never] = [content('soon'), content('never')]

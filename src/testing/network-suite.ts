@@ -239,7 +239,7 @@ export const networkSuite: readonly NetworkCase[] = [
       }),
   },
   {
-    name: 'cuts off who is banned and keeps it out, whoever dials, until the door says otherwise',
+    name: 'cuts off who is banned and keeps it out, whoever dials, until the access list changes',
     run: (harness) =>
       withPair(harness, async (a, b) => {
         const door: AccessList = { banned: [b.network.self], members: [a.network.self] }
@@ -260,7 +260,7 @@ export const networkSuite: readonly NetworkCase[] = [
       }),
   },
   {
-    name: 'goes on under a new secret, and lets members in with a former one, but nobody else',
+    name: 'goes on under a new secret, and lets members in with the previous one, but no other peer',
     run: (harness) =>
       withPair(harness, async (a, b, open) => {
         a.network.setDoor({ banned: [], members: [a.network.self, b.network.self].toSorted() })
@@ -283,7 +283,7 @@ export const networkSuite: readonly NetworkCase[] = [
       }),
   },
   {
-    name: 'ends the links of those who are no members when their secret becomes a former one',
+    name: 'ends the links of those who are no members when their secret is rotated',
     run: (harness) =>
       withPair(harness, async (a, b) => {
         a.network.setDoor({ banned: [], members: [a.network.self] })

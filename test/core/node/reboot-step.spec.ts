@@ -1,4 +1,4 @@
-// Proves when a machine may restart by its turn, and that it gives one back only after its system has let go of it.
+// Proves when a node may reboot under its lease, and that it returns one only after its system has released it.
 import { expect, it } from 'vitest'
 import type { ReleaseState, Rollout, SystemReport } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
