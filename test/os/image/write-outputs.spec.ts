@@ -24,7 +24,7 @@ const withSecrets = (): readonly string[] =>
     const bytes = readFileSync(at(name))
     return bytes.includes(token) || bytes.includes(hash)
   })
-beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'muster-hand-out-'))))
+beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'muster-outputs-'))))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 describe.skipIf(imageToolsLacking !== '')(`what a build hands out${skipNote(imageToolsLacking)}`, () => {

@@ -320,14 +320,14 @@ describe('a running machine', () => {
         const script = `
           import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
           import { createInstaller } from ${source('os/wiring/installer.ts')}
-          import { carryOutReset } from ${source('os/install/reset.ts')}
+          import { performReset } from ${source('os/install/reset.ts')}
           cpSync(${persist} + '.full', ${persist}, { recursive: true })
           const layers = ${persist} + '/var/lib/rancher/k3s/agent/containerd'
           mkdirSync(layers, { recursive: true })
           let code
           for (let layer = 0; code === undefined; layer++)
             try { writeFileSync(layers + '/layer-' + layer, '') } catch (error) { code = error.code }
-          const { restart } = await carryOutReset(createInstaller(), ${JSON.stringify(root)}, '/dev/x')
+          const { restart } = await performReset(createInstaller(), ${JSON.stringify(root)}, '/dev/x')
           const kept = readFileSync(${persist} + '/backup/etcd-1/etcd/member/snap/db', 'utf8')
           console.log(JSON.stringify([code, restart, kept]))`
         await requestReset(installer, root, { level: 'data', left: false })
