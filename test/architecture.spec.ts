@@ -85,6 +85,18 @@ describe('the rules', () => {
       path: 'simulations/k3s-contract/a.ts',
       text: "import type { K3sRole } from '../../src/core/k3s/types.ts'\n",
     },
+    { rule: 'routes-in-client', path: 'src/cli/a.ts', text: "export const path = '/v1/status'\n" },
+    { rule: 'routes-in-client', path: 'src/cli/a.ts', text: "import { callRoute } from '../api/call.ts'\n" },
+    {
+      rule: 'client-without-terminal',
+      path: 'src/client/a.ts',
+      text: 'export type A = (call: Invocation) => void\n',
+    },
+    { rule: 'client-without-terminal', path: 'src/client/a.ts', text: "process.stderr.write('done')\n" },
+    { rule: 'client-without-terminal', path: 'src/client/a.ts', text: 'process.exit(1)\n' },
+    { rule: 'layers', path: 'src/client/a.ts', text: "import { usage } from '../cli/arguments.ts'\n" },
+    { rule: 'layers', path: 'src/client/a.ts', text: "import { Agent } from '../agent/agent.ts'\n" },
+    { rule: 'layers', path: 'src/agent/a.ts', text: "import { MusterClient } from '../client/client.ts'\n" },
     { rule: 'zod-at-edges', path: 'src/adapters/a.ts', text: "import { z } from 'zod'\n" },
     { rule: 'file-name', path: 'src/config/agentConfig.ts', text: 'export {}\n' },
     { rule: 'import-extension', path: 'src/config/a.ts', text: "import { b } from './b'\n" },
@@ -134,7 +146,7 @@ describe('the rules', () => {
         'src/agent/run.ts',
         "import { b } from '../components/index.ts'\nimport { readConfig } from '../config/index.ts'\n",
       ],
-      ['src/lab/observe.ts', "import { client } from '../agent/api/client.ts'\n"],
+      ['src/lab/observe.ts', "import { callRoute } from '../api/call.ts'\n"],
     ])
     expect(findViolations(clean)).toEqual([])
   })

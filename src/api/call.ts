@@ -2,12 +2,13 @@ import { pipe } from 'it-pipe'
 import { type IncomingMessage, request, type RequestOptions } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { type ExitCode, MusterError } from '../errors/index.ts'
-import type { ErrorResource } from './resources.ts'
+import type { ChunkUpload, ErrorResource } from './resources.ts'
+import type { CallRoute, RequestOf, ResponseOf, Route, StreamRoute } from './routes.ts'
 
-/** Longest answer that is accepted. A plan of 1000 nodes with its reasons has less than 1 MiB. */
-const answerBytesMax = 16 * 1024 * 1024
+/** The largest response that is accepted. A plan of 1000 nodes with its reasons is under 1 MiB. */
+const responseBytesMax = 16 * 1024 * 1024
 
-/** An error that the agent answered with: its message, hint, code and exit code. */
+/** An error response of an agent. It has the same `code`, `hint` and `exitCode` as a `MusterError`. */
 export class AgentError extends Error {
   override readonly name = 'AgentError'
   readonly code: string
@@ -26,22 +27,63 @@ export class AgentError extends Error {
 export interface RemoteSocket {
   /** Names it in errors, for example `admin@192.0.2.7:/run/muster/agent.sock`. */
   readonly path: string
-  /** Opens a new connection to it. Throws a `MusterError` if the machine cannot be reached. */
-  connect(): Promise<Duplex>
+  /** Opens a new connection to it. Throws a `MusterError` if the machine is unreachable. */
+  connect(signal?: AbortSignal): Promise<Duplex>
 }
 
-/** Where an agent answers: the path of its unix socket, or the socket of another machine. */
+/** Where an agent listens: the path of a local unix socket, or a socket on a remote machine. */
 export type AgentSocket = string | RemoteSocket
 
 export interface CallOptions {
   readonly signal?: AbortSignal
-  /** Silence after which the agent counts as unreachable. */
+  /** The agent counts as unreachable after this much silence. Default: 10 s. */
   readonly timeoutMs?: number
 }
 
+/** The request of a route, which may be left out if the route takes none, and the options. */
+type CallArguments<R extends Route> =
+  RequestOf<R> extends undefined
+    ? [request?: undefined, options?: CallOptions]
+    : [request: RequestOf<R>, options?: CallOptions]
+
 /**
- * Sends a request to the agent behind a socket. Throws `AgentError` if the agent refuses it, ERR_AGENT_UNREACHABLE
- * if there is no answer in time, and ERR_AGENT_RIGHTS if this user may not open the socket.
+ * Calls a route of the agent behind a socket. Throws `AgentError` if the agent refuses, ERR_AGENT_UNREACHABLE if it does not
+ * respond in time, and ERR_AGENT_RIGHTS if this user may not open the socket.
+ */
+export function callRoute<R extends CallRoute>(
+  socket: AgentSocket,
+  route: R,
+  ...[input, options]: CallArguments<R>
+): Promise<ResponseOf<R>> {
+  return callAgent(socket, ...encode(route, input), options)
+}
+
+/** Yields the lines of a streaming route until it ends or the signal aborts. Throws like `callRoute`. */
+export function streamRoute<R extends StreamRoute>(
+  socket: AgentSocket,
+  route: R,
+  input: RequestOf<R>,
+  signal: AbortSignal,
+): AsyncGenerator<ResponseOf<R>> {
+  return streamAgent(socket, ...encode(route, input), signal)
+}
+
+function encode(
+  route: Route,
+  input: object | undefined,
+): [method: 'GET' | 'POST', path: string, body: object | undefined] {
+  const path = route.slice(route.indexOf('/'))
+  if (route === 'POST /v1/releases/{piece}') {
+    const { piece, bytes } = input as ChunkUpload
+    return ['POST', path.replace('{piece}', piece), bytes]
+  }
+  if (route.startsWith('POST')) return ['POST', path, input ?? {}]
+  const query = new URLSearchParams(input as Record<string, string> | undefined).toString()
+  return ['GET', query === '' ? path : `${path}?${query}`, undefined]
+}
+
+/**
+ * The untyped request below `callRoute`. It can also send what the route table forbids.
  * @param body sent as JSON; bytes as they are
  */
 export async function callAgent<T>(
@@ -52,11 +94,11 @@ export async function callAgent<T>(
   options: CallOptions = {},
 ): Promise<T> {
   const timeoutMs = options.timeoutMs ?? 10_000
-  const way = await wayTo(socket)
+  const target = await connectionOptions(socket, options.signal)
   const answer = await new Promise<{ status: number; text: string }>((resolve, reject) => {
     const call = request(
       {
-        ...way,
+        ...target,
         method,
         path,
         headers: { 'content-type': 'application/json', connection: 'close' },
@@ -68,42 +110,36 @@ export async function callAgent<T>(
         response.setEncoding('utf8')
         response.on('data', (part: string) => {
           text += part
-          if (text.length > answerBytesMax) call.destroy(new Error('the answer is too long'))
+          if (text.length > responseBytesMax) call.destroy(new Error('the response is too long'))
         })
         response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
         response.on('error', reject)
       },
     )
-    // The option alone does not count for a connection that is there already.
-    call.setTimeout(timeoutMs, () => call.destroy(new Error('no answer in time')))
+    // The `timeout` option does not apply to a connection that is already open.
+    call.setTimeout(timeoutMs, () => call.destroy(new Error('the request timed out')))
     call.on('error', reject)
     call.end(contentOf(body))
   }).catch((error: unknown) => {
     throw unreachable(socket, error)
   })
-  return understood<T>(socket, answer.status, answer.text)
+  return readResponse<T>(socket, answer.status, answer.text)
 }
 
 function contentOf(body: object | undefined): string | Uint8Array | undefined {
   return body === undefined || body instanceof Uint8Array ? body : JSON.stringify(body)
 }
 
-/** Yields each status that the agent reports from now on, until the signal aborts. Throws like `callAgent`. */
-export function watchAgent<T>(socket: AgentSocket, signal: AbortSignal): AsyncGenerator<T> {
-  return followAgent<T>(socket, 'GET', '/v1/watch', undefined, signal)
-}
-
-/** Yields the lines of an answer that goes on, until it ends or the signal aborts. Throws like `callAgent`. */
-export async function* followAgent<T>(
+async function* streamAgent<T>(
   socket: AgentSocket,
   method: 'GET' | 'POST',
   path: string,
   body: object | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<T> {
-  const way = await wayTo(socket)
+  const target = await connectionOptions(socket, signal)
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const call = request({ ...way, method, path, signal }, resolve)
+    const call = request({ ...target, method, path, signal }, resolve)
     call.on('error', reject)
     call.end(contentOf(body))
   }).catch((error: unknown) => {
@@ -113,7 +149,7 @@ export async function* followAgent<T>(
   if (response.statusCode !== 200) {
     let text = ''
     for await (const part of response) text += String(part)
-    understood(socket, response.statusCode ?? 0, text)
+    readResponse(socket, response.statusCode ?? 0, text)
   }
   try {
     yield* pipe(response as AsyncIterable<string>, toLines, (lines) => toValues<T>(lines))
@@ -137,14 +173,14 @@ async function* toValues<T>(lines: AsyncIterable<string>): AsyncGenerator<T> {
   for await (const line of lines) if (line !== '') yield parsed(line) as T
 }
 
-/** Parses JSON without control characters: texts of other machines are shown on a terminal. */
+/** Parses JSON without control characters: text from other nodes is printed on a terminal. */
 function parsed(text: string): unknown {
   return JSON.parse(text, (_, value: unknown) =>
     typeof value === 'string' ? value.replaceAll(/[^\P{Cc}\t\n]/gu, '?') : value,
   )
 }
 
-function understood<T>(socket: AgentSocket, status: number, text: string): T {
+function readResponse<T>(socket: AgentSocket, status: number, text: string): T {
   let body: unknown
   try {
     body = parsed(text)
@@ -164,11 +200,13 @@ function exitCodeOf(value: unknown): ExitCode {
   return value === 2 || value === 3 || value === 4 ? value : 1
 }
 
-/** Options of a request that lead it to a socket. */
-async function wayTo(socket: AgentSocket): Promise<RequestOptions> {
+async function connectionOptions(
+  socket: AgentSocket,
+  signal: AbortSignal | undefined,
+): Promise<RequestOptions> {
   if (typeof socket === 'string') return { socketPath: socket }
   try {
-    const connection = await socket.connect()
+    const connection = await socket.connect(signal)
     return { createConnection: () => connection }
   } catch (error) {
     throw error instanceof MusterError ? error : unreachable(socket, error)

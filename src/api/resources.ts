@@ -11,41 +11,48 @@ import type { OwnRollout, RolloutProgress } from '../core/status/rollout-machine
 import type { RolloutNews } from '../core/status/rollout.ts'
 
 // The JSON resources of the agent's API. They are a versioned contract: within `muster/v1`, fields are only added.
-// `now` is the time of the answer on the agent's own clock. All other instants are on the same clock, so that
-// `now - since` is an age. Undefined instants are left out. Beside each `since` stands the same moment as a date.
+// `now` is the time of the response on the agent's monotonic clock. All other instants use the same clock, so `now - since`
+// is an age. Undefined instants are omitted. routes.ts says which route takes and returns which resource.
 
-/** The API's version, in every answer. */
+/** The API's version, in every response. */
 export const apiVersion = 'muster/v1'
 
-/** Fields of every answer. */
+/** Fields of every response. */
 export interface Resource<Kind extends string> {
   readonly apiVersion: typeof apiVersion
   readonly kind: Kind
 }
 
-/** An answer with a list of items. */
+/** A response with a list of items. */
 export interface ResourceList<Kind extends string, Item> extends Resource<Kind> {
   readonly now: Instant
   readonly items: readonly Item[]
 }
 
-/** The date of a `since`, by the clock of the machine, in ISO 8601. An agent of muster 0.1.0 leaves it out. */
+/** `since` as an ISO 8601 date, by the node's wall clock. muster 0.1.0 omits it. */
 interface Dated {
   readonly sinceTime?: string
 }
 
-/** `GET /v1/status`, and each line of `GET /v1/watch`. */
+/** The result of a health probe. */
+export interface HealthResource extends Resource<'Health'> {
+  readonly ok: boolean
+  /** What the node is waiting for. Only `/readyz` reports it. */
+  readonly waiting?: readonly (Waiting & Dated)[]
+}
+
+/** The state of one node. */
 export interface StatusResource extends Resource<'Status'> {
   readonly now: Instant
   readonly nodeId: NodeId
   readonly hostname: string
   /** Version of muster. */
   readonly version: string
-  /** The phase that the node is in, as core/status names it. */
+  /** `discovery`, `membership`, `plan`, `overlay`, `install` or `k3s`. */
   readonly phase: string
   /** Progress within the phase, in one line; may be empty. */
   readonly note: string
-  /** Role and addresses of this node in the newest plan; null if it has none. */
+  /** Role and addresses of this node in the latest plan; null if it has none. */
   readonly assignment: {
     readonly role: NodeRole
     readonly name: string
@@ -53,25 +60,25 @@ export interface StatusResource extends Resource<'Status'> {
     readonly address6: string
     readonly reason: string
   } | null
-  /** The newest certified plan that this node has; null if there is none yet. */
+  /** The latest certified plan that this node has; null if there is none yet. */
   readonly plan: PlanSummary | null
   readonly members: { readonly known: number; readonly alive: number }
-  /** `connected`: to how many members that seem alive. */
+  /** `connected`: the number of live nodes that this node is connected to. */
   readonly peers: { readonly connected: number }
-  /** Everything that this node waits for, the most urgent first. */
+  /** Everything that this node is waiting for, most urgent first. */
   readonly waiting: readonly (Waiting & Dated)[]
   readonly conditions: readonly (Condition & Dated)[]
-  /** The address of the API that the servers share. Left out if there is none, or before the cluster is active. */
+  /** The servers' shared Kubernetes API address. Omitted if there is none, or until the cluster is active. */
   readonly apiAddress?:
     | {
         readonly address: string
-        /** Whether an API answers there. */
+        /** Whether an API server responds there. */
         readonly held: boolean
-        /** Name of the server that holds it; empty if this machine cannot see which. */
+        /** Name of the server that holds it; empty if this node cannot tell. */
         readonly holder: string
       }
     | undefined
-  /** What is rolled out, and how far this machine is with it. Left out if nothing is. */
+  /** The current rollout and this node's progress. Omitted if there is no rollout. */
   readonly rollout?: OwnRollout
 }
 
@@ -82,16 +89,16 @@ export interface PlanSummary {
   readonly hash: string
   readonly phase: PlanPhase
   readonly epoch: number
-  /** The forms and rules that all machines of the cluster understand (docs/protocol.md). */
+  /** The protocol level that every node of the cluster supports (docs/protocol.md). */
   readonly level: number
 }
 
-/** One item of `GET /v1/members`. */
+/** One node. */
 export interface MemberItem extends Dated {
   readonly nodeId: NodeId
   readonly hostname: string
   readonly self: boolean
-  /** `unknown`: it is in the plan, but the answering node has not heard of it since its own start. */
+  /** `unknown`: it is in the plan, but the responding node has not heard from it since starting. */
   readonly liveness: Liveness | 'unknown'
   readonly phase: MemberPhase | ''
   readonly note: string
@@ -100,23 +107,23 @@ export interface MemberItem extends Dated {
   readonly address4: string
   readonly address6: string
   readonly version: string
-  /** The highest level that it understands, as far as it has said so (docs/protocol.md). */
+  /** The highest protocol level that it has announced (docs/protocol.md). */
   readonly level: number
   readonly k3sVersion: string
-  /** Generation of the newest plan that it reports; -1 if there is none yet. */
+  /** Generation of the latest plan that it reports; -1 if there is none yet. */
   readonly generation: number
   readonly incarnation: number
   readonly endpoints: readonly string[]
-  /** Since when it has this liveness, on the answering node's clock. */
+  /** When its liveness last changed, on the responding node's clock. */
   readonly since: Instant
-  /** Null: it was not heard since the answering node started. */
+  /** Null if it has not been heard from since the responding node started. */
   readonly lastHeard: Instant | null
 }
 
-/** `GET /v1/members`, sorted by node id. */
+/** The nodes, sorted by id. */
 export type MemberList = ResourceList<'MemberList', MemberItem>
 
-/** One item of `GET /v1/peers`: `PeerStatus` with the hostname, if that is known. */
+/** The connection to one peer. `hostname` is empty if it is unknown. */
 export interface PeerItem {
   readonly nodeId: NodeId
   readonly hostname: string
@@ -127,42 +134,44 @@ export interface PeerItem {
   readonly lastError: string
   readonly sinceMs: number
   readonly retryInMs?: number
-  /** What the overlay has carried to and from it since the answering agent started. Left out if it is not a peer there. */
+  /** Overlay traffic with this peer since the agent started. Omitted if it is not in the overlay. */
   readonly overlay?: {
     readonly sentPackets: number
     readonly receivedPackets: number
     readonly sentBytes: number
     readonly receivedBytes: number
-    /** The largest packet that it can be sent; 0: no limit is known. */
+    /** The path MTU; 0 if it is unknown. */
     readonly mtu: number
-    /** Packets that were dropped, for each reason. */
+    /** Dropped packets, by reason. */
     readonly drops: Readonly<Record<string, number>>
   }
 }
 
+/** The peers of a node. */
 export interface PeerList extends ResourceList<'PeerList', PeerItem> {
-  /** Packets that the overlay dropped and that belong to no peer, for each reason. */
+  /** Dropped overlay packets that belong to no peer, by reason. */
   readonly overlayDrops: Readonly<Record<string, number>>
 }
 
-/** `GET /v1/conditions`. */
+/** The conditions of a node. */
 export type ConditionList = ResourceList<'ConditionList', Condition & Dated>
 
-/** One item of `GET /v1/addresses`: an overlay address, and the node that has or had it. */
+/** An overlay address, and the node that has or had it. */
 export interface AddressItem {
   readonly address4: string
   readonly address6: string
   readonly name: string
   readonly nodeId: NodeId
   readonly role: NodeRole | ''
-  /** `retired`: its node has left or was removed, and the address is free for another one. */
+  /** `retired`: its node has left or was removed, and the address can be reused. */
   readonly state: 'assigned' | 'retired'
   readonly reason: string
 }
 
+/** The overlay addresses. */
 export type AddressList = ResourceList<'AddressList', AddressItem>
 
-/** `GET /v1/plan`: the newest certified plan, in full. 404 ERR_NOT_READY if there is none yet. */
+/** A certified plan. docs/protocol.md defines its terms. */
 export interface PlanResource extends Resource<'Plan'> {
   readonly summary: PlanSummary
   readonly parentHash: string
@@ -187,7 +196,13 @@ export interface PlanResource extends Resource<'Plan'> {
   }[]
 }
 
-/** `GET /v1/explain?node=ID|name|hostname`: why this node has its role and addresses. */
+/** The node to explain. */
+export interface ExplainQuery {
+  /** Its name, hostname or id, or the last six or more characters of its id. */
+  readonly node: string
+}
+
+/** Why a node has its role and addresses. */
 export interface ExplainResource extends Resource<'Explanation'> {
   readonly nodeId: NodeId
   readonly name: string
@@ -199,20 +214,20 @@ export interface ExplainResource extends Resource<'Explanation'> {
   readonly reasons: readonly string[]
 }
 
-/** `GET /v1/why`: what prevents this node from going on, one sentence each, the most serious first. */
+/** What blocks a node, one sentence each, most serious first. */
 export interface WhyResource extends Resource<'Why'> {
   readonly items: readonly string[]
 }
 
 /** What a signer needs to build on a request that no plan has applied yet. */
 interface WithPending {
-  /** That request as it was signed, in the form of `OrderRequest.signed`. Left out if there is none, and before 0.3.0. */
+  /** That request, in the form of `SignedRequestBody.signed`. Omitted if there is none, and before 0.3.0. */
   readonly pending?: string
 }
 
-/** `GET /v1/spec`: the spec of the newest plan or, before the first plan, of this machine's configuration. */
+/** The spec of the latest plan or, before the first plan, of this node's configuration. */
 export interface SpecResource extends Resource<'Spec'>, WithPending {
-  /** Level of the plan. Left out before 0.3.0. */
+  /** Protocol level of the plan. Omitted before 0.3.0. */
   readonly level?: number
   readonly source: 'plan' | 'configuration'
   readonly networkId: string
@@ -222,26 +237,26 @@ export interface SpecResource extends Resource<'Spec'>, WithPending {
   readonly generation: number
   readonly hash: string
   readonly operatorKey: string
-  /** All keys that may sign orders; left out before the first plan. */
+  /** All operator keys; omitted before the first plan. */
   readonly operators?: readonly string[]
-  /** Serial of the last spec order that was carried out. */
+  /** Serial of the last spec request that was applied. */
   readonly operatorSerial: number
   readonly spec: ClusterSpec
-  /** The newest order that waits to be carried out, as far as this node knows; null if there is none. */
+  /** The latest pending request that this node knows of; null if there is none. */
   readonly ordered: { readonly serial: number; readonly spec: ClusterSpec } | null
 }
 
-/** A machine with its fingerprint, which its own console shows too. */
+/** A node with its fingerprint, which its console also shows. */
 export interface MachineName {
   readonly nodeId: NodeId
-  /** Empty: it has not said. */
+  /** Empty if it is unknown. */
   readonly hostname: string
   readonly fingerprint: string
 }
 
 /**
- * `GET /v1/access`: who may come into the cluster, and who waits outside. The settings are those of the newest request, even
- * if no plan has applied it yet: the next request repeats them.
+ * Who may join the cluster, and which nodes are pending. The settings are those of the latest request, even if no plan has
+ * applied it yet, because the next request must repeat them.
  */
 export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly now: Instant
@@ -249,64 +264,64 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly epoch: number
   readonly clusterId: string
   readonly level: number
-  /** `open`: everybody with the token. `approve`: whom the operator lets in. `voucher`: machines with a voucher as well. */
+  /** `open`: any node with the token. `approve`: nodes that the operator admits. `voucher`: also nodes with a voucher. */
   readonly admission: Admission
-  /** Serial of the newest order about access, carried out or not. */
+  /** Serial of the latest access request, applied or not. */
   readonly serial: number
-  /** Serial of the last one that was carried out. */
+  /** Serial of the last one that was applied. */
   readonly applied: number
-  /** Public keys that may sign orders. */
+  /** The public operator keys. */
   readonly operators: readonly string[]
-  /** The one that the token names, which new machines trust. Left out before 0.3.0. */
+  /** The key in the token, which new nodes trust. Omitted before 0.3.0. */
   readonly tokenKey?: string
-  /** Digest of the network's secret; empty: the one of its founding. */
+  /** Digest of the network secret; empty if it was never rotated. */
   readonly secret: string
-  /** Banned nodes whose addresses are not blocked. Left out if there are none. */
+  /** Banned nodes whose addresses are not blocked. Omitted if there are none. */
   readonly unblocked?: readonly NodeId[]
   /** The settings of the plan, while a request that changes them is pending. */
   readonly inForce?: AccessSettings
-  /** This machine. */
+  /** This node. */
   readonly self: MachineName & { readonly isLetIn: boolean }
-  /** Machines that have the token, and no place in the cluster. */
+  /** Pending nodes: they have the token, but are not admitted. */
   readonly guests: readonly (MachineName & Dated & { readonly since: Instant; readonly fault: PassFault })[]
   readonly banned: readonly {
     readonly nodeId: NodeId
     readonly name: string
-    /** Its addresses that the answering node blocks. Left out before 0.3.0. */
+    /** Its addresses that the responding node blocks. Omitted before 0.3.0. */
     readonly addresses?: readonly string[]
   }[]
   readonly vouchers: readonly {
     readonly key: string
     readonly machines: number
-    /** How many came in with it. */
+    /** How many machines have joined with it. */
     readonly used: number
     /** A date in ISO 8601. */
     readonly until: string
   }[]
 }
 
-/** One machine in `GET /v1/rollout`. */
+/** The rollout progress of one node. */
 export interface RolloutItem {
   readonly nodeId: NodeId
   readonly name: string
-  /** This is the machine that answers. */
+  /** Whether this is the responding node. */
   readonly self: boolean
   readonly role: NodeRole
-  /** As Node names it, for example `x64`; empty: the machine was not heard yet. */
+  /** As Node.js names it, for example `x64`; empty if the node has not been heard from. */
   readonly arch: string
-  /** Version of muster; empty: the machine was not heard yet. */
+  /** Version of muster; empty if the node has not been heard from. */
   readonly version: string
-  /** The highest level that its muster understands. Roll-outs begin with 2. */
+  /** The highest protocol level that it supports. Rollouts need level 2. */
   readonly level: number
   readonly k3sVersion: string
-  /** What it runs; null: not an image, or an older muster that does not say it. */
+  /** The image that it runs; null if it runs none, or its muster is too old to report it. */
   readonly system: {
     readonly version: string
     /** The first digits of the image's id. */
     readonly imageId: string
-    /** The same of a configuration that came by a roll-out; empty: none did. */
+    /** The first digits of the id of its rolled-out configuration; empty if it has none. */
     readonly configId: string
-    /** Bytes that the largest file of an image may have there. */
+    /** The size of its image slots, in bytes. */
     readonly roomBytes: number
   } | null
   readonly progress: RolloutProgress
@@ -314,21 +329,21 @@ export interface RolloutItem {
 }
 
 /**
- * `GET /v1/rollout`: what is brought to all machines, how far each one is, and who is next. The settings are those of the
- * newest order, even if no plan has carried it out yet.
+ * The current rollout and the progress of every node. The settings (`image`, `config`, `pace`, `isPaused`, `without`) are those
+ * of the latest request, even if no plan has applied it yet.
  */
 export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, RolloutSettings, WithPending {
   readonly networkId: string
   readonly epoch: number
   readonly clusterId: string
   readonly level: number
-  /** Of the plan; -1 if there is none yet. An order ends the failures that this plan knows. */
+  /** Generation of the plan; -1 if there is none yet. A new request clears the failures that this plan records. */
   readonly generation: number
-  /** Public keys that may sign orders. */
+  /** The public operator keys. */
   readonly operators: readonly string[]
-  /** Serial of the newest order, carried out or not. The next one must have a greater one. */
+  /** Serial of the latest request, applied or not. The next request needs a higher one. */
   readonly serial: number
-  /** Serial of the last one that was carried out: `state` and all below speak of that one. */
+  /** Serial of the last one that was applied. `state` and the fields below describe that one. */
   readonly applied: number
   readonly state: RolloutNews['state']
   readonly reason: string
@@ -336,45 +351,45 @@ export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, R
   readonly hint: string
 }
 
-/**
- * `GET /v1/site-config`: the file that is the same on all machines, as the newest order has it unless that failed, or as it is
- * on this machine. It has secrets.
- */
+/** The shared configuration file: that of the latest rollout unless it failed, or else this node's. It contains secrets. */
 export interface SiteConfigResource extends Resource<'SiteConfig'> {
   readonly text: string
 }
 
-/** `GET /v1/image-keys`: public keys in PEM. A machine takes only images that one of them has signed. */
+/** Public keys in PEM. A node accepts only images that one of them has signed. */
 export interface ImageKeysResource extends Resource<'ImageKeys'> {
   readonly keys: readonly string[]
 }
 
-/**
- * Body of `POST /v1/releases`: writes releases beside what runs on this machine, so that the others can get them there.
- * The answer has one `ReleaseEvent` a line. The machine asks for each piece that it lacks, and gets it as the body of
- * `POST /v1/releases/PIECE`.
- */
+/** The image and the configuration to stage on a node, so that its peers can download them from it. */
 export type ReleasesRequest = Pick<RolloutSettings, 'image' | 'config'>
 
-/** One line of the answer of `POST /v1/releases`. The last one is `done` or an `Error`. */
+/** One chunk of an upload. */
+export interface ChunkUpload {
+  /** The SHA-256 of the bytes, in hexadecimal. It is part of the path. */
+  readonly piece: string
+  readonly bytes: Uint8Array
+}
+
+/** One step of an upload. `Want` asks for a chunk. The last line is `Done` or an `Error`. */
 export type ReleaseEvent =
   | { readonly kind: 'Want'; readonly piece: string }
-  /** `share`: from 0 to 1. Repeated every few seconds, so that silence means that the machine is gone. */
+  /** `share`: from 0 to 1. Repeated every few seconds, so silence means that the node is gone. */
   | { readonly kind: 'Progress'; readonly share: number }
   | { readonly kind: 'Done' }
   | ErrorResource
 
-/** `GET /v1/token`: the token with which machines join from now on. It is a secret. */
+/** The token that new nodes must join with. It is a secret. */
 export interface TokenResource extends Resource<'NetworkToken'> {
   readonly token: string
 }
 
-/** `GET /v1/identity`: the identity of this machine, and whether it is in doubt. */
+/** The identity of a node. */
 export interface IdentityResource extends Resource<'Identity'> {
   readonly nodeId: NodeId
-  /** Nonce of this start of the agent. An order about the identity must contain it. */
+  /** Nonce of this run of the agent. A request to keep the identity must contain it. */
   readonly boot: string
-  /** Why the identity is in quarantine; null if it is not. */
+  /** Why the identity is quarantined; null if it is not. */
   readonly quarantine: string | null
   readonly networkId: string
   readonly epoch: number
@@ -383,61 +398,61 @@ export interface IdentityResource extends Resource<'Identity'> {
   readonly operators?: readonly string[]
 }
 
-/** Body of `POST /v1/leave`. */
+/** A request to leave the cluster. */
 export interface LeaveRequest {
   /** Cancel an earlier leave request. */
   readonly cancel: boolean
   /**
-   * Drain the node first, for at most this long; left out: do not. The node leaves by itself after that. Until then, the
-   * `reason` of the answer is `Draining`: repeat the request to learn how it goes on.
+   * Drain the node first, for at most this long; omit it to skip the drain. The node then leaves automatically. Until
+   * then, the `reason` of the response is `Draining`; repeat the request to poll.
    */
   readonly drainMs?: number
 }
 
-/** Body of `POST /v1/drain`. Repeat it until the machine restarts: two minutes later, pods may come again. */
+/** A request to drain before a reboot. Repeat it until the reboot: the node is uncordoned two minutes after the last one. */
 export interface DrainRequest {
-  /** The machine does not restart: pods may come again. */
+  /** The reboot is cancelled: uncordon the node. */
   readonly cancel: boolean
-  /** Longest time for the drain. */
+  /** Timeout of the drain. */
   readonly drainMs: number
 }
 
-/** Answer of `POST /v1/drain`: what the drain waits for or, if it is over, how it ended. */
+/** What a drain is waiting for or, if it is over, how it ended. */
 export interface DrainResource extends Resource<'Drain'> {
   readonly over: boolean
   readonly message: string
 }
 
-/** Body of `POST /v1/start`, for a network without an operator key. */
+/** A request to bootstrap without some nodes. */
 export interface StartRequest {
-  /** Ids of the nodes that the founding no longer waits for. */
+  /** Ids of the nodes that the bootstrap should stop waiting for. */
   readonly without: readonly NodeId[]
 }
 
-/** Body of `POST /v1/order`. */
+/** A request that an operator key has signed. `MusterClient` builds these. */
 export interface SignedRequestBody {
   /** Canonical bytes of a SignedStatement (core/model/wire), in hexadecimal. */
   readonly signed: string
-  /** With an order for a new secret of the network: the secret, 32 bytes in hexadecimal. */
+  /** For a token rotation: the new secret, 32 bytes in hexadecimal. */
   readonly secret?: string
-  /** Ban machines although the cluster loses a majority by it. */
+  /** Ban nodes even if the cluster loses quorum. */
   readonly force?: boolean
 }
 
-/** Answer of `POST /v1/order`, `/v1/leave`, `/v1/start` and `/v1/identity/keep`. 409 ERR_ORDER_REFUSED if refused. */
+/** The node has accepted a request. A plan applies it later. */
 export interface SignedRequestResource extends Resource<'OrderAnswer'> {
   readonly accepted: true
   readonly reason: string
   readonly message: string
 }
 
-/** `GET /v1/kubeconfig`. 404 ERR_NOT_READY if this node has none. */
+/** The admin kubeconfig. */
 export interface KubeconfigResource extends Resource<'Kubeconfig'> {
   /** The file, as YAML text. */
   readonly kubeconfig: string
 }
 
-/** The body of every answer that is not 2xx. */
+/** The body of every error response. */
 export interface ErrorResource extends Resource<'Error'> {
   readonly code: string
   readonly message: string

@@ -1,8 +1,9 @@
 import { join } from 'node:path'
-import type { AgentSocket } from '../api/call.ts'
-import type { SpecResource } from '../api/resources.ts'
-import { MusterError } from '../errors/index.ts'
-import type { Invocation } from './command.ts'
+import type { StatusResource } from '../api/resources.ts'
+import type { MusterClient } from '../client/client.ts'
+import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
+import type { FlagValues, Invocation } from './command.ts'
+import { confirmSigning, operatorKeyPath, passphraseOf } from './operator-key.ts'
 
 /** The agent's default socket, below `--root`. */
 const defaultSocket = '/run/muster/agent.sock'
@@ -10,11 +11,6 @@ const defaultSocket = '/run/muster/agent.sock'
 /** Root directory of the machine: `--root`, $MUSTER_ROOT, or an empty text for this machine itself. */
 export function rootOf({ flags, terminal }: Pick<Invocation, 'flags' | 'terminal'>): string {
   return flags.text('root') ?? terminal.environment['MUSTER_ROOT'] ?? ''
-}
-
-/** The API of the agent that a command is for: of this machine, or of the one that `--host` names. */
-export function socketOf(invocation: Pick<Invocation, 'flags' | 'terminal' | 'farAgent'>): AgentSocket {
-  return invocation.farAgent ?? socketPathOf(invocation)
 }
 
 /** Path of this machine's API socket: `--socket`, $MUSTER_SOCKET, or the default one below `--root` or $MUSTER_ROOT. */
@@ -25,16 +21,60 @@ export function socketPathOf(invocation: Pick<Invocation, 'flags' | 'terminal'>)
   return join(rootOf(invocation), defaultSocket)
 }
 
-/** Sends a GET request to the agent. Throws like `callAgent`. */
-export async function ask<T>(invocation: Invocation, path: string): Promise<T> {
-  const { callAgent } = await import('../api/call.ts')
-  return callAgent<T>(socketOf(invocation), 'GET', path, undefined, { signal: invocation.signal })
+/** With `--host`, only flags name the socket: this computer's environment says nothing about the remote machine. */
+function remoteSocketOf(flags: FlagValues): string | undefined {
+  const root = flags.text('root')
+  return flags.text('socket') ?? (root === undefined ? undefined : join(root, defaultSocket))
 }
 
-/** Throws ERR_NO_OPERATOR if the cluster has no operator key, so that nobody can sign an order. */
-export function requireOperator({
-  operatorKey,
-  operators = [operatorKey],
-}: Pick<SpecResource, 'operatorKey'> & { readonly operators?: readonly string[] }): void {
-  if (operators.every((key) => key === 'none')) throw new MusterError('ERR_NO_OPERATOR')
+/** One client per command, so that it logs in and asks for the passphrase only once. */
+const clients = new WeakMap<Invocation, MusterClient>()
+
+/** The client for the agent of this machine, or of the one that `--host` names. */
+export async function clientOf(invocation: Invocation): Promise<MusterClient> {
+  const { MusterClient } = await import('../client/client.ts')
+  const { host, flags, terminal } = invocation
+  const client =
+    clients.get(invocation) ??
+    new MusterClient({
+      host,
+      socket: host === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
+      key: () => operatorKeyPath(invocation),
+      passphrase: (path) => passphraseOf(invocation, path),
+      confirm: (review) => confirmSigning(invocation, review),
+      onSshOutput: (text) => void terminal.stderr.write(text),
+    })
+  clients.set(invocation, client)
+  return client
 }
+
+export async function closeClientOf(invocation: Invocation): Promise<void> {
+  await clients.get(invocation)?.close()
+}
+
+/** The options of a call: the command's signal, and a listener that prints each event that has a message. */
+export function optionsOf(
+  { signal, terminal }: Invocation,
+  onEvent?: (event: ClientEvent) => void,
+): RequestOptions {
+  return {
+    signal,
+    onEvent: (event) => {
+      if ('message' in event)
+        terminal.stderr.write(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}\n`)
+      onEvent?.(event)
+    },
+  }
+}
+
+export async function statusOf(invocation: Invocation): Promise<StatusResource> {
+  return (await clientOf(invocation)).status(optionsOf(invocation))
+}
+
+/** What to print for a request that stays pending because the voters have lost quorum; undefined if they have not. */
+export function noQuorumText({ noQuorum }: Pick<ChangeResult, 'noQuorum'>): string | undefined {
+  if (noQuorum === undefined) return undefined
+  return `Not applied: the request takes effect only when the voters regain quorum. ${noQuorum.message}\n${noQuorum.hint}`
+}
+
+export const ask = <T>(invocation: Invocation, _: string): Promise<T> => statusOf(invocation) as Promise<T>

@@ -1,8 +1,9 @@
 import { parseArgs } from 'node:util'
-import { closest } from '../config/suggest.ts'
-import { MusterError } from '../errors/index.ts'
+import { didYouMean, spanMs, usage } from '../client/input.ts'
 import { type Command, type Flag, FlagValues, hostFlag } from './command.ts'
 import { insteadOf } from './other-names.ts'
+
+export { didYouMean, spanMs, usage }
 
 /** A command with the words and flags it was given. */
 export interface ParsedCommand {
@@ -146,24 +147,17 @@ export function durationMs(name: string, text: string): number {
   return span
 }
 
-/** Milliseconds of a time such as `180` (seconds), `30s` or `3m`; undefined if the text is none. */
-export function spanMs(text: string): number | undefined {
-  const match = /^(\d{1,9})(ms|s|m|h)?$/.exec(text)
-  if (match === null) return undefined
-  const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[match[2] ?? 's'] ?? 1_000
-  return Number(match[1]) * unitMs
-}
-
-/** An error about how the program was called. */
-export function usage(detail: string): MusterError {
-  return new MusterError('ERR_USAGE', { detail })
+/** Milliseconds of `--timeout`; undefined if it is not set. Throws ERR_USAGE. */
+export function timeoutMsOf(flags: FlagValues): number | undefined {
+  const text = flags.text('timeout')
+  return text === undefined ? undefined : durationMs('timeout', text)
 }
 
 function checkWords(command: Command, words: readonly string[], commands: readonly Command[]): void {
   const expected = command.positionals ?? []
   const name = `muster ${command.path.join(' ')}`
-  const lacking = expected.find((each, index) => each.optional !== true && words[index] === undefined)
-  if (lacking !== undefined) throw usage(`\`${name}\` needs ${lacking.name}`)
+  const missing = expected.find((each, index) => each.optional !== true && words[index] === undefined)
+  if (missing !== undefined) throw usage(`\`${name}\` needs ${missing.name}`)
   if (words.length > expected.length && expected.at(-1)?.rest !== true) {
     const surplus = words[expected.length]
     // `npm run lab -- down`
@@ -180,18 +174,4 @@ function checkWords(command: Command, words: readonly string[], commands: readon
 function checkChoice(name: string, value: string, choices: readonly string[] | undefined): void {
   if (choices === undefined || choices.includes(value)) return
   throw usage(`${name} must be one of ${choices.join(', ')}, not '${value}'${didYouMean(value, choices)}`)
-}
-
-/** So many letters of a word name it, if no other word begins with them. */
-const lettersMin = 3
-
-/**
- * Suggests the candidate that begins with what was typed, or else the most similar one, as the end of a sentence; empty
- * if there is none.
- */
-export function didYouMean(typed: string, candidates: Iterable<string>): string {
-  const known = [...candidates]
-  const begun = known.filter((one) => typed.length >= lettersMin && one.startsWith(typed))
-  const nearest = begun.length === 1 ? begun[0] : closest(typed, known)
-  return nearest === undefined ? '' : `; did you mean '${nearest}'?`
 }

@@ -1,4 +1,3 @@
-import type { RemoteSocket } from '../api/call.ts'
 import type { ExitCode } from '../errors/index.ts'
 
 // Commands as data: the parser, the help and the completion scripts are derived from it.
@@ -41,12 +40,12 @@ export interface Command {
   readonly flags?: Readonly<Record<string, Flag>>
   readonly examples: readonly string[]
   /**
-   * What the command is about. `agent`: only what the API of an agent says and does. With `--host` it runs here and
-   * reaches the API through ssh, so that files and keys stay on this computer. `machine`: the machine itself. With
-   * `--host` it runs there. A command without a subject takes no `--host`.
+   * What the command is about. `agent`: it uses only the agent's API. With `--host` it runs locally and reaches
+   * the API over SSH, so files and keys stay on this computer. `machine`: the machine itself. With `--host` it runs
+   * remotely. A command without a subject takes no `--host`.
    */
   readonly subject?: 'agent' | 'machine'
-  /** With this flag, a command about the machine is about the agent: it means all machines. */
+  /** With this flag, a command about the machine is about the agent: it applies to every node. */
   readonly agentFlag?: string
   /** Other names, for example those of Kairos. */
   readonly aliases?: readonly (readonly string[])[]
@@ -69,12 +68,6 @@ export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>
 }
 
-/** Another machine, whose agent is reached through ssh. */
-export interface FarMachine extends RemoteSocket {
-  /** Arguments of `ssh` that lead to it. */
-  readonly sshArguments: readonly string[]
-}
-
 /** A command as it was called. */
 export interface Invocation {
   readonly command: Command
@@ -83,8 +76,8 @@ export interface Invocation {
   readonly terminal: Terminal
   /** Aborted by ^C, SIGTERM and SIGHUP, and when the terminal behind stderr is gone. */
   readonly signal: AbortSignal
-  /** The agent of the machine that `--host` names. */
-  readonly farAgent?: FarMachine
+  /** `--host` or $MUSTER_HOST, for a command that talks to a remote agent. */
+  readonly host?: string
   /** All commands, for `completion`. */
   readonly commands: readonly Command[]
 }
@@ -123,7 +116,7 @@ export const outputFlag: Readonly<Record<'output', Flag>> = {
   },
 }
 
-/** Flag of every command that looks at the machine itself. */
+/** Flag of every command that inspects the machine itself. */
 export const rootFlag: Readonly<Record<'root', Flag>> = {
   root: { type: 'string', value: 'DIR', summary: 'root directory of the machine ($MUSTER_ROOT)' },
 }
@@ -132,7 +125,7 @@ export const rootFlag: Readonly<Record<'root', Flag>> = {
 export const hostFlag: Flag = {
   type: 'string',
   value: 'ADDRESS',
-  summary: 'another machine, through ssh, for example admin@192.0.2.7 ($MUSTER_HOST)',
+  summary: 'a remote machine, over SSH, for example admin@192.0.2.7 ($MUSTER_HOST)',
 }
 
 /** Flags of every command that talks to an agent. */

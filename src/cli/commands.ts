@@ -14,7 +14,7 @@ import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
-import { nodeOrderCommands } from './commands/node-orders.ts'
+import { nodeCommands } from './commands/nodes.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
@@ -48,7 +48,7 @@ function section(title: string, ...members: readonly Command[]): Section {
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
   section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
-  section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeOrderCommands),
+  section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Control access', ...accessCommands),
   section(
     'Set up a site',

@@ -16,11 +16,11 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.exit(1)
 })
 process.stderr.on('error', (error: NodeJS.ErrnoException) => {
-  // It is a file on a full disk: what could not be said must not end what is being done.
+  // stderr is a file on a full disk. A lost message must not abort the command.
   if (error.code === 'ENOSPC' || error.code === 'EDQUOT') return
   // The terminal is gone: stop as after ^C, so that the command can undo what it has begun.
   if (error.code !== 'EPIPE' && error.code !== 'EIO') throw error
-  controller.abort('nobody reads any more')
+  controller.abort('stderr is closed')
 })
 
 const code = await runCommandLine(

@@ -1,60 +1,68 @@
-import type { KeyFile } from '../agent/api/operator.ts'
+import type { SigningReview } from '../client/types.ts'
 import { MusterError } from '../errors/index.ts'
 import { readSavedText } from '../system/saved-text.ts'
 import { usage } from './arguments.ts'
-import type { Flag, FlagValues, Invocation } from './command.ts'
+import type { Flag, Invocation } from './command.ts'
 import { reportExposure } from './tell-exposure.ts'
 
-/** A short one is found by trying. */
-const passphraseLettersMin = 8
+/** A shorter passphrase is easy to brute-force. */
+const passphraseLengthMin = 8
 
 /** Flag of every command that opens or writes an operator key. */
 export const passphraseFlag: Readonly<Record<'passphrase-file', Flag>> = {
   'passphrase-file': {
     type: 'string',
     value: 'FILE',
-    summary: "file with the key's passphrase (a descriptor: /dev/fd/N); else it is asked for",
+    summary: "read the key's passphrase from a file (or /dev/fd/N) instead of prompting",
   },
 }
 
-/** Flags of every command whose order must be signed. */
+/** Flags of every command that signs a request. */
 export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
-  key: { type: 'string', value: 'FILE', summary: 'the operator key that `muster token new` wrote' },
+  key: {
+    type: 'string',
+    value: 'FILE',
+    summary: 'the operator key, from `muster config init` or `muster token new`',
+  },
   ...passphraseFlag,
 }
 
-/** The operator key of each command, so that nothing is asked or said twice. */
-const keys = new WeakMap<FlagValues, KeyFile>()
-
-/** The operator key of `--key`; undefined if none is named. Its passphrase is asked for when it signs first. */
-export async function operatorKeyOf(invocation: Invocation): Promise<KeyFile | undefined> {
-  const path = invocation.flags.text('key')
-  if (path === undefined) return undefined
-  const known = keys.get(invocation.flags)
-  if (known !== undefined) return known
-  reportExposure(invocation.terminal, path, 'sign orders with it')
-  const { KeyFile } = await import('../agent/api/operator.ts')
-  const { reviewSettings } = await import('./review.ts')
-  const key = new KeyFile(
-    path,
-    () => passphraseOf(invocation, path),
-    (...request) => reviewSettings(invocation, ...request),
-  )
-  keys.set(invocation.flags, key)
-  return key
+/** The path in `--key`. Warns if other users can read the file. Throws ERR_USAGE if there is none. */
+export function operatorKeyPath({ flags, terminal }: Invocation): string {
+  const path = flags.text('key')
+  if (path === undefined) throw usage('this request must be signed: pass the operator key with --key FILE')
+  reportExposure(terminal, path, 'sign requests with it')
+  return path
 }
 
-/** Like `operatorKeyOf`, for an order that must be signed. Throws ERR_USAGE if no key is named. */
-export async function requireOperatorKey(invocation: Invocation): Promise<KeyFile> {
-  const key = await operatorKeyOf(invocation)
-  if (key === undefined) throw usage('this must be signed: name the operator key with --key FILE')
-  return key
+/**
+ * With `--host`, prints what a request takes from the remote node. At a terminal, asks before a request that could grant
+ * something: an admission, or settings. Without `--host` there is nothing to protect, since root on the node can read the key.
+ */
+export async function confirmSigning(
+  { host, terminal: { stdin, stderr }, signal }: Invocation,
+  { action, text }: SigningReview,
+): Promise<boolean> {
+  if (host === undefined) return true
+  stderr.write(text)
+  if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings')) return true
+  const { createInterface } = await import('node:readline')
+  const lines = createInterface({ input: stdin, terminal: false, signal })
+  try {
+    stderr.write('Sign this? [y/N] ')
+    const answer = await new Promise<string>((resolve) =>
+      lines.once('line', resolve).once('close', () => resolve('')),
+    )
+    return /^y(es)?$/i.test(answer.trim())
+  } finally {
+    lines.close()
+  }
 }
 
 /** The passphrase of a key: from `--passphrase-file`, or from the terminal. Throws ERR_PASSPHRASE. */
 export async function passphraseOf(invocation: Invocation, path: string): Promise<string> {
   const file = invocation.flags.text('passphrase-file')
-  return file === undefined ? asked(invocation, path, `Passphrase of ${path}: `) : firstLine(file)
+  return file === undefined ? prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
 }
 
 /**
@@ -64,20 +72,20 @@ export async function passphraseOf(invocation: Invocation, path: string): Promis
 export async function newPassphraseOf(invocation: Invocation, path: string, flag: string): Promise<string> {
   const file = invocation.flags.text(flag)
   const passphrase =
-    file === undefined ? await asked(invocation, path, `New passphrase for ${path}: `) : firstLine(file)
-  if (passphrase.length < passphraseLettersMin) {
-    throw refused(path, `it must have at least ${passphraseLettersMin} characters`)
+    file === undefined ? await prompt(invocation, path, `New passphrase for ${path}: `) : firstLine(file)
+  if (passphrase.length < passphraseLengthMin) {
+    throw refused(path, `it must have at least ${passphraseLengthMin} characters`)
   }
-  if (file === undefined && (await asked(invocation, path, 'The same again: ')) !== passphrase) {
-    throw refused(path, 'the two are not the same')
+  if (file === undefined && (await prompt(invocation, path, 'Repeat the passphrase: ')) !== passphrase) {
+    throw refused(path, 'the two entries do not match')
   }
   return passphrase
 }
 
-async function asked({ signal }: Invocation, path: string, question: string): Promise<string> {
+async function prompt({ signal }: Invocation, path: string, question: string): Promise<string> {
   const { askHidden } = await import('./passphrase.ts')
   const answer = await askHidden(question, signal)
-  if (answer === undefined) throw refused(path, 'nobody typed it at a terminal')
+  if (answer === undefined) throw refused(path, 'none was entered at a terminal')
   return answer
 }
 

@@ -7,13 +7,13 @@ import type { Invocation } from './command.ts'
 export interface Question {
   readonly flag: string
   readonly question: string
-  /** The answer if somebody only presses Enter; empty: there must be one. */
+  /** The default answer; empty if an answer is required. */
   readonly usual: string
 }
 
-/** Asks at the terminal for what the flags do not say. */
+/** Prompts for values that were not given as flags. */
 export interface Asker extends Disposable {
-  /** Throws ERR_USAGE if nobody can answer, or does. */
+  /** Throws ERR_USAGE if there is no terminal or no answer. */
   ask(question: Question): Promise<string>
 }
 
@@ -25,15 +25,15 @@ export function askerOf({ flags, terminal, signal }: Invocation): Asker {
     async ask({ flag, question, usual }: Question): Promise<string> {
       const given = flags.text(flag)
       if (given !== undefined) return given
-      if (stdin.isTTY !== true) throw usage(`there is no terminal to ask at: give --${flag}`)
+      if (stdin.isTTY !== true) throw usage(`cannot prompt without a terminal: pass --${flag}`)
       lines ??= createInterface({ input: stdin, output: stderr, terminal: false })
-      const said = await lines
+      const typed = await lines
         .question(`${question}${usual === '' ? '' : ` [${usual}]`} `, { signal })
         .catch(() => {
           throw new MusterError('ERR_USAGE', { detail: 'nothing was written' })
         })
-      const answer = said.trim() === '' ? usual : said.trim()
-      if (answer === '') throw usage(`this needs an answer, or --${flag}`)
+      const answer = typed.trim() === '' ? usual : typed.trim()
+      if (answer === '') throw usage(`an answer is required: enter one, or pass --${flag}`)
       return answer
     },
     [Symbol.dispose]: () => lines?.close(),

@@ -1,5 +1,5 @@
-import type { Resource, ResourceList } from '../api/resources.ts'
-import { type Column, formatTable, type TableView } from '../terminal/table.ts'
+import type { Resource } from '../api/resources.ts'
+import type { TableView } from '../terminal/table.ts'
 import type { Invocation, Terminal } from './command.ts'
 
 /** Ways to print. `table` and `wide` are for people; `json` and `yaml` are the versioned contract. */
@@ -11,19 +11,29 @@ export function formatOf(invocation: Invocation): OutputFormat {
   return format === 'wide' || format === 'json' || format === 'yaml' ? format : 'table'
 }
 
-/** A resource as JSON or YAML, or else the text that `human` returns. */
+/** Formats a resource as JSON or YAML, or else as the text that `human` returns. */
+export type Formatter = (resource: Resource<string>, human: (view: TableView) => string) => string
+
+/** Loads what a format needs, so that the formatter itself is synchronous. */
+export async function formatterOf({ stdout }: Terminal, format: OutputFormat): Promise<Formatter> {
+  if (format === 'json') return (resource) => `${JSON.stringify(resource, undefined, 2)}\n`
+  if (format !== 'yaml') return (_, human) => human({ wide: format === 'wide', width: stdout.columns })
+  const { stringify } = await import('yaml')
+  // No anchors and no folded lines, so that `grep` and other tools can read it.
+  return (resource) => stringify(resource, { aliasDuplicateObjects: false, lineWidth: 0 })
+}
+
+/** One resource in a format. */
 export async function resourceText(
-  { stdout }: Terminal,
+  terminal: Terminal,
   format: OutputFormat,
   resource: Resource<string>,
   human: (view: TableView) => string,
 ): Promise<string> {
-  if (format === 'json') return `${JSON.stringify(resource, undefined, 2)}\n`
-  if (format === 'yaml') return yamlText(resource)
-  return human({ wide: format === 'wide', width: stdout.columns })
+  return (await formatterOf(terminal, format))(resource, human)
 }
 
-/** Prints a resource as `resourceText` has it. */
+/** Prints a resource in a format. */
 export async function printResource(
   terminal: Terminal,
   format: OutputFormat,
@@ -31,20 +41,4 @@ export async function printResource(
   human: (view: TableView) => string,
 ): Promise<void> {
   terminal.stdout.write(await resourceText(terminal, format, resource, human))
-}
-
-/** Prints a list as JSON or YAML, or else as a table with these columns. */
-export function printList<Item>(
-  terminal: Terminal,
-  format: OutputFormat,
-  list: ResourceList<string, Item>,
-  columns: readonly Column<Item>[],
-): Promise<void> {
-  return printResource(terminal, format, list, (view) => formatTable(columns, list.items, view))
-}
-
-/** YAML without anchors and folded lines, so that `grep` and other tools read it. */
-async function yamlText(value: object): Promise<string> {
-  const { stringify } = await import('yaml')
-  return stringify(value, { aliasDuplicateObjects: false, lineWidth: 0 })
 }

@@ -6,6 +6,7 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
+import { retryText, waitingLabel } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
@@ -15,8 +16,8 @@ import { type Column, folded, formatTable, type TableView } from '../terminal/ta
 
 // How people see each resource: as columns of a table, or as text. `now` is the time on the agent's clock.
 
-/** Columns of `get members`. */
-export function memberColumns(now: Instant): readonly Column<MemberItem>[] {
+/** Columns of `get nodes`. */
+export function nodeColumns(now: Instant): readonly Column<MemberItem>[] {
   return [
     {
       title: 'NAME',
@@ -24,13 +25,13 @@ export function memberColumns(now: Instant): readonly Column<MemberItem>[] {
       sorts: true,
     },
     { title: 'STATE', of: ({ liveness }) => liveness },
-    // What a dead machine said last is no longer true.
+    // The last report of a dead node is stale.
     { title: 'PROGRESS', of: ({ liveness, phase }) => (liveness === 'dead' ? '' : phase) },
     { title: 'ROLE', of: ({ role }) => role },
     { title: 'ADDRESS', of: ({ address4 }) => address4 },
     { title: 'PLAN', of: ({ generation }) => (generation < 0 ? '' : String(generation)) },
     {
-      title: 'HEARD',
+      title: 'LAST SEEN',
       of: ({ self, lastHeard }) => (self ? '' : lastHeard === null ? 'never' : formatAge(now - lastHeard)),
     },
     { title: 'NOTE', of: ({ liveness, note }) => (liveness === 'dead' ? '' : note) },
@@ -42,7 +43,7 @@ export function memberColumns(now: Instant): readonly Column<MemberItem>[] {
   ]
 }
 
-/** Columns of `get peers`: how each peer was found, and its last error. */
+/** Columns of `get peers`: how each peer was discovered, and its last error. */
 export const peerColumns: readonly Column<PeerItem>[] = [
   {
     title: 'PEER',
@@ -53,7 +54,7 @@ export const peerColumns: readonly Column<PeerItem>[] = [
   { title: 'VIA', of: ({ via }) => via },
   { title: 'RTT', of: ({ rttMs }) => (rttMs === undefined ? '' : `${rttMs.toFixed(1)}ms`) },
   { title: 'SINCE', of: ({ sinceMs }) => formatAge(sinceMs) },
-  { title: 'NEXT TRY', of: ({ retryInMs }) => (retryInMs === undefined ? '' : formatAge(retryInMs)) },
+  { title: 'RETRY', of: ({ retryInMs }) => (retryInMs === undefined ? '' : formatAge(retryInMs)) },
   { title: 'LAST ERROR', of: ({ lastError }) => lastError },
   { title: 'SENT', of: ({ overlay }) => formatBytes(overlay?.sentBytes), wide: true },
   { title: 'RECEIVED', of: ({ overlay }) => formatBytes(overlay?.receivedBytes), wide: true },
@@ -114,11 +115,11 @@ export const assignmentColumns: readonly Column<PlanResource['items'][number]>[]
 /** Columns of what the node waits for. */
 function waitingColumns(now: Instant): readonly Column<Waiting>[] {
   return [
-    { title: 'WAITING FOR', of: (wait) => wait.for },
+    { title: 'WAITING FOR', of: waitingLabel },
     { title: 'HAVE', of: ({ have, need }) => `${have}/${need}` },
-    { title: 'MISSING', of: missingOf },
+    { title: 'MISSING', of: ({ missing }) => missing.join(', ') },
     { title: 'SINCE', of: ({ since }) => formatAge(now - since) },
-    { title: 'NEXT TRY', of: ({ retryAt }) => nextTry(retryAt, now) },
+    { title: 'RETRY', of: ({ retryAt }) => retryText(retryAt, now) },
     { title: 'WHY', of: ({ message }) => message },
   ]
 }
@@ -143,15 +144,15 @@ export function statusText(status: StatusResource, view: TableView): string {
         : `generation ${plan.generation}, ${plan.phase}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
     ],
     [
-      'Members',
+      'Nodes',
       `${status.members.alive} of ${status.members.known} alive, ${status.peers.connected} connected`,
     ],
-    ...(status.apiAddress === undefined ? [] : [['API', placeOfApi(status.apiAddress)] as const]),
-    ...(isBehind(status.rollout) ? [['Roll-out', ownRolloutText(status.rollout)] as const] : []),
+    ...(status.apiAddress === undefined ? [] : [['API', apiAddressText(status.apiAddress)] as const]),
+    ...(isBehind(status.rollout) ? [['Rollout', ownRolloutText(status.rollout)] as const] : []),
   ]
   const awaited =
     status.waiting.length === 0
-      ? 'Waiting for nothing.\n'
+      ? 'Not waiting for anything.\n'
       : formatTable(waitingColumns(now), status.waiting, { width: view.width })
   // Leave out conditions that are met or not due yet; `-o wide` shows all.
   const conditions = status.conditions.filter(
@@ -159,8 +160,8 @@ export function statusText(status: StatusResource, view: TableView): string {
       view.wide === true || type === 'Departed' || (state === 'false' && reason !== 'Waiting'),
   )
   const table = conditions.length === 0 ? '' : `\n${formatTable(conditionColumns(now), conditions, view)}`
-  const isWell = status.waiting.length === 0 && conditions.every(({ status: state }) => state !== 'false')
-  const next = isWell ? '' : '\n`muster why` says what to do about it.\n'
+  const isHealthy = status.waiting.length === 0 && conditions.every(({ status: state }) => state !== 'false')
+  const next = isHealthy ? '' : '\nRun `muster why` to see what to do.\n'
   return `${factLines(facts, view)}\n${awaited}${table}${next}`
 }
 
@@ -169,8 +170,8 @@ function factLines(facts: readonly (readonly [name: string, value: string])[], {
   return facts.map(([name, value]) => `${folded(`${`${name}:`.padEnd(9)} ${value}`, width, 10)}\n`).join('')
 }
 
-function placeOfApi({ address, held, holder }: NonNullable<StatusResource['apiAddress']>): string {
-  if (!held) return `${address}, held by nobody`
+function apiAddressText({ address, held, holder }: NonNullable<StatusResource['apiAddress']>): string {
+  if (!held) return `${address}, not held by any server`
   return `${address}, held by ${holder === '' ? 'another server' : holder}`
 }
 
@@ -182,14 +183,19 @@ export function planText(plan: PlanResource, view: TableView): string {
   const facts: readonly (readonly [string, string])[] = [
     ['Plan', `generation ${summary.generation}, ${summary.phase}, epoch ${summary.epoch}`],
     ['Hash', summary.hash],
-    ['Parent', plan.parentHash === '' ? 'none: this is the charter' : plan.parentHash],
+    ['Parent', plan.parentHash === '' ? 'none (initial plan)' : plan.parentHash],
     ['Cluster', summary.clusterId],
     ['Voters', namesOf(plan.voters)],
     ['Votes', `${namesOf(plan.certificate.votes)} (ballot ${plan.certificate.ballot})`],
-    ['Grant', plan.grant === null ? 'none' : `${plan.grant.number} to ${namesOf(plan.grant.team)}`],
+    [
+      'Initial',
+      plan.grant === null ? 'none' : `servers ${namesOf(plan.grant.team)} (attempt ${plan.grant.number})`,
+    ],
     [
       'Change',
-      plan.openChange === null ? 'none open' : `${plan.openChange.kind} ${nameOf(plan.openChange.node)}`,
+      plan.openChange === null
+        ? 'none in progress'
+        : `${plan.openChange.kind} ${nameOf(plan.openChange.node)}`,
     ],
   ]
   return `${factLines(facts, view)}\n${formatTable(assignmentColumns, plan.items, view)}`
@@ -198,21 +204,4 @@ export function planText(plan: PlanResource, view: TableView): string {
 /** `plan explain` for people. */
 export function explanationText(explanation: ExplainResource): string {
   return explanation.reasons.map((reason) => `${reason}\n`).join('')
-}
-
-/** One thing that the node waits for, in one line, as `muster wait` prints it. */
-export function waitingLine(waiting: Waiting, now: Instant): string {
-  const missing = waiting.missing.length === 0 ? '' : `, missing ${missingOf(waiting)}`
-  const retry = waiting.retryAt === undefined ? '' : `, next try ${nextTry(waiting.retryAt, now)}`
-  const age = formatAge(now - waiting.since)
-  return `${waiting.for} ${waiting.have}/${waiting.need}${missing}, for ${age}${retry}: ${waiting.message}`
-}
-
-function missingOf({ missing }: Waiting): string {
-  return missing.join(', ')
-}
-
-function nextTry(retryAt: Instant | undefined, now: Instant): string {
-  if (retryAt === undefined) return 'when others act'
-  return retryAt <= now ? 'now' : `in ${formatAge(retryAt - now)}`
 }

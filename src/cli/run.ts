@@ -1,6 +1,7 @@
 import { type ExitCode, MusterError } from '../errors/index.ts'
+import { closeClientOf } from './agent-access.ts'
 import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
-import type { Command, Terminal } from './command.ts'
+import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
 import { folded } from '../terminal/table.ts'
@@ -32,16 +33,30 @@ export async function runCommandLine(
     }
     const invocation = { command: found.command, words: given, flags, terminal, signal, commands }
     const host = hostOf(found.command, given, named, terminal)
-    if (host === undefined) return (await found.command.run(invocation)) ?? 0
-    const { runRemote } = await import('./far/run-far.ts')
+    if (host === undefined) return await runCommand(invocation)
+    if (subjectOf(found.command, flags) === 'agent') return await runCommand({ ...invocation, host })
+    const { runRemote } = await import('./remote.ts')
     return await runRemote(host, invocation, words)
   } catch (error) {
     return report(error, terminal)
   }
 }
 
+async function runCommand(invocation: Invocation): Promise<ExitCode> {
+  const { command, host, signal } = invocation
+  try {
+    return (await command.run(invocation)) ?? 0
+  } catch (error) {
+    // The client rejects with the signal's reason. ^C also kills ssh, whose failure would only confuse.
+    if (signal.aborted && (error === signal.reason || host !== undefined)) return 1
+    throw error
+  } finally {
+    await closeClientOf(invocation)
+  }
+}
+
 /**
- * The other machine that a command is for: `--host`, or $MUSTER_HOST where it makes sense. Throws ERR_USAGE for a command
+ * The remote machine that a command is for: `--host`, or $MUSTER_HOST where it makes sense. Throws ERR_USAGE for a command
  * that is about this computer or its files.
  */
 function hostOf(

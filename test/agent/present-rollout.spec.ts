@@ -2,7 +2,7 @@
 // out the same one, and whoever looks anywhere sees which; an order to end it leaves nothing open.
 import { beforeEach, expect, it } from 'vitest'
 import { presentRollout } from '../../src/agent/api/present-rollout.ts'
-import { endedRollout } from '../../src/agent/api/rollout-order.ts'
+import { abortedRollout } from '../../src/client/rollout/requests.ts'
 import type { RolloutResource } from '../../src/api/resources.ts'
 import type { LocalAnswer } from '../../src/core/effect.ts'
 import { levelMax } from '../../src/core/model/level.ts'
@@ -85,7 +85,7 @@ it('an order to end a roll-out leaves nothing open on any machine', () => {
   order(0, seenOn(0), { image: image('0.3.0') })
   cluster.run(30_000)
   expect(seenOn(1)).toMatchObject({ state: 'going', image: { version: '0.3.0' } })
-  order(1, seenOn(1), endedRollout(seenOn(1)))
+  order(1, seenOn(1), abortedRollout(seenOn(1)))
   cluster.run(30_000)
   for (const { index } of cluster.hosts)
     expect(seenOn(index)).toMatchObject({

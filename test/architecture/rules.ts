@@ -19,6 +19,8 @@ export type RuleName =
   | 'file-name'
   | 'import-extension'
   | 'text-read'
+  | 'routes-in-client'
+  | 'client-without-terminal'
 
 /** Folders of the core: each imports only itself and those before it. */
 export const coreOrder: readonly string[] = [
@@ -69,7 +71,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'components',
   ],
   agent: ['core', 'config', 'api', 'site-config', 'components', 'agent'],
-  lab: ['core', 'config', 'components', 'api', 'os/model', 'lab'],
+  lab: ['core', 'config', 'components', 'api', 'client', 'os/model', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/disk': ['core', 'os/model', 'os/ports', 'os/disk'],
@@ -107,10 +109,23 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/boot',
   ],
   'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/boot', 'os/image'],
+  client: [
+    'core',
+    'config',
+    'api',
+    'site-config',
+    'components',
+    'os/model',
+    'os/ports',
+    'os/install',
+    'os/image',
+    'client',
+  ],
   cli: [
     'core',
     'config',
     'api',
+    'client',
     'agent',
     'lab',
     'os/model',
@@ -121,11 +136,11 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'cli',
   ],
   testing: ['core', 'os/model', 'os/ports', 'testing'],
-  index: ['core', 'config', 'components', 'agent'],
+  index: ['core', 'config', 'api', 'components', 'agent', 'client'],
 }
 
 /** What the simulations may import of `src`. */
-const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'lab']
+const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'client', 'lab']
 /** What scenario files need besides: they are read as strictly as a configuration, by the same reader. */
 const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config']
 
@@ -133,7 +148,28 @@ const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/(agent\/)?api\//
 
 /** Every broken rule of a tree, in the order of files. */
 export function findViolations(tree: SourceTree): readonly Violation[] {
-  return [...tree].flatMap(([path, text]) => checkFile(parseSource(path, text)))
+  return [...tree].flatMap(([path, text]) => [
+    ...checkFile(parseSource(path, text)),
+    ...checkClientBoundary(path, text),
+  ])
+}
+
+/** The command line reaches an agent only through the client, and the client knows no command line. */
+function checkClientBoundary(file: string, text: string): Violation[] {
+  if (file.startsWith('src/cli/') && /\/v1\/|api\/call\.ts/.test(text))
+    return [{ rule: 'routes-in-client', file, detail: 'names a route or the transport: call `MusterClient`' }]
+  const found = /\bInvocation\b|\bconsole\.|node:(?:readline|tty)|\/terminal\/|process\.(?:exit|std)\w*/.exec(
+    // The relay is a program for the remote machine.
+    file === 'src/client/ssh/scripts.ts' ? text.replaceAll('process.', '') : text,
+  )
+  if (!file.startsWith('src/client/') || found === null) return []
+  return [
+    {
+      rule: 'client-without-terminal',
+      file,
+      detail: `uses \`${found[0]}\`: emit an event, or take a callback`,
+    },
+  ]
 }
 
 function checkFile(file: SourceFile): Violation[] {
@@ -205,8 +241,8 @@ function checkImport(
 }
 
 function mayImportFile(from: string, to: string, target: string): boolean {
-  // The lab observes its hosts as every user does: through the agent's API.
-  if (from === 'lab' && target.startsWith('src/agent/api/')) return true
+  // The client validates a configuration with the rules of the agent.
+  if (from === 'client' && target === 'src/agent/token-config.ts') return true
   if (leaves.has(to) && from !== 'core' && !leaves.has(from)) return true
   return (mayImport[from] ?? []).includes(to)
 }

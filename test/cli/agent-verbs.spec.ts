@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { selfSigned } from '../../src/adapters/k3s/self-signed.ts'
 import { parse } from 'yaml'
 import type { MemberList, PlanResource } from '../../src/api/resources.ts'
-import { parseGoal } from '../../src/cli/commands/wait.ts'
+import { parseGoal } from '../../src/client/goals.ts'
 import { statusFixture } from '../support/status-fixture.ts'
 import { errorBody, FakeAgent, muster } from './fake-agent.ts'
 

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import { digestOf, networkOf } from '../../src/components/site-config.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { Installations } from '../../src/core/ports.ts'

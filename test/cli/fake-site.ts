@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { delimiter, dirname, join } from 'node:path'
-import { text } from 'node:stream/consumers'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { buffer, text } from 'node:stream/consumers'
+import { newNetwork } from '../../src/client/operator.ts'
 import { Intake } from '../../src/agent/api/intake.ts'
 import type {
   SignedRequestBody,
@@ -122,13 +122,13 @@ export class FakeSite {
 
   async #take(piece: string | undefined, request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (piece !== undefined) {
-      await this.#intake.give(piece, request)
+      this.#intake.acceptChunk({ piece, bytes: await buffer(request) })
       return void response.end('{}')
     }
     const releases = JSON.parse(await text(request)) as Releases
     const failed = (error: unknown): ReleaseEvent =>
       errorBody((error as MusterError).code, (error as Error).message, 1) as ReleaseEvent
-    await this.#intake.take(releases, response, failed)
+    await this.#intake.receive(releases, response, failed)
   }
 
   /** Puts a program in the place of `ssh`, which runs the far side on this machine. Returns the PATH that has it. */

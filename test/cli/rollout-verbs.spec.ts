@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import { FlagValues } from '../../src/cli/command.ts'
-import { endOf } from '../../src/cli/rollout/follow.ts'
-import { paceOf, paceText } from '../../src/cli/rollout/pace.ts'
+import { endOf } from '../../src/client/rollout/follow.ts'
+import { strategyOf, strategyText } from '../../src/cli/rollout/strategy.ts'
 import { rolloutText } from '../../src/cli/rollout/text.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import { statusFixture } from '../support/status-fixture.ts'
@@ -206,9 +206,9 @@ esac`
 
   it('has patience with a machine that is silent: it may be starting, or have another try', () => {
     const off = { ...site.rollout, ...done, items: [machine('h1'), machine('h2', { progress: 'off' })] }
-    expect(endOf(off, undefined)).toEqual({ code: 0, afterMs: 15_000 })
+    expect(endOf(off, undefined)).toEqual({ outcome: 'done', afterMs: 15_000 })
     const hangs = { ...site.rollout, state: 'waiting', reason: 'NotBack' } as const
-    expect(endOf(hangs, undefined)).toEqual({ code: 1, afterMs: 1_800_000 })
+    expect(endOf(hangs, undefined)).toEqual({ outcome: 'failed', afterMs: 1_800_000 })
     expect(endOf(off, { ...off, serial: off.serial + 1 })).toBeUndefined()
   })
 
@@ -222,14 +222,16 @@ esac`
 })
 
 describe('the pace', () => {
-  const read = (flag: string, value: string, offset = 0) =>
-    paceOf(new FlagValues(new Map([[flag, [value]]])), rolloutOf({}).pace, offset)
+  const read = (flag: string, value: string, offset = 0) => ({
+    ...rolloutOf({}).pace,
+    ...strategyOf(new FlagValues(new Map([[flag, [value]]])), offset),
+  })
 
   it('has the hours in UTC, and shows both', () => {
     // Two hours ahead of UTC, in Helsinki; and behind it, in New York.
     expect(read('window', '22:00-04:00', -120).window).toEqual({ from: 1_200, until: 120 })
     expect(read('window', '22:00-24:00', 300).window).toEqual({ from: 180, until: 300 })
-    expect(paceText(read('window', '1:30-4:00', -120), -120)).toBe(
+    expect(strategyText(read('window', '1:30-4:00', -120), -120)).toBe(
       'one worker at a time, from 23:30 to 02:00 UTC (here 01:30 to 04:00)',
     )
     expect(read('window', 'always').window).toBeNull()

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import type { SpecResource } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'

@@ -1,13 +1,13 @@
-/** The machine's clock was set if it differs by more from the agent's own. */
+/** A larger drift between the wall clock and the agent's monotonic clock means that the wall clock was set. */
 const clockStepMs = 1_000
 
 /**
- * Adds to every `since` of an answer the same moment as a date, `sinceTime`: the agent's own clock tells other programs
- * nothing.
+ * Adds a date, `sinceTime`, next to every `since` of a response, because the agent's monotonic clock means nothing to other
+ * programs.
  */
 export class Dates {
   readonly #now: () => number
-  /** Milliseconds from 1970 to instant 0. Kept, so that a moment has the same date in all answers. */
+  /** Milliseconds from 1970 to instant 0. Kept, so that a moment has the same date in all responses. */
   #zeroMs = Number.NaN
 
   /** `now`: the time on the agent's own clock. */
@@ -15,10 +15,10 @@ export class Dates {
     this.#now = now
   }
 
-  addTo(body: object): object {
+  addTo<T extends object>(body: T): T {
     const zeroMs = Date.now() - this.#now()
     if (!(Math.abs(zeroMs - this.#zeroMs) <= clockStepMs)) this.#zeroMs = zeroMs
-    return dated(body, this.#zeroMs) as object
+    return dated(body, this.#zeroMs) as T
   }
 }
 

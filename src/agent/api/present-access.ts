@@ -11,7 +11,7 @@ import { pendingRequest } from './pending.ts'
 import type { AccessResource, TokenResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 
-/** Who may come into the cluster, and who waits outside. */
+/** Who may join the cluster, and which nodes are pending. */
 export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): AccessResource {
   const { door, chain, now, own, self, networkId } = view
   const plan = chain.newest?.plan
@@ -64,16 +64,16 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
   }
 }
 
-/** The token with which machines join from now on: with the present secret, and a key that may sign orders. */
+/** The token for new nodes: it has the current secret and a valid operator key. */
 export function presentToken(view: NodeView, token: NetworkToken): TokenResource {
   const [secret] = view.secrets
   const isSame = secret === undefined || Buffer.from(token.secret).toString('hex') === secret
   const operatorKey = tokenKeyOf(view, token.operatorKey)
-  const present = { ...(isSame ? token : rotated(token, fromHex(secret), tokenPrimitives)), operatorKey }
-  return { apiVersion, kind: 'NetworkToken', token: formatToken(present, tokenPrimitives) }
+  const current = { ...(isSame ? token : rotated(token, fromHex(secret), tokenPrimitives)), operatorKey }
+  return { apiVersion, kind: 'NetworkToken', token: formatToken(current, tokenPrimitives) }
 }
 
-/** The operator key for new machines: that of this node's token or, once that was removed, the one that admitted the members. */
+/** The operator key for new nodes: that of this node's token or, once that was removed, the one that admitted the members. */
 function tokenKeyOf({ chain, own }: NodeView, ofToken: string): string {
   const { operators = [] } = chain.newest ? accessOf(chain.newest.plan.body) : {}
   const candidates = [ofToken, presentedTicket(own)?.pass.signer, ...operators]

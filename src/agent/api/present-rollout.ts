@@ -11,7 +11,7 @@ import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 
 /**
- * What is brought to all machines, and how far each one is.
+ * The current rollout, and the progress of every node.
  * @param clock seconds since 1970
  */
 export function presentRollout(view: NodeView, operatorKey: string, clock: number): RolloutResource {

@@ -82,7 +82,7 @@ export function presentStatus(
           },
     plan: summaryOf(view),
     members: status.members,
-    // A connection to a machine that is cut off lasts until it is found dead.
+    // The connection to an unreachable node stays open until the node is declared dead.
     peers: { connected: view.connected.filter((id) => alive.has(id)).length },
     waiting: status.waiting.map((wait) => ({ ...wait, missing: wait.missing.map((id) => named(view, id)) })),
     conditions: status.conditions,
@@ -129,13 +129,13 @@ export function presentMembers(view: NodeView): MemberList {
 
 const nowhere = { role: '', name: '', address4: '', address6: '' } as const
 
-/** What is known of a machine that is in the plan, but has not been heard since this node started. */
+/** What is known about a node that is in the plan, but has not been heard from since this node started. */
 const silent = {
   hostname: '',
   self: false,
   liveness: 'unknown',
   phase: '',
-  note: 'not heard since this node started',
+  note: 'not heard from since this node started',
   version: '',
   level: 1,
   k3sVersion: '',
@@ -146,7 +146,7 @@ const silent = {
 } as const
 
 export function presentPeers(view: NodeView, peers: readonly PeerStatus[]): PeerList {
-  const carried = new Map(view.overlay?.peers.map((peer) => [peer.id, carriedOf(peer)]))
+  const traffic = new Map(view.overlay?.peers.map((peer) => [peer.id, trafficOf(peer)]))
   const items = peers.map(({ id, connected, via, endpoint, rttMs, lastError, sinceMs, retryInMs }) => ({
     nodeId: id,
     hostname: hostnames(view).get(id) ?? '',
@@ -157,12 +157,12 @@ export function presentPeers(view: NodeView, peers: readonly PeerStatus[]): Peer
     lastError,
     sinceMs,
     ...(retryInMs === undefined ? {} : { retryInMs }),
-    ...(carried.has(id) ? { overlay: carried.get(id)! } : {}),
+    ...(traffic.has(id) ? { overlay: traffic.get(id)! } : {}),
   }))
   return { apiVersion, kind: 'PeerList', now: view.now, items, overlayDrops: view.overlay?.drops ?? {} }
 }
 
-function carriedOf(peer: OverlayPeerState): NonNullable<PeerItem['overlay']> {
+function trafficOf(peer: OverlayPeerState): NonNullable<PeerItem['overlay']> {
   const { sentPackets, receivedPackets, sentBytes, receivedBytes, mtu, drops } = peer
   return { sentPackets, receivedPackets, sentBytes, receivedBytes, mtu, drops }
 }
@@ -225,7 +225,7 @@ export function presentExplanation(view: NodeView, wanted: string): ExplainResou
     ...plan.body.assignments.map((one) => one.nodeId),
     ...plan.body.retired.map((one) => one.nodeId),
   ]
-  // Names in the plan are unique, but several machines can have the same hostname.
+  // Names in the plan are unique, but several nodes can have the same hostname.
   const nodeId =
     ids.find((id) => id === wanted || assignmentOf(plan.body, id)?.name === wanted) ??
     ids.find((id) => names.get(id) === wanted || (wanted.length >= 6 && id.endsWith(wanted)))
@@ -244,23 +244,23 @@ export function presentExplanation(view: NodeView, wanted: string): ExplainResou
   }
 }
 
-/** Says that the operator has ordered to remove a node, as long as it is in the plan. */
+/** Explains a requested removal while the node is still in the plan. */
 function removalOf(view: NodeView, nodeId: string): readonly string[] {
-  const isOrdered = view.statements.some(
+  const isRequested = view.statements.some(
     ({ statement }) => statement.kind === 'remove' && statement.subject === nodeId,
   )
   const role = assignmentOf(view.chain.newest!.plan.body, nodeId)?.role
-  if (!isOrdered || role === undefined) return []
+  if (!isRequested || role === undefined) return []
   const { voters } = view.chain.newest!.plan.header
   const heard = view.membership.members.filter(
     ({ record, liveness }) => liveness === 'alive' && voters.includes(record.nodeId),
   )
   if (heard.length < majorityOf(voters.length))
-    return ['Its removal is requested, but cannot be applied while no majority of the voters is reachable.']
+    return ['Its removal was requested, but cannot be applied until the voters have quorum.']
   return [
     role === 'worker'
-      ? 'Its removal is ordered: it leaves the plan when a majority of the voters has not heard of it for long enough.'
-      : 'Its removal is ordered, but it is a server: it leaves the plan when another machine has taken its place.',
+      ? 'Its removal was requested. It is removed once a majority of the voters has not heard from it for `dead_after`.'
+      : 'Its removal was requested. It is a server, so it is removed once another node has replaced it.',
   ]
 }
 

@@ -3,17 +3,11 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { dirname } from 'node:path'
-import { z } from 'zod'
-import type { SiteConfig } from '../../components/site-config.ts'
-import { digestOf } from '../../components/site-config.ts'
-import type { Codec } from '../../core/model/codec.ts'
-import { CodecError, decodeStrict, nullable, struct } from '../../core/model/codec.ts'
-import { charterListMax } from '../../core/model/limits.ts'
+import type { SiteConfig } from '../../site-config/site-config.ts'
+import { digestOf } from '../../site-config/site-config.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
 import type { LocalRequest } from '../../core/input.ts'
 import { serverUrl } from '../../core/k3s/files.ts'
-import type { SignedStatement } from '../../core/model/statement.ts'
-import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { serversOf } from '../../core/planner/evidence.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -28,6 +22,7 @@ import type { ApiAddressController } from '../api-address.ts'
 import { nodeStatus } from '../status.ts'
 import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
+import { decodeSigned, readRequest } from './read-request.ts'
 import { presentAccess, presentToken } from './present-access.ts'
 import { presentRollout } from './present-rollout.ts'
 import {
@@ -42,44 +37,30 @@ import {
   presentStatus,
 } from './present.ts'
 import type {
+  DrainRequest,
   DrainResource,
   ErrorResource,
-  ImageKeysResource,
-  ReleasesRequest,
+  KubeconfigResource,
+  LeaveRequest,
+  SignedRequestResource,
   SiteConfigResource,
 } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
+import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes.ts'
 
-/** The longest request is a signed spec, which is much smaller. */
-const bodyBytesMax = 256 * 1_024
-
-/** How often the status is built even without a request, to notice when a condition changes. */
+/** How often the status is built even without a request, to record when a condition changes. */
 const stampIntervalMs = 1_000
 
-/** Longest time for a drain that a caller can ask for. */
-const drainMsMax = 24 * 3_600_000
-
-/** Shortest time between two lines for a watcher. */
+/** Minimum time between two lines for a watcher. */
 const watchIntervalMs = 250
 
-const startBody = z.strictObject({
-  without: z.array(z.string().regex(/^[1-9A-HJ-NP-Za-km-z]{32,64}$/)).max(charterListMax),
-})
-
-const drainLimit = z.number().int().min(0).max(drainMsMax)
-
-const leaveBody = z.strictObject({ cancel: z.boolean(), drainMs: drainLimit.optional() })
-
-const drainBody = z.strictObject({ cancel: z.boolean(), drainMs: drainLimit })
-
-const orderBody = z.strictObject({
-  signed: z.string().regex(/^([0-9a-f]{2})+$/),
-  secret: z
-    .string()
-    .regex(/^[0-9a-f]{64}$/)
-    .optional(),
-  force: z.boolean().optional(),
-})
+/** One handler per route of the table. A stream writes its own response. */
+type Handlers = {
+  readonly [R in Route]: (
+    request: RequestOf<R>,
+    response: ServerResponse,
+  ) => R extends StreamRoute ? void | Promise<void> : ResponseOf<R> | Promise<ResponseOf<R>>
+}
 
 export interface ApiComponents {
   readonly agent: Agent
@@ -89,14 +70,14 @@ export interface ApiComponents {
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
   readonly siteConfig: Pick<SiteConfig, 'texts'>
-  readonly intake: Pick<Intake, 'take' | 'give'>
+  readonly intake: Pick<Intake, 'receive' | 'acceptChunk'>
 }
 
 export interface ApiInit {
   readonly socketPath: string
-  /** As this machine's file has it. */
+  /** The token in this node's configuration. */
   readonly token: NetworkToken
-  /** Public keys that may sign images, in PEM; none where no image of muster runs. */
+  /** Public keys that may sign images, in PEM; empty if this machine does not run a muster image. */
   readonly imageKeys: readonly string[]
 }
 
@@ -106,6 +87,7 @@ export class ApiServer {
   readonly #init: ApiInit
   readonly #conditions = new ConditionLog()
   readonly #dates: Dates
+  readonly #handlers: Handlers
   readonly #server: Server
   #stamping: NodeJS.Timeout | undefined
 
@@ -113,17 +95,18 @@ export class ApiServer {
     this.#components = components
     this.#init = init
     this.#dates = new Dates(() => components.agent.view().now)
+    this.#handlers = this.#createHandlers()
     this.#server = createServer((request, response) => {
-      this.#answer(request, response).catch((error: unknown) => fail(response, error))
+      this.#respond(request, response).catch((error: unknown) => fail(response, error))
     })
   }
 
-  /** Begins to answer. Throws ERR_PORT_IN_USE if another agent answers at this socket. */
+  /** Starts listening. Throws ERR_PORT_IN_USE if another agent listens on this socket. */
   async start(): Promise<void> {
     const { socketPath } = this.#init
     mkdirSync(dirname(socketPath), { recursive: true, mode: 0o755 })
-    if (await isAnswered(socketPath)) throw new MusterError('ERR_PORT_IN_USE', { address: socketPath })
-    // Left by an agent that has ended.
+    if (await isListening(socketPath)) throw new MusterError('ERR_PORT_IN_USE', { address: socketPath })
+    // A stale socket of an earlier agent.
     rmSync(socketPath, { force: true })
     await new Promise<void>((resolve, reject) => {
       const before = process.umask(0o177)
@@ -137,7 +120,7 @@ export class ApiServer {
 
   async stop(): Promise<void> {
     clearInterval(this.#stamping)
-    // Where another agent answers, the socket is not ours to remove.
+    // If another agent is listening, the socket is not ours to remove.
     if (!this.#server.listening) return
     this.#server.closeAllConnections()
     await new Promise<void>((resolve) => {
@@ -146,7 +129,7 @@ export class ApiServer {
     rmSync(this.#init.socketPath, { force: true })
   }
 
-  /** The status as of now. A drain that this machine carries out is awaited first. */
+  /** The current status. Drains that this node runs come first in `waiting`. */
   status(): NodeStatus {
     const { agent, network, keeper } = this.#components
     const status = nodeStatus(
@@ -166,82 +149,98 @@ export class ApiServer {
     return { ...status, waiting: [...drains, ...status.waiting] }
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const url = new URL(request.url ?? '/', 'http://agent')
-    if (request.method === 'POST') return this.#carryOut(url.pathname, request, response)
-    if (request.method !== 'GET') throw new MusterError('ERR_USAGE', { detail: `no ${request.method} here` })
-    const { agent, network, apiAddress } = this.#components
-    const view = agent.view()
-    switch (url.pathname) {
-      case '/livez':
-        return send(response, 200, { apiVersion, kind: 'Health', ok: true })
-      case '/readyz': {
+  #createHandlers(): Handlers {
+    const { agent, network, apiAddress, intake } = this.#components
+    const { token, imageKeys } = this.#init
+    const dated = <T extends object>(body: T): T => this.#dates.addTo(body)
+    return {
+      'GET /livez': () => ({ apiVersion, kind: 'Health', ok: true }),
+      'GET /readyz': (_, response) => {
         const { ready, waiting } = this.status()
-        const health = { apiVersion, kind: 'Health', ok: ready, waiting }
-        return send(response, ready ? 200 : 503, this.#dates.addTo(health))
-      }
-      case '/v1/status':
-        return send(response, 200, this.#dates.addTo(presentStatus(view, this.status(), apiAddress?.report)))
-      case '/v1/watch':
-        return this.#watch(request, response)
-      case '/v1/why':
-        return send(response, 200, { apiVersion, kind: 'Why', items: why(this.status(), view.now) })
-      case '/v1/members':
-        return send(response, 200, this.#dates.addTo(presentMembers(view)))
-      case '/v1/peers':
-        return send(response, 200, presentPeers(view, network.peers()))
-      case '/v1/conditions':
-        return send(response, 200, this.#dates.addTo(presentConditions(view, this.status())))
-      case '/v1/addresses':
-        return send(response, 200, presentAddresses(view))
-      case '/v1/plan': {
-        const plan = presentPlan(view)
+        if (!ready) response.statusCode = 503
+        return dated({ apiVersion, kind: 'Health', ok: ready, waiting })
+      },
+      'GET /v1/status': () => dated(presentStatus(agent.view(), this.status(), apiAddress?.report)),
+      'GET /v1/watch': (_, response) => this.#watch(response),
+      'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
+      'GET /v1/members': () => dated(presentMembers(agent.view())),
+      'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
+      'GET /v1/conditions': () => dated(presentConditions(agent.view(), this.status())),
+      'GET /v1/addresses': () => presentAddresses(agent.view()),
+      'GET /v1/plan': () => {
+        const plan = presentPlan(agent.view())
         if (plan === undefined) throw notYet('there is no certified plan yet')
-        return send(response, 200, plan)
-      }
-      case '/v1/explain': {
+        return plan
+      },
+      'GET /v1/explain': ({ node }) => {
+        const view = agent.view()
         if (view.chain.newest === undefined) throw notYet('there is no certified plan yet')
-        const wanted = url.searchParams.get('node') ?? ''
-        const explanation = presentExplanation(view, wanted)
-        const detail = `the plan has no machine ${wanted}: see \`muster get plan\``
+        const explanation = presentExplanation(view, node)
+        const detail = `the plan has no node ${node}: see \`muster get plan\``
         if (explanation === undefined) throw new MusterError('ERR_USAGE', { detail })
-        return send(response, 200, explanation)
-      }
-      case '/v1/spec':
-        return send(response, 200, presentSpec(view, this.#init.token.operatorKey))
-      case '/v1/access':
-        return send(response, 200, this.#dates.addTo(presentAccess(view, this.#init.token)))
-      case '/v1/rollout':
-        return send(response, 200, presentRollout(view, this.#init.token.operatorKey, Date.now() / 1_000))
-      case '/v1/site-config':
-        return this.#siteConfig(response)
-      case '/v1/image-keys': {
-        const keys = this.#init.imageKeys
-        return send(response, 200, { apiVersion, kind: 'ImageKeys', keys } satisfies ImageKeysResource)
-      }
-      case '/v1/token':
-        return send(response, 200, presentToken(view, this.#init.token))
-      case '/v1/identity':
-        return send(response, 200, presentIdentity(view, this.#init.token.operatorKey))
-      case '/v1/kubeconfig':
-        return this.#kubeconfig(response)
-      default:
-        throw new MusterError('ERR_USAGE', { detail: `the agent has no ${url.pathname}` })
+        return explanation
+      },
+      'GET /v1/spec': () => presentSpec(agent.view(), token.operatorKey),
+      'GET /v1/access': () => dated(presentAccess(agent.view(), token)),
+      'GET /v1/rollout': () => presentRollout(agent.view(), token.operatorKey, Date.now() / 1_000),
+      'GET /v1/site-config': () => this.#siteConfig(),
+      'GET /v1/image-keys': () => ({ apiVersion, kind: 'ImageKeys', keys: imageKeys }),
+      'GET /v1/token': () => presentToken(agent.view(), token),
+      'GET /v1/identity': () => presentIdentity(agent.view(), token.operatorKey),
+      'GET /v1/kubeconfig': () => this.#kubeconfig(),
+      'POST /v1/order': ({ signed, secret, force }, response) =>
+        this.#submit(
+          {
+            kind: 'order',
+            signed: decodeSigned(signed),
+            ...(secret === undefined ? {} : { secret }),
+            ...(force === undefined ? {} : { isForced: force }),
+          },
+          response,
+        ),
+      'POST /v1/leave': (request, response) => this.#leave(request, response),
+      'POST /v1/drain': (request) => this.#drain(request),
+      'POST /v1/start': ({ without }, response) => this.#submit({ kind: 'go-on-without', without }, response),
+      'POST /v1/identity/keep': (_, response) => this.#submit({ kind: 'keep-identity' }, response),
+      'POST /v1/releases': (releases, response) => intake.receive(releases, response, errorResource),
+      'POST /v1/releases/{piece}': (chunk) => {
+        intake.acceptChunk(chunk)
+        return { apiVersion, kind: 'Piece' }
+      },
     }
   }
 
-  async #siteConfig(response: ServerResponse): Promise<void> {
+  async #respond(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+    const url = new URL(incoming.url ?? '/', 'http://agent')
+    const name = `${incoming.method} ${url.pathname}`
+    const route = name.replace(/^(POST \/v1\/releases\/)[0-9a-f]{64}$/, '$1{piece}')
+    // Clients recognise a route that an older agent does not have by this code.
+    if (!this.#isRoute(route))
+      throw new MusterError('ERR_USAGE', { detail: `the agent has no route ${name}` })
+    const body = await this.#handle(route, await readRequest(route, incoming, url), response)
+    if (body !== undefined) send(response, response.statusCode, body)
+  }
+
+  #isRoute(name: string): name is Route {
+    return Object.hasOwn(this.#handlers, name)
+  }
+
+  #handle<R extends Route>(route: R, request: RequestOf<R>, response: ServerResponse): unknown {
+    return this.#handlers[route](request, response)
+  }
+
+  async #siteConfig(): Promise<SiteConfigResource> {
     const { agent, siteConfig } = this.#components
     const { state, config } = presentRollout(agent.view(), this.#init.token.operatorKey, Date.now() / 1_000)
     const texts = await siteConfig.texts()
-    // Nobody begins with one that has failed.
-    const ordered = state === 'halted' ? undefined : texts.find((each) => digestOf(each) === config?.id)
-    const text = ordered ?? texts.at(-1)
-    if (text === undefined) throw notYet('no file of this machine has a token')
-    return send(response, 200, { apiVersion, kind: 'SiteConfig', text } satisfies SiteConfigResource)
+    // Do not offer a configuration that has failed as the base for the next one.
+    const rolledOut = state === 'halted' ? undefined : texts.find((each) => digestOf(each) === config?.id)
+    const text = rolledOut ?? texts.at(-1)
+    if (text === undefined) throw notYet('no configuration file on this node contains a token')
+    return { apiVersion, kind: 'SiteConfig', text }
   }
 
-  async #kubeconfig(response: ServerResponse): Promise<void> {
+  async #kubeconfig(): Promise<KubeconfigResource> {
     const { agent, distribution, apiAddress } = this.#components
     const view = agent.view()
     const { plan, assignment } = this.status()
@@ -257,59 +256,28 @@ export class ApiServer {
       })
     }
     if (kubeconfig === undefined) throw notYet('k3s has not written its kubeconfig yet')
-    return send(response, 200, { apiVersion, kind: 'Kubeconfig', kubeconfig })
+    return { apiVersion, kind: 'Kubeconfig', kubeconfig }
   }
 
-  async #carryOut(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { intake } = this.#components
-    const piece = /^\/v1\/releases\/([0-9a-f]{64})$/.exec(path)?.[1]
-    if (piece !== undefined) {
-      await intake.give(piece, request)
-      return send(response, 200, { apiVersion, kind: 'Piece' })
-    }
-    const text = await readBody(request)
-    if (path === '/v1/releases') return intake.take(releasesOf(text), response, errorResource)
-    if (path === '/v1/drain') return this.#drain(text, response)
-    const answer = await (path === '/v1/leave'
-      ? this.#leave(text, response)
-      : this.#request(requestOf(path, text), response))
-    return send(
-      response,
-      answer.accepted ? 200 : 409,
-      answer.accepted ? { apiVersion, kind: 'OrderAnswer', ...answer } : refusedOrder(answer),
-    )
+  async #submit(request: LocalRequest, response: ServerResponse): Promise<SignedRequestResource> {
+    return acceptedOrThrow(await this.#components.agent.request(request, () => !response.destroyed))
   }
 
-  #request(wish: LocalRequest, response: ServerResponse): Promise<LocalAnswer> {
-    return this.#components.agent.request(wish, () => !response.destroyed)
-  }
-
-  #leave(text: string, response: ServerResponse): Promise<LocalAnswer> {
-    const body = leaveBody.safeParse(parsed(text))
-    if (!body.success)
-      throw new MusterError('ERR_USAGE', {
-        detail: 'a leave request is {"cancel": false, "drainMs": 300000}',
-      })
-    const { cancel, drainMs } = body.data
+  async #leave({ cancel, drainMs }: LeaveRequest, response: ServerResponse): Promise<SignedRequestResource> {
     const { own } = this.#components.keeper
-    if (!cancel && drainMs !== undefined) return own.leave(drainMs)
+    if (!cancel && drainMs !== undefined) return acceptedOrThrow(await own.leave(drainMs))
     own.stay()
-    return this.#request({ kind: 'leave', cancel }, response)
+    return this.#submit({ kind: 'leave', cancel }, response)
   }
 
-  #drain(text: string, response: ServerResponse): void {
-    const body = drainBody.safeParse(parsed(text))
-    if (!body.success)
-      throw new MusterError('ERR_USAGE', { detail: 'a drain is {"cancel": false, "drainMs": 300000}' })
-    const { cancel, drainMs } = body.data
+  #drain({ cancel, drainMs }: DrainRequest): DrainResource {
     const { own } = this.#components.keeper
     if (cancel) own.stay()
-    const progress = cancel ? { isOver: true, message: 'pods may come again' } : own.restart(drainMs)
-    const { isOver: over, message } = progress
-    return send(response, 200, { apiVersion, kind: 'Drain', over, message } satisfies DrainResource)
+    const progress = cancel ? { isOver: true, message: 'the drain is cancelled' } : own.restart(drainMs)
+    return { apiVersion, kind: 'Drain', over: progress.isOver, message: progress.message }
   }
 
-  #watch(request: IncomingMessage, response: ServerResponse): void {
+  #watch(response: ServerResponse): void {
     response.writeHead(200, { 'content-type': 'application/x-ndjson' })
     let last = ''
     let sentAt = 0
@@ -335,7 +303,7 @@ export class ApiServer {
     write()
     response.on('drain', writeSoon)
     const stop = this.#components.agent.watch(writeSoon)
-    request.on('close', () => {
+    response.on('close', () => {
       response.off('drain', writeSoon)
       clearTimeout(timer)
       stop()
@@ -343,7 +311,7 @@ export class ApiServer {
   }
 }
 
-function isAnswered(socketPath: string): Promise<boolean> {
+function isListening(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = connect(socketPath, () => {
       probe.destroy()
@@ -353,87 +321,26 @@ function isAnswered(socketPath: string): Promise<boolean> {
   })
 }
 
-/** Turns a POST into a request to the core. Throws ERR_USAGE. */
-function requestOf(path: string, text: string): LocalRequest {
-  switch (path) {
-    case '/v1/order': {
-      const body = orderBody.safeParse(parsed(text))
-      if (!body.success) throw new MusterError('ERR_USAGE', { detail: 'an order is {"signed": "<hex>"}' })
-      const { signed, secret, force } = body.data
-      return {
-        kind: 'order',
-        signed: decodeOrder(signed),
-        ...(secret === undefined ? {} : { secret }),
-        ...(force === undefined ? {} : { isForced: force }),
-      }
-    }
-    case '/v1/start': {
-      const body = startBody.safeParse(parsed(text))
-      if (!body.success)
-        throw new MusterError('ERR_USAGE', { detail: 'a start is {"without": ["<node id>"]}' })
-      return { kind: 'go-on-without', without: body.data.without }
-    }
-    case '/v1/identity/keep':
-      return { kind: 'keep-identity' }
-    default:
-      throw new MusterError('ERR_USAGE', { detail: `no POST ${path} here` })
-  }
-}
-
-const releasesCodec: Codec<ReleasesRequest> = struct({
-  image: nullable(releaseCodec),
-  config: nullable(releaseCodec),
-})
-
-function releasesOf(text: string): ReleasesRequest {
-  try {
-    return releasesCodec.read(parsed(text), '')
-  } catch (error) {
-    if (!(error instanceof CodecError)) throw error
-    throw new MusterError('ERR_USAGE', { detail: `the releases are ${error.message}` })
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
-function decodeOrder(hex: string): SignedStatement {
-  try {
-    return decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex'))
-  } catch (error) {
-    if (error instanceof CodecError)
-      throw new MusterError('ERR_USAGE', { detail: `the order is ${error.message}` })
-    throw error
-  }
-}
-
 function notYet(detail: string): MusterError {
   return new MusterError('ERR_NOT_READY', { detail: `${detail[0]?.toUpperCase()}${detail.slice(1)}.` })
 }
 
-function refusedOrder(answer: { reason: string; message: string }): ErrorResource {
-  const error = new MusterError('ERR_ORDER_REFUSED', { detail: answer.message })
-  return {
-    apiVersion,
-    kind: 'Error',
-    code: error.code,
-    message: error.message,
-    hint: error.hint,
-    exitCode: 1,
-  }
+/** Throws ERR_ORDER_REFUSED if the core has refused a request. */
+function acceptedOrThrow({ accepted, reason, message }: LocalAnswer): SignedRequestResource {
+  if (!accepted) throw new MusterError('ERR_ORDER_REFUSED', { detail: message })
+  return { apiVersion, kind: 'OrderAnswer', accepted, reason, message }
 }
 
-function send(response: ServerResponse, status: number, body: object): void {
+function send(response: ServerResponse, status: number, body: unknown): void {
   response.writeHead(status, { 'content-type': 'application/json' })
   response.end(`${JSON.stringify(body)}\n`)
 }
 
-const statusByCode: Partial<Record<ErrorCode, number>> = { ERR_USAGE: 400, ERR_NOT_READY: 404 }
+const statusByCode: Partial<Record<ErrorCode, number>> = {
+  ERR_USAGE: 400,
+  ERR_NOT_READY: 404,
+  ERR_ORDER_REFUSED: 409,
+}
 
 function fail(response: ServerResponse, error: unknown): void {
   if (response.headersSent) return void response.end()
@@ -448,16 +355,7 @@ function errorResource(error: unknown): ErrorResource {
     kind: 'Error',
     code: known?.code ?? 'ERR_INTERNAL',
     message: known?.message ?? errorText(error),
-    hint: known?.hint ?? 'This is a defect of muster: please report it with the agent’s log.',
+    hint: known?.hint ?? 'This is a bug in muster. Please report it with the agent’s log.',
     exitCode: known?.exitCode ?? 1,
   }
-}
-
-async function readBody(request: IncomingMessage): Promise<string> {
-  let body = ''
-  for await (const part of request) {
-    body += String(part)
-    if (body.length > bodyBytesMax) throw new MusterError('ERR_USAGE', { detail: 'the body is too long' })
-  }
-  return body
 }

@@ -6,21 +6,21 @@ import { formatAge } from '../../core/status/phrases.ts'
 import { formatTable, type TableView } from '../../terminal/table.ts'
 
 const admissions: Readonly<Record<AccessResource['admission'], string>> = {
-  open: 'every machine that has the token',
-  approve: 'machines that the operator lets in',
-  voucher: 'machines that the operator lets in, or that have a voucher',
+  open: 'any machine with the token can join',
+  approve: 'new nodes must be admitted by the operator',
+  voucher: 'new nodes must be admitted by the operator, or have a voucher',
 }
 
 /** What `muster access` prints. */
 export function accessText(access: AccessResource, view: TableView): string {
   const { guests, vouchers, banned, now, level, clusterId, self, inForce } = access
   const { admission, operators } = inForce ?? access
-  // What it would say of a cluster that it does not belong to is a guess.
+  // A node that is not admitted does not know the cluster's settings.
   if (!self.isLetIn)
-    return `This machine is not let in. \`muster admit ${self.fingerprint} --key FILE\` lets it in, here or on a machine of the cluster.\n`
+    return `This node is not admitted. Run \`muster admit ${self.fingerprint} --key FILE\`, here or on a node of the cluster.\n`
   const parts = [
-    `Who may join: ${admissions[admission]} (${admission}).`,
-    `Keys that may sign orders: ${keysText(operators)}.`,
+    `Admission: ${admission} (${admissions[admission]}).`,
+    `Operator keys: ${keysText(operators)}.`,
   ]
   if (banned.length > 0) parts.push(`Banned: ${banned.map(({ name, nodeId }) => name || nodeId).join(', ')}.`)
   const blocked = banned.filter(({ addresses = [] }) => addresses.length > 0)
@@ -28,18 +28,18 @@ export function accessText(access: AccessResource, view: TableView): string {
     const texts = blocked.map(
       ({ name, nodeId, addresses = [] }) => `${addresses.join(', ')} (${name || nodeId})`,
     )
-    parts.push(`Blocked addresses: ${texts.join('; ')}. \`muster unblock NODE --key FILE\` frees them.`)
+    parts.push(`Blocked addresses: ${texts.join('; ')}. \`muster unblock NODE --key FILE\` unblocks them.`)
   }
   if (inForce !== undefined) parts.push(`Pending until the next plan: ${pendingText(access, inForce)}.`)
   for (const { machines, used, until } of vouchers)
-    parts.push(`A voucher for ${machines} machines, until ${until.slice(0, 10)}: ${used} came in.`)
+    parts.push(`Voucher: ${used} of ${machines} used, expires ${until.slice(0, 10)}.`)
   if (clusterId !== '' && level === 1)
-    parts.push('A machine of the cluster has an older muster: none of this can change before it is upgraded.')
+    parts.push('A node runs muster 0.1.0. These settings cannot change until it is upgraded.')
   const text = `${parts.join('\n')}\n`
   if (guests.length === 0) return text
   const table = formatTable(
     [
-      { title: 'WAITS OUTSIDE', of: (one: AccessResource['guests'][number]) => one.hostname, sorts: true },
+      { title: 'PENDING NODE', of: (one: AccessResource['guests'][number]) => one.hostname, sorts: true },
       { title: 'FINGERPRINT', of: ({ fingerprint }) => fingerprint },
       { title: 'SINCE', of: ({ since }) => formatAge(now - since) },
       { title: 'WHY', of: ({ fault }) => whyOutside[fault] },
@@ -48,7 +48,7 @@ export function accessText(access: AccessResource, view: TableView): string {
     guests,
     view,
   )
-  return `${text}\n${table}\nDoes the console of the machine show the same fingerprint? \`muster admit FINGERPRINT --key FILE\` lets it in.\n`
+  return `${text}\n${table}\nCheck that the machine's console shows the same fingerprint, then run \`muster admit FINGERPRINT --key FILE\`.\n`
 }
 
 function keysText(operators: readonly string[]): string {

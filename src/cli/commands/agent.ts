@@ -15,28 +15,28 @@ export const configFlags: Readonly<Record<'config' | 'root', Flag>> = {
 
 export const agentCommand: Command = {
   path: ['agent'],
-  summary: 'Run the agent of this machine until it is stopped',
-  description: `Finds the other machines, agrees with them on a plan, creates the overlay and runs k3s as the plan says.
-Logs one line for each change of state to stderr. Normally started by systemd.`,
+  summary: 'Run the agent in the foreground',
+  description: `Discovers the other nodes, agrees on a plan with them, sets up the overlay network, and runs k3s in the planned role.
+Logs every state change to stderr. Normally started by systemd.`,
   flags: {
     ...configFlags,
     k3s: {
       type: 'string',
       value: 'PATH',
-      summary: 'k3s: its path, or a version to download (default: as configured)',
+      summary: 'path of the k3s binary, or a version to download (default: as configured)',
     },
     services: {
       type: 'string',
       value: 'KIND',
       choices: ['systemd', 'process'],
       default: 'systemd',
-      summary: 'what runs k3s',
+      summary: 'how k3s is supervised',
     },
     'log-format': {
       type: 'string',
       value: 'FORMAT',
       choices: ['text', 'json'],
-      summary: 'log format (default: text on a terminal, else json)',
+      summary: 'log format (default: text on a terminal, otherwise json)',
     },
   },
   examples: ['muster agent', 'muster agent --config site.yaml --log-format json'],

@@ -1,14 +1,13 @@
-import { apiVersion, type SiteConfigResource } from '../../api/resources.ts'
+import { apiVersion } from '../../api/resources.ts'
 import type { AgentConfig, ConfigReading, Rule } from '../../config/index.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { readGivenBytes, savedText } from '../../system/saved-text.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { ask, rootOf } from '../agent-access.ts'
+import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag, type Positional } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
-import { warnOfEndedToken } from '../ended-token.ts'
 import { formatOf, printResource } from '../render.ts'
-import { paceFlags, timeoutFlag, withoutFlag } from '../rollout/flags.ts'
+import { startFlags } from '../rollout/flags.ts'
 import { configFlags } from './agent.ts'
 
 const files: Positional = { name: 'FILE', optional: true, rest: true }
@@ -18,10 +17,9 @@ export const configCommands: readonly Command[] = [
     path: ['config', 'validate'],
     subject: 'machine',
     aliases: [['validate']],
-    summary: 'Check cloud-config files and show every mistake with its place',
-    description: `Exit code 4 if there is an error. Unknown keys are errors, with a suggestion for the spelling. So are keys of
-\`install:\` that the installer cannot carry out, invalid SSH keys, and users and files that a machine would not create.
-\`-\` reads stdin.`,
+    summary: 'Validate cloud-config files, and show the location of every error',
+    description: `Errors include unknown keys (with a spelling suggestion), \`install:\` keys that the installer does not support, invalid
+SSH keys, and users and files that a machine would not create. The exit code is then 4. \`-\` reads stdin.`,
     positionals: [files],
     flags: { root: configFlags.root },
     examples: ['muster config validate', 'muster config validate site.yaml rack.yaml'],
@@ -30,25 +28,19 @@ export const configCommands: readonly Command[] = [
   {
     path: ['config', 'apply'],
     subject: 'agent',
-    summary: 'Give all machines of a site another configuration, and wait until they have it',
-    description: `FILE takes the place of the one with the token on every machine; files that are of one machine alone stay. Machines
-restart into it by turns, and one that is not as healthy with it as before goes back by itself, and halts the order:
-docs/changing.md. \`muster upgrade status|pause|resume|abort\` are for this order as well.`,
+    summary: 'Roll out a new configuration to every node, and wait until it is applied',
+    description: `FILE replaces the file that contains the token on every node; per-node files stay. Nodes reboot into it one at a time.
+A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
+\`muster rollout status|pause|resume|abort\`. See docs/changing.md.`,
     flags: {
       site: {
         type: 'string',
         value: 'FILE',
-        summary: 'the cloud-config that all machines share (`-`: stdin)',
+        summary: 'the cloud-config that all nodes share (`-` for stdin)',
       },
       ...signingFlags,
-      'dry-run': { type: 'boolean', summary: 'only show what changes, and which machines restart' },
-      ...paceFlags,
-      ...withoutFlag,
-      'no-wait': {
-        type: 'boolean',
-        summary: 'end when the order is given, not when all machines have it',
-      },
-      ...timeoutFlag,
+      'dry-run': { type: 'boolean', summary: 'only show what would change, and which nodes would reboot' },
+      ...startFlags,
       ...outputFlag,
       ...agentFlags,
     },
@@ -64,15 +56,14 @@ docs/changing.md. \`muster upgrade status|pause|resume|abort\` are for this orde
   {
     path: ['config', 'site'],
     subject: 'agent',
-    summary: 'Print the file that all machines of a site share',
+    summary: 'Print the configuration file that all nodes share',
     description:
-      'It holds the token and other secrets. `muster config apply` gives all machines a changed one.',
+      'It contains the token and other secrets. Edit it, then roll it out with `muster config apply`.',
     flags: agentFlags,
     examples: ['muster config site > site.yaml'],
     run: async (invocation) => {
-      const { text } = await ask<SiteConfigResource>(invocation, '/v1/site-config')
-      invocation.terminal.stdout.write(text)
-      await warnOfEndedToken(invocation, text)
+      const client = await clientOf(invocation)
+      invocation.terminal.stdout.write(await client.siteConfig(optionsOf(invocation)))
     },
   },
   {
@@ -88,9 +79,9 @@ docs/changing.md. \`muster upgrade status|pause|resume|abort\` are for this orde
   {
     path: ['config', 'show'],
     subject: 'machine',
-    summary: 'Show the configuration that results from the files, the token and the defaults',
-    description: `Tokens, passwords, variables and the contents of files are shown as \`(hidden)\`. Keys have the names that the
-agent uses; \`--origin\` and \`muster config schema\` show the names for files.`,
+    summary: 'Show the effective configuration, merged from the files, the token and the defaults',
+    description: `Tokens, passwords, variables and the contents of files are shown as \`(hidden)\`. Keys have the agent's internal
+names; \`--origin\` and \`muster config schema\` show the names to use in files.`,
     positionals: [files],
     flags: {
       root: configFlags.root,
@@ -149,7 +140,7 @@ async function show(invocation: Invocation): Promise<void> {
       formatTable(
         [
           { title: 'KEY', of: (item) => item.key },
-          { title: 'DECIDED BY', of: ({ file, line, column }) => `${file}:${line}:${column}` },
+          { title: 'SET IN', of: ({ file, line, column }) => `${file}:${line}:${column}` },
         ],
         items,
         view,
@@ -157,9 +148,9 @@ async function show(invocation: Invocation): Promise<void> {
     )
     return
   }
-  const counting = reading.config && (await withToken(reading.config, rootOf(invocation)))
+  const effective = reading.config && (await withToken(reading.config, rootOf(invocation)))
   // `--origin` shows which keys were set.
-  const config = withoutSecrets({ ...counting, saidBy: undefined })
+  const config = withoutSecrets({ ...effective, saidBy: undefined })
   const resource = { apiVersion, kind: 'Config', config } as const
   const { stringify } = await import('yaml')
   await printResource(terminal, formatOf(invocation), resource, () => stringify(config, { lineWidth: 0 }))
@@ -176,7 +167,7 @@ async function withToken(config: AgentConfig, root: string): Promise<AgentConfig
   }
 }
 
-/** The key of the files that does not count, because the token decides how the cluster is founded. */
+/** The key of the files that is ignored, because the token decides how the cluster is bootstrapped. */
 async function overruledByToken(config: AgentConfig, root: string): Promise<string | undefined> {
   const { loadToken } = await import('../../agent/token-config.ts')
   try {
@@ -206,7 +197,7 @@ async function read(
         )
   if (sources.length === 0)
     throw new MusterError('ERR_USAGE', {
-      detail: `${root}/etc/muster holds no configuration: name a file, for example site.yaml`,
+      detail: `${root}/etc/muster contains no configuration: name a file, for example site.yaml`,
     })
   return { reading: readConfig(sources, 'machine', rules), count: sources.length }
 }

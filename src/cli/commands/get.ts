@@ -1,97 +1,88 @@
-import type {
-  AddressList,
-  ConditionList,
-  ExplainResource,
-  MemberList,
-  PeerList,
-  PlanResource,
-} from '../../api/resources.ts'
-import { formatTable } from '../../terminal/table.ts'
-import { ask } from '../agent-access.ts'
+import type { Resource } from '../../api/resources.ts'
+import type { MusterClient } from '../../client/client.ts'
+import type { RequestOptions } from '../../client/types.ts'
+import { formatTable, type TableView } from '../../terminal/table.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
 import { agentFlags, type Command, outputFlag } from '../command.ts'
-import { formatOf, printList, printResource } from '../render.ts'
+import { formatOf, printResource } from '../render.ts'
 import {
   addressColumns,
   assignmentColumns,
   conditionColumns,
   explanationText,
-  memberColumns,
+  nodeColumns,
   peerColumns,
   planText,
 } from '../resources.ts'
 
-const flags = { ...outputFlag, ...agentFlags }
-
-/** Makes a command that lists one kind of resource. */
-function getCommand(
-  noun: string,
+/** Makes a command that reads one resource and prints it. */
+function readCommand<R extends Resource<string>>(
+  name: string,
   summary: string,
-  print: (invocation: Parameters<Command['run']>[0]) => Promise<void>,
+  read: (client: MusterClient, options: RequestOptions, words: readonly string[]) => Promise<R>,
+  text: (resource: R, view: TableView) => string,
 ): Command {
   return {
-    path: ['get', noun],
+    path: name.split(' '),
     subject: 'agent',
     summary,
-    flags,
-    examples: [`muster get ${noun}`, `muster get ${noun} -o wide`],
-    run: print,
+    flags: { ...outputFlag, ...agentFlags },
+    examples: [`muster ${name}`, `muster ${name} -o wide`],
+    run: async (invocation) => {
+      const resource = await read(await clientOf(invocation), optionsOf(invocation), invocation.words)
+      await printResource(invocation.terminal, formatOf(invocation), resource, (view) => text(resource, view))
+    },
   }
 }
 
 export const getCommands: readonly Command[] = [
   {
+    ...readCommand(
+      'get nodes',
+      'List the nodes, with their state and role',
+      (client, options) => client.nodes(options),
+      ({ now, items }, view) => formatTable(nodeColumns(now), items, view),
+    ),
     aliases: [['get', 'members']],
-    ...getCommand('nodes', 'List the nodes, with their state and role', async (invocation) => {
-      const list = await ask<MemberList>(invocation, '/v1/members')
-      await printList(invocation.terminal, formatOf(invocation), list, memberColumns(list.now))
-    }),
   },
-  getCommand('plan', 'Show the plan that the voters agreed on', async (invocation) => {
-    const plan = await ask<PlanResource>(invocation, '/v1/plan')
-    await printResource(invocation.terminal, formatOf(invocation), plan, (view) => planText(plan, view))
-  }),
-  getCommand(
-    'peers',
-    'List the other machines: how each was found, and its last error',
-    async (invocation) => {
-      const list = await ask<PeerList>(invocation, '/v1/peers')
-      await printList(invocation.terminal, formatOf(invocation), list, peerColumns)
-    },
+  readCommand(
+    'get plan',
+    'Show the plan that the voters agreed on',
+    (client, options) => client.plan(options),
+    planText,
   ),
-  getCommand('conditions', 'List the conditions of this node and whether each is met', async (invocation) => {
-    const list = await ask<ConditionList>(invocation, '/v1/conditions')
-    await printList(invocation.terminal, formatOf(invocation), list, conditionColumns(list.now))
-  }),
-  getCommand('addresses', 'List the overlay addresses and their nodes', async (invocation) => {
-    const list = await ask<AddressList>(invocation, '/v1/addresses')
-    await printList(invocation.terminal, formatOf(invocation), list, addressColumns)
-  }),
+  readCommand(
+    'get peers',
+    "List this node's peers: how each was discovered, and its last error",
+    (client, options) => client.peers(options),
+    ({ items }, view) => formatTable(peerColumns, items, view),
+  ),
+  readCommand(
+    'get conditions',
+    "List this node's conditions",
+    (client, options) => client.conditions(options),
+    ({ now, items }, view) => formatTable(conditionColumns(now), items, view),
+  ),
+  readCommand(
+    'get addresses',
+    'List the overlay addresses and their nodes',
+    (client, options) => client.addresses(options),
+    ({ items }, view) => formatTable(addressColumns, items, view),
+  ),
   {
-    path: ['plan', 'explain'],
-    subject: 'agent',
-    summary: 'Explain why a node has its role and its addresses',
+    ...readCommand(
+      'plan explain',
+      'Explain why a node has its role and its addresses',
+      (client, options, [node = '']) => client.explain(node, options),
+      explanationText,
+    ),
     positionals: [{ name: 'NODE' }],
-    flags,
     examples: ['muster plan explain h3', 'muster plan explain 12D3KooW…'],
-    run: async (invocation) => {
-      const node = encodeURIComponent(invocation.words[0] ?? '')
-      const explanation = await ask<ExplainResource>(invocation, `/v1/explain?node=${node}`)
-      await printResource(invocation.terminal, formatOf(invocation), explanation, () =>
-        explanationText(explanation),
-      )
-    },
   },
-  {
-    path: ['role', 'list'],
-    subject: 'agent',
-    summary: 'List the nodes with their roles, like the command of Kairos',
-    flags,
-    examples: ['muster role list'],
-    run: async (invocation) => {
-      const plan = await ask<PlanResource>(invocation, '/v1/plan')
-      await printResource(invocation.terminal, formatOf(invocation), plan, (view) =>
-        formatTable(assignmentColumns, plan.items, view),
-      )
-    },
-  },
+  readCommand(
+    'role list',
+    'List the nodes with their roles, like `kairos role list`',
+    (client, options) => client.plan(options),
+    ({ items }, view) => formatTable(assignmentColumns, items, view),
+  ),
 ]

@@ -10,19 +10,19 @@ import { formatOf, printResource } from '../render.ts'
 export const healthCommand: Command = {
   path: ['health'],
   subject: 'machine',
-  summary: 'Check whether this boot is as good as the machine was before the upgrade',
-  description: `Checks three tiers: the machine itself, the network, k3s. Exit code 0 if all are good, 3 if one is not good yet.
-With --wait, waits until all have been good for a while; exits with 1 if that takes too long, or with 3 if an outage
-prevents a verdict. With --bless, then tells the boot loader that the running image is good, or records why not; an
-image that is known to be good is not judged again. docs/machine.md lists what each tier needs.`,
+  summary: 'Check whether this boot is as healthy as the machine was before the upgrade',
+  description: `Checks three tiers: the machine, the network and k3s. The exit code is 0 if all are healthy, and 3 if one is not yet.
+--wait waits until all have stayed healthy for a while; it exits with 1 on a timeout, or with 3 if an outage prevents a
+verdict. --bless then marks the running image as good in the boot loader, or records why it is not; an image that is
+already marked as good is not checked again. docs/machine.md lists the checks of each tier.`,
   flags: {
-    wait: { type: 'boolean', summary: 'wait until all is good, at most --timeout' },
-    bless: { type: 'boolean', summary: 'tell the boot loader the result; only with --wait' },
+    wait: { type: 'boolean', summary: 'wait until every tier is healthy, at most for --timeout' },
+    bless: { type: 'boolean', summary: 'report the result to the boot loader; needs --wait' },
     timeout: {
       type: 'string',
       value: 'TIME',
       default: '600',
-      summary: 'longest wait, in seconds or as 10m',
+      summary: 'how long to wait, in seconds or as 10m',
     },
     ...outputFlag,
     ...agentFlags,
@@ -38,12 +38,12 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const say = (line: string): void => void terminal.stderr.write(`muster health: ${line}\n`)
   const root = rootOf(invocation)
   if (readBoot(root) === undefined) {
-    throw new MusterError('ERR_NOT_INSTALLED', { detail: 'it was not started from an image of muster' })
+    throw new MusterError('ERR_NOT_INSTALLED', { detail: 'it did not boot from a muster image' })
   }
   const request = { root, socketPath: socketPathOf(invocation), say }
   const bless = flags.isSet('bless')
   if (!flags.isSet('wait')) {
-    if (bless) throw usage('--bless needs --wait: a single check proves little')
+    if (bless) throw usage('--bless needs --wait: a single check is not enough to mark an image as good')
     const verdict = await checkHealth(request)
     await print(invocation, verdict)
     return verdict.verdict === 'good' ? 0 : 3
@@ -51,18 +51,23 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
   const outcome = await awaitHealth(request, { timeoutMs, onlyOnTrial: bless, signal })
   if (outcome === undefined) {
-    say('this image is known to be good')
+    say('this image is already marked as good')
     return 0
   }
   await print(invocation, outcome)
   const { end, awaited } = outcome
-  // An interrupt is not a verdict: the machine shuts down for another reason. If nothing speaks against the image, this
-  // boot does not count as one of its tries.
-  const isTold = signal.aborted && end === 'open'
-  if (isTold && outcome.verdict === 'waiting') return 3
+  // An interrupt is not a verdict: the machine shuts down for another reason. Unless a check has failed, this
+  // boot does not count as one of the image's attempts.
+  const isInterrupted = signal.aborted && end === 'open'
+  if (isInterrupted && outcome.verdict === 'waiting') return 3
   const isBlessed = bless && (await concludeTrial(root, outcome))
-  if (end === 'good') say(`this boot is good${isBlessed ? ', and so is its image' : ''}`)
-  else say(end === 'bad' ? `this boot is not good: ${awaited}` : `this boot cannot be judged yet: ${awaited}`)
+  if (end === 'good') say(`this boot is healthy${isBlessed ? ', and its image is marked as good' : ''}`)
+  else
+    say(
+      end === 'bad'
+        ? `this boot is unhealthy: ${awaited}`
+        : `the health of this boot is not known yet: ${awaited}`,
+    )
   return ({ good: 0, bad: 1, open: 3 } as const)[end]
 }
 

@@ -1,4 +1,4 @@
-import type { OperatorKey } from '../../agent/api/operator.ts'
+import type { OperatorKey } from '../../client/operator.ts'
 import { apiVersion } from '../../api/resources.ts'
 import { usage } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
@@ -7,7 +7,7 @@ import { formatOf, printResource } from '../render.ts'
 
 /** Flags of the commands that write a new operator key. */
 export const lockFlags: Readonly<Record<'passphrase' | 'passphrase-file', Flag>> = {
-  passphrase: { type: 'boolean', summary: 'protect the key with a passphrase, which is asked for' },
+  passphrase: { type: 'boolean', summary: 'protect the key with a passphrase, and prompt for it' },
   'passphrase-file': {
     type: 'string',
     value: 'FILE',
@@ -20,12 +20,12 @@ export const keyCommands: readonly Command[] = [
   {
     path: ['key', 'new'],
     summary: 'Create another operator key',
-    description: 'Prints its public half. It signs nothing until the cluster knows it.',
+    description: 'Prints the public key. The cluster accepts the key only after `muster operator add`.',
     positionals: [{ name: 'FILE' }],
     flags: { ...lockFlags, ...outputFlag },
     examples: ['muster key new second.key --passphrase'],
     run: async (invocation) => {
-      const { newOperatorKey } = await import('../../agent/api/operator.ts')
+      const { newOperatorKey } = await import('../../client/operator.ts')
       const path = invocation.words[0] ?? ''
       const key = newOperatorKey()
       await writeNewKey(invocation, path, key)
@@ -34,12 +34,12 @@ export const keyCommands: readonly Command[] = [
   },
   {
     path: ['key', 'show'],
-    summary: 'Print the public half of an operator key, which is no secret',
+    summary: 'Print the public key of an operator key file',
     positionals: [{ name: 'FILE' }],
     flags: outputFlag,
     examples: ['muster key show muster-operator.key'],
     run: async (invocation) => {
-      const { readOperatorKey } = await import('../../agent/api/operator.ts')
+      const { readOperatorKey } = await import('../../client/operator.ts')
       const { publicKey, isLocked } = await readOperatorKey(invocation.words[0] ?? '')
       await print(invocation, publicKey, isLocked)
     },
@@ -47,10 +47,10 @@ export const keyCommands: readonly Command[] = [
   {
     path: ['key', 'passphrase'],
     summary: 'Set, change or remove the passphrase of an operator key',
-    description: `The key stays the same. Copies of the file keep the former passphrase, or none.`,
+    description: `The key stays the same. Copies of the file keep the previous passphrase, or none.`,
     positionals: [{ name: 'FILE' }],
     flags: {
-      remove: { type: 'boolean', summary: 'leave the key without a passphrase' },
+      remove: { type: 'boolean', summary: 'remove the passphrase' },
       ...passphraseFlag,
       'new-passphrase-file': { type: 'string', value: 'FILE', summary: 'file with the new passphrase' },
     },
@@ -61,7 +61,7 @@ export const keyCommands: readonly Command[] = [
 
 async function changeKey(invocation: Invocation): Promise<void> {
   const { flags, terminal, words } = invocation
-  const { changePassphrase, readOperatorKey } = await import('../../agent/api/operator.ts')
+  const { changePassphrase, readOperatorKey } = await import('../../client/operator.ts')
   const path = words[0] ?? ''
   const isRemoved = flags.isSet('remove')
   if (isRemoved && flags.isSet('new-passphrase-file')) {
@@ -79,7 +79,7 @@ async function changeKey(invocation: Invocation): Promise<void> {
  * be written, ERR_PASSPHRASE.
  */
 export async function writeNewKey(invocation: Invocation, path: string, key: OperatorKey): Promise<void> {
-  const { writeOperatorKey } = await import('../../agent/api/operator.ts')
+  const { writeOperatorKey } = await import('../../client/operator.ts')
   const passphrase = isToLock(invocation)
     ? await newPassphraseOf(invocation, path, 'passphrase-file')
     : undefined
@@ -91,7 +91,7 @@ export async function writeNewKey(invocation: Invocation, path: string, key: Ope
     const other = command.flags?.['key'] === undefined ? 'name another file' : 'name another file with --key'
     throw usage(
       code === 'EEXIST'
-        ? `${path} exists, and no key is ever replaced: move it, or ${other}`
+        ? `${path} already exists, and a key is never overwritten: move it, or ${other}`
         : `${path} cannot be written (${code}): check its directory, or ${other}`,
     )
   })

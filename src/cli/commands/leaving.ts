@@ -1,18 +1,25 @@
-import type { LeaveRequest, SignedRequestResource, StatusResource } from '../../api/resources.ts'
+import type { ClientEvent, LeaveOptions } from '../../client/types.ts'
 import type { ExitCode } from '../../errors/index.ts'
-import { ask, socketOf } from '../agent-access.ts'
+import { clientOf, optionsOf, statusOf } from '../agent-access.ts'
+import { timeoutMsOf } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
-import { leaveDrained } from './draining.ts'
-import { awaitGoal } from './wait.ts'
+import { drainMsOf } from './draining.ts'
 
-/** Whether this machine is leaving the cluster or has left it. Throws if no agent answers. */
+/** Whether this node is leaving the cluster or has left it. Throws if the agent is unreachable. */
 export async function isDeparting(invocation: Invocation): Promise<boolean> {
-  const { conditions } = await ask<StatusResource>(invocation, '/v1/status')
+  const { conditions } = await statusOf(invocation)
   return conditions.some(({ type }) => type === 'Departed')
 }
 
-/** A leave request of this machine that is part of another command. It is cancelled if that command fails. */
-export class Goodbye {
+/** The options of `leave`, from the flags. Throws ERR_USAGE. */
+export function leaveOptionsOf(invocation: Invocation, onEvent?: (event: ClientEvent) => void): LeaveOptions {
+  const timeoutMs = timeoutMsOf(invocation.flags)
+  const drainTimeoutMs = drainMsOf(invocation)
+  return { ...optionsOf(invocation, onEvent), timeoutMs, drainTimeoutMs, drain: drainTimeoutMs !== undefined }
+}
+
+/** Leaving the cluster as one step of another command, which cancels it if a later step fails. */
+export class Departure {
   readonly #invocation: Invocation
   /** Whether this command made the request, or may have made it. An earlier request must not be cancelled. */
   #isOurs = false
@@ -21,36 +28,43 @@ export class Goodbye {
     this.#invocation = invocation
   }
 
-  /** Leaves the cluster, and waits until that is certified. Throws ERR_ORDER_REFUSED, ERR_TIMEOUT (`--timeout`). */
-  async say(): Promise<ExitCode> {
-    this.#isOurs = !(await isDeparting(this.#invocation))
-    await leaveDrained(this.#invocation, true).catch((error: unknown) => {
+  /** Leaves the cluster, and waits until a plan confirms it. Returns 1 after ^C. Throws ERR_ORDER_REFUSED, ERR_TIMEOUT. */
+  async leave(): Promise<ExitCode> {
+    const client = await clientOf(this.#invocation)
+    try {
+      this.#isOurs = !(await isDeparting(this.#invocation))
+      await client.leave(leaveOptionsOf(this.#invocation))
+      return 0
+    } catch (error) {
+      if (this.#invocation.signal.aborted) return 1
       // A refused request has no effect. After any other failure, it may have been accepted.
       if (error instanceof Error && 'code' in error && error.code === 'ERR_ORDER_REFUSED')
         this.#isOurs = false
       throw error
-    })
-    return awaitGoal(this.#invocation, 'Departed')
+    }
   }
 
-  /** Cancels the request, even after an interrupt. Never throws: prints whether the machine stays. */
-  async takeBack(): Promise<void> {
+  /** Cancels the request, even after an interrupt. Never throws: prints whether the node stays. */
+  async cancel(): Promise<void> {
     if (!this.#isOurs) return
     const { stderr } = this.#invocation.terminal
     try {
-      const { callAgent } = await import('../../api/call.ts')
-      const body: LeaveRequest = { cancel: true }
-      const answer = await callAgent<SignedRequestResource>(
-        socketOf(this.#invocation),
-        'POST',
-        '/v1/leave',
-        body,
-      )
-      stderr.write(`the leave request is cancelled: ${answer.message}\n`)
+      const client = await clientOf(this.#invocation)
+      stderr.write(`the leave request is cancelled: ${await client.cancelLeave()}\n`)
     } catch (error) {
       stderr.write(
-        `the leave request could not be cancelled, and this machine is still leaving: ${(error as Error).message}\nTo let it stay, run \`muster leave --cancel\`.\n`,
+        `the leave request could not be cancelled, and this node is still leaving: ${(error as Error).message}\nTo keep it in the cluster, run \`muster leave --cancel\`.\n`,
       )
     }
+  }
+}
+
+export class Goodbye extends Departure {
+  say(): Promise<ExitCode> {
+    return this.leave()
+  }
+
+  takeBack(): Promise<void> {
+    return this.cancel()
   }
 }

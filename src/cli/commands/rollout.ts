@@ -1,17 +1,11 @@
 import type { ExitCode } from '../../errors/index.ts'
+import { clientOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
-import type * as changes from '../rollout/change.ts'
-import { paceFlags, timeoutFlag, withoutFlag } from '../rollout/flags.ts'
+import { formatOf, printResource } from '../render.ts'
+import { strategyFlags, timeoutFlag } from '../rollout/flags.ts'
 
-const orderFlags = { ...signingFlags, ...outputFlag, ...agentFlags }
-
-function run(name: keyof typeof changes): (invocation: Invocation) => Promise<ExitCode> {
-  return async (invocation) => {
-    const loaded = await import('../rollout/change.ts')
-    return loaded[name](invocation)
-  }
-}
+const requestFlags = { ...signingFlags, ...outputFlag, ...agentFlags }
 
 /** Commands for the rollout of an image (`upgrade --site`) or a configuration (`config apply`). */
 export const rolloutCommands: readonly Command[] = [
@@ -29,7 +23,8 @@ rollout needs your attention, and 3 after --timeout.`,
       ...agentFlags,
     },
     examples: ['muster rollout status', 'muster rollout status --watch'],
-    run: run('showRollout'),
+    run: (invocation) =>
+      invocation.flags.isSet('watch') ? watch(invocation) : run(invocation, 'rolloutStatus'),
   },
   {
     path: ['rollout', 'pause'],
@@ -38,23 +33,23 @@ rollout needs your attention, and 3 after --timeout.`,
     summary: 'Pause the rollout',
     description:
       'No further node reboots. A node that is already rebooting finishes its upgrade, and downloads continue.',
-    flags: orderFlags,
+    flags: requestFlags,
     examples: ['muster rollout pause --key muster-operator.key'],
-    run: run('pauseRollout'),
+    run: (invocation) => run(invocation, 'pauseRollout'),
   },
   {
     path: ['rollout', 'resume'],
     aliases: [['upgrade', 'resume']],
     subject: 'agent',
     summary: 'Resume a paused or halted rollout',
-    description: `A node that failed retries, unless you skip it with --without. The other flags change the rollout strategy; settings
+    description: `A node that failed retries, unless you exclude it with --without. The other flags change the rollout strategy; settings
 that you do not give keep their values.`,
-    flags: { ...withoutFlag, ...paceFlags, ...orderFlags },
+    flags: { ...strategyFlags, ...requestFlags },
     examples: [
       'muster rollout resume --key muster-operator.key',
       'muster rollout resume --without edge-3 --key muster-operator.key',
     ],
-    run: run('resumeRollout'),
+    run: (invocation) => run(invocation, 'resumeRollout'),
   },
   {
     path: ['rollout', 'abort'],
@@ -62,8 +57,30 @@ that you do not give keep their values.`,
     subject: 'agent',
     summary: 'Abort the rollout; every node keeps what it runs',
     description: 'A node that is already rebooting finishes its upgrade. No node is rolled back.',
-    flags: orderFlags,
+    flags: requestFlags,
     examples: ['muster rollout abort --key muster-operator.key'],
-    run: run('abortRollout'),
+    run: (invocation) => run(invocation, 'abortRollout'),
   },
 ]
+
+/** Makes one call, and prints the rollout that it returns. */
+async function run(
+  invocation: Invocation,
+  method: 'rolloutStatus' | 'pauseRollout' | 'resumeRollout' | 'abortRollout',
+): Promise<void> {
+  const { rolloutOptionsOf } = await import('../rollout/follow.ts')
+  const { rolloutText } = await import('../rollout/text.ts')
+  const client = await clientOf(invocation)
+  const rollout = await client[method](rolloutOptionsOf(invocation))
+  await printResource(invocation.terminal, formatOf(invocation), rollout, (view) =>
+    rolloutText(rollout, view),
+  )
+}
+
+async function watch(invocation: Invocation): Promise<ExitCode> {
+  const { rolloutOptionsOf, RolloutView } = await import('../rollout/follow.ts')
+  const view = new RolloutView(invocation)
+  const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))
+  const client = await clientOf(invocation)
+  return view.finish(client.followRollout(options))
+}

@@ -16,15 +16,15 @@ export const tokenCommands: readonly Command[] = [
     path: ['token', 'new'],
     aliases: [['generate-token']],
     summary: 'Create a network token, and the operator key that goes with it',
-    description: `The token lets machines join: put it into the cloud-config of all of them. The operator key signs changes
-of the cluster's spec: keep it off the machines. The token goes to stdout, the key into a file.`,
+    description: `Machines join with the token: put it into the cloud-config of all of them. The operator key signs changes to the
+cluster: keep it off the nodes. The token goes to stdout, and the key to a file.`,
     flags: {
-      name: { type: 'string', value: 'NAME', default: 'muster', summary: 'a name for people to read' },
+      name: { type: 'string', value: 'NAME', default: 'muster', summary: 'a name for the site' },
       key: {
         type: 'string',
         value: 'FILE',
         default: 'muster-operator.key',
-        summary: 'file for the operator key; existing files are never replaced',
+        summary: 'file for the operator key; an existing file is never overwritten',
       },
       ...lockFlags,
       addresses: {
@@ -36,15 +36,15 @@ of the cluster's spec: keep it off the machines. The token goes to stdout, the k
         type: 'string',
         value: 'ADDRESS',
         multiple: true,
-        summary: 'host, host:port or multiaddr to ask first, where multicast does not reach',
+        summary: 'host, host:port or multiaddr of a peer, for networks without multicast',
       },
       expect: {
         type: 'string',
         value: 'N',
-        summary: 'machines that found the cluster; without a number, two clusters can arise',
+        summary: 'number of machines to bootstrap with; without it, a partition can create two clusters',
       },
-      'control-plane': { type: 'string', value: 'N', summary: 'control-plane nodes' },
-      short: { type: 'boolean', summary: 'a shorter token, which machines with muster 0.1.0 cannot read' },
+      'control-plane': { type: 'string', value: 'N', summary: 'number of servers' },
+      short: { type: 'boolean', summary: 'a shorter token, which muster 0.1.0 cannot read' },
       ...outputFlag,
     },
     examples: ['muster token new --expect 3', 'muster token new --name site-7 --expect 5 --key ~/site-7.key'],
@@ -52,8 +52,8 @@ of the cluster's spec: keep it off the machines. The token goes to stdout, the k
   },
   {
     path: ['token', 'inspect'],
-    summary: 'Check a token and show what is not secret in it',
-    description: 'Without TOKEN, reads it from stdin, which keeps it out of the list of processes.',
+    summary: 'Validate a token and show its public parts',
+    description: 'Without TOKEN, reads it from stdin, which keeps it out of the process list.',
     positionals: [{ name: 'TOKEN', optional: true }],
     flags: {
       file: { type: 'string', short: 'f', value: 'FILE', summary: 'read the token from a file' },
@@ -66,7 +66,7 @@ of the cluster's spec: keep it off the machines. The token goes to stdout, the k
 
 async function newToken(invocation: Invocation): Promise<void> {
   const { flags, terminal } = invocation
-  const { newNetwork } = await import('../../agent/api/operator.ts')
+  const { newNetwork } = await import('../../client/operator.ts')
   const keyPath = flags.text('key') ?? ''
   const addresses = flags.text('addresses')
   if (addresses !== undefined) await checkAddresses(addresses, terminal)
@@ -90,17 +90,17 @@ async function newToken(invocation: Invocation): Promise<void> {
   const { token, summary } = network
   const resource = { apiVersion, kind: 'NewToken', token, operatorKeyFile: keyPath, ...summary } as const
   // If the token cannot be printed, the key is useless: remove it. The program may end with this error.
-  const takeBack = (): void => rmSync(keyPath, { force: true })
-  terminal.stdout.prependListener('error', takeBack)
+  const removeKey = (): void => rmSync(keyPath, { force: true })
+  terminal.stdout.prependListener('error', removeKey)
   await printResource(terminal, formatOf(invocation), resource, () => `${token}\n`)
   await new Promise<void>((resolve) => {
     terminal.stdout.write('', () => setImmediate(resolve))
   })
-  terminal.stdout.off('error', takeBack)
+  terminal.stdout.off('error', removeKey)
   terminal.stderr.write(`fingerprint ${summary.fingerprint}; the operator key is in ${keyPath}\n`)
   if (bootstrap === undefined)
     terminal.stderr.write(
-      'warning: without --expect N, machines that cannot hear each other at first may found two clusters\n',
+      'warning: without --expect N, machines that cannot reach each other at first may bootstrap two clusters\n',
     )
 }
 
@@ -108,19 +108,19 @@ async function newToken(invocation: Invocation): Promise<void> {
 async function checkAddresses(addresses: string, { stderr }: Invocation['terminal']): Promise<void> {
   const { overlayFaults } = await import('../../config/index.ts')
   const { k3s } = (await import('../../core/model/spec.ts')).defaultSpec
-  const told = ({ message, suggestion = '' }: RuleViolation): string =>
+  const describe = ({ message, suggestion = '' }: RuleViolation): string =>
     `--addresses ${addresses}: ${message}. ${suggestion}`.trim()
   // The configuration can change the networks of pods and services: an overlap with the defaults is only a warning.
   const error = overlayFaults(addresses, '', { ...k3s, clusterCidr: '', serviceCidr: '' }).find(
     ({ severity }) => severity === undefined,
   )
-  if (error !== undefined) throw usage(told(error))
-  for (const fault of overlayFaults(addresses, '', k3s)) stderr.write(`warning: ${told(fault)}\n`)
+  if (error !== undefined) throw usage(describe(error))
+  for (const fault of overlayFaults(addresses, '', k3s)) stderr.write(`warning: ${describe(fault)}\n`)
 }
 
 async function inspect(invocation: Invocation): Promise<void> {
   const { words, flags, terminal } = invocation
-  const { inspectToken } = await import('../../agent/api/operator.ts')
+  const { inspectToken } = await import('../../client/operator.ts')
   const file = flags.text('file')
   const summary = inspectToken(await tokenText(words[0], file, terminal.stdin))
   if (file !== undefined) reportExposure(terminal, file, 'use the token in it')
@@ -130,9 +130,7 @@ async function inspect(invocation: Invocation): Promise<void> {
       ['Name', summary.name],
       ['Fingerprint', summary.fingerprint],
       ['Format', summary.format],
-      ...(summary.network === undefined
-        ? []
-        : [['Network', `${summary.network.prefix6}, with a new secret`] as const]),
+      ...(summary.network === undefined ? [] : [['Network', `${summary.network.prefix6}, rotated`] as const]),
       ['Operator', summary.operatorKey],
       ['Addresses', summary.addresses4],
       ['Peers', summary.bootstrapPeers.join(', ') || 'none'],
@@ -176,7 +174,7 @@ function checked<T>(make: () => T): T {
   try {
     return make()
   } catch (error) {
-    if (error instanceof Error && 'path' in error) throw usage(`a token cannot hold this: ${error.message}`)
+    if (error instanceof Error && 'path' in error) throw usage(`invalid value for a token: ${error.message}`)
     throw error
   }
 }

@@ -1,42 +1,39 @@
 import type { Flag } from '../command.ts'
-import { sshKeyFlag } from './older-site.ts'
 
-/** Flags of every command that orders a roll-out or changes its pace. */
-export const paceFlags: Readonly<Record<'max-unavailable' | 'window' | 'check', Flag>> = {
+/** Flags of every command that starts a rollout or changes its strategy. */
+export const strategyFlags: Readonly<Record<'max-unavailable' | 'window' | 'check' | 'without', Flag>> = {
   'max-unavailable': {
     type: 'string',
     value: 'N|N%',
-    summary: 'how many workers may restart at once: a number, or a share of them (else one)',
+    summary: 'how many workers may reboot at the same time (1 for a new rollout)',
   },
   window: {
     type: 'string',
     value: 'HH:MM-HH:MM',
-    summary: "restart machines only between these times of this computer's clock, or `always`",
+    summary: "maintenance window for reboots, in this computer's time zone, or `always`",
   },
   check: {
     type: 'string',
     value: 'COMMAND',
-    summary: 'a shell command that must succeed on a server before the next machine restarts',
+    summary: 'a shell command that must succeed on a server before the next node reboots',
   },
+  without: { type: 'string', value: 'NODE', multiple: true, summary: 'exclude this node from the rollout' },
 }
 
-/** Flag of every command that leaves machines out of a roll-out. */
-export const withoutFlag: Readonly<Record<'without', Flag>> = {
-  without: {
-    type: 'string',
-    value: 'NODE',
-    multiple: true,
-    summary: 'leave this machine as it is, and do not wait for it',
-  },
-}
-
-/** Flag of every command that waits for the end of a roll-out. */
+/** Flag of every command that waits for the end of a rollout. */
 export const timeoutFlag: Readonly<Record<'timeout', Flag>> = {
   timeout: {
     type: 'string',
     value: 'TIME',
-    summary: 'wait no longer than this, for example 2h: exit code 3, and the roll-out goes on',
+    summary: 'stop waiting after this long, for example 2h (exit code 3); the rollout continues',
   },
+}
+
+/** Flags of every command that starts a rollout. */
+export const startFlags: Readonly<Record<string, Flag>> = {
+  ...strategyFlags,
+  'no-wait': { type: 'boolean', summary: 'return as soon as the rollout has started' },
+  ...timeoutFlag,
 }
 
 /** Flags of `muster upgrade` for a whole site. */
@@ -44,15 +41,13 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
   site: {
     type: 'string',
     value: 'SOURCE',
-    summary: 'the image for all machines: a directory with its files, or a tar of them, on this computer',
+    summary: 'the image for every node: a directory or a tar archive on this computer',
   },
-  ...paceFlags,
-  ...withoutFlag,
-  'no-wait': {
-    type: 'boolean',
-    summary: 'end when the order is given, not when all machines have the image',
+  ...startFlags,
+  'ssh-key': {
+    type: 'string',
+    value: 'FILE',
+    summary: 'SSH key for nodes that run muster 0.1.0, which are upgraded over SSH',
   },
-  ...timeoutFlag,
-  ...sshKeyFlag,
-  'dry-run': { type: 'boolean', summary: 'only check the image, and show which machines would get it' },
+  'dry-run': { type: 'boolean', summary: 'only check the image, and list the nodes that would get it' },
 }

@@ -1,0 +1,123 @@
+import type { IncomingMessage } from 'node:http'
+import { z } from 'zod'
+import type { ReleasesRequest } from '../../api/resources.ts'
+import type { RequestOf, Route } from '../../api/routes.ts'
+import type { Codec } from '../../core/model/codec.ts'
+import { CodecError, decodeStrict, nullable, struct } from '../../core/model/codec.ts'
+import { charterListMax, chunkBytesMax } from '../../core/model/limits.ts'
+import type { SignedStatement } from '../../core/model/statement.ts'
+import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
+import { MusterError } from '../../errors/index.ts'
+import { damagedChunk } from './intake.ts'
+
+/** The largest JSON request is a signed spec, which is much smaller. */
+const bodyBytesMax = 256 * 1_024
+
+const drainMs = z
+  .number()
+  .int()
+  .min(0)
+  .max(24 * 3_600_000)
+
+const releasesCodec: Codec<ReleasesRequest> = struct({
+  image: nullable(releaseCodec),
+  config: nullable(releaseCodec),
+})
+
+type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promise<Request>
+
+/** One reader for each route that takes a request. */
+const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never : R]: Reader<RequestOf<R>> } =
+  {
+    'GET /v1/explain': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
+    'POST /v1/order': json(
+      z.strictObject({
+        signed: z.string().regex(/^([0-9a-f]{2})+$/),
+        secret: z
+          .string()
+          .regex(/^[0-9a-f]{64}$/)
+          .exactOptional(),
+        force: z.boolean().exactOptional(),
+      }),
+      '{"signed": "<hex>"}',
+    ),
+    'POST /v1/leave': json(
+      z.strictObject({ cancel: z.boolean(), drainMs: drainMs.exactOptional() }),
+      '{"cancel": false, "drainMs": 300000}',
+    ),
+    'POST /v1/drain': json(
+      z.strictObject({ cancel: z.boolean(), drainMs }),
+      '{"cancel": false, "drainMs": 300000}',
+    ),
+    'POST /v1/start': json(
+      z.strictObject({
+        without: z.array(z.string().regex(/^[1-9A-HJ-NP-Za-km-z]{32,64}$/)).max(charterListMax),
+      }),
+      '{"without": ["<node id>"]}',
+    ),
+    'POST /v1/releases': async (incoming) => {
+      const body = await readJson(incoming)
+      return decoded('releases', () => releasesCodec.read(body, ''))
+    },
+    'POST /v1/releases/{piece}': async (incoming, { pathname }) => {
+      const piece = pathname.slice(pathname.lastIndexOf('/') + 1)
+      const bytes = await readBody(incoming, chunkBytesMax)
+      if (bytes === undefined) throw damagedChunk(piece, 'it is too long')
+      return { piece, bytes }
+    },
+  }
+
+/** Reads and validates what a route takes. Throws ERR_USAGE, ERR_IMAGE_DAMAGED. */
+export async function readRequest(
+  route: Route,
+  incoming: IncomingMessage,
+  url: URL,
+): Promise<RequestOf<Route>> {
+  const all: Partial<Record<Route, Reader<RequestOf<Route>>>> = readers
+  return all[route]?.(incoming, url)
+}
+
+/** Decodes `SignedRequestBody.signed`. The core verifies the signature. Throws ERR_USAGE. */
+export function decodeSigned(hex: string): SignedStatement {
+  return decoded('signed request', () => decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex')))
+}
+
+function json<Request>(schema: z.ZodType<Request>, example: string): Reader<Request> {
+  return async (incoming) => {
+    const body = schema.safeParse(await readJson(incoming))
+    if (!body.success) throw new MusterError('ERR_USAGE', { detail: `the body must look like ${example}` })
+    return body.data
+  }
+}
+
+function decoded<T>(what: string, decode: () => T): T {
+  try {
+    return decode()
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    throw new MusterError('ERR_USAGE', { detail: `invalid ${what}: ${error.message}` })
+  }
+}
+
+/** Undefined if the body is not JSON. */
+async function readJson(incoming: IncomingMessage): Promise<unknown> {
+  const body = await readBody(incoming, bodyBytesMax)
+  if (body === undefined) throw new MusterError('ERR_USAGE', { detail: 'the body is too long' })
+  try {
+    return JSON.parse(body.toString())
+  } catch {
+    return undefined
+  }
+}
+
+/** Undefined if the body is longer than `bytesMax`. */
+async function readBody(incoming: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
+  const parts: Buffer[] = []
+  let bytes = 0
+  for await (const part of incoming as AsyncIterable<Buffer>) {
+    bytes += part.length
+    if (bytes > bytesMax) return undefined
+    parts.push(part)
+  }
+  return Buffer.concat(parts)
+}

@@ -1,0 +1,118 @@
+import type {
+  AccessResource,
+  AddressList,
+  ChunkUpload,
+  ConditionList,
+  DrainRequest,
+  DrainResource,
+  ExplainQuery,
+  ExplainResource,
+  HealthResource,
+  IdentityResource,
+  ImageKeysResource,
+  KubeconfigResource,
+  LeaveRequest,
+  MemberList,
+  PeerList,
+  PlanResource,
+  ReleaseEvent,
+  ReleasesRequest,
+  Resource,
+  RolloutResource,
+  SignedRequestBody,
+  SignedRequestResource,
+  SiteConfigResource,
+  SpecResource,
+  StartRequest,
+  StatusResource,
+  TokenResource,
+  WhyResource,
+} from './resources.ts'
+
+/** A route that responds with one JSON value. */
+interface Call<Response, Request = undefined> {
+  readonly request: Request
+  readonly response: Response
+  readonly isStream: false
+}
+
+/** A route that responds with one JSON value per line, until it is done or the caller hangs up. */
+interface Stream<Line, Request = undefined> {
+  readonly request: Request
+  readonly response: Line
+  readonly isStream: true
+}
+
+/**
+ * Every route of the agent's API. The server's handlers and the client's calls are typed by this table, and docs/api.md is
+ * generated from it. The request of a GET is its query; that of a POST is its JSON body.
+ */
+export interface Routes {
+  /** Succeeds while the agent runs. */
+  'GET /livez': Call<HealthResource>
+  /** Succeeds if this node is ready; otherwise responds with 503 and what it is waiting for. */
+  'GET /readyz': Call<HealthResource>
+  /** This node's state, its conditions, and what it is waiting for. */
+  'GET /v1/status': Call<StatusResource>
+  /** The status now, and again after every change. */
+  'GET /v1/watch': Stream<StatusResource>
+  /** What blocks this node, and what to do about it. */
+  'GET /v1/why': Call<WhyResource>
+  /** The nodes that this node knows, with their state and role. */
+  'GET /v1/members': Call<MemberList>
+  /** This node's connections to its peers. */
+  'GET /v1/peers': Call<PeerList>
+  /** This node's conditions. */
+  'GET /v1/conditions': Call<ConditionList>
+  /** The overlay addresses and their nodes. */
+  'GET /v1/addresses': Call<AddressList>
+  /** The latest certified plan. 404 if there is none yet. */
+  'GET /v1/plan': Call<PlanResource>
+  /** Why a node has its role and addresses. 404 if there is no plan yet. */
+  'GET /v1/explain': Call<ExplainResource, ExplainQuery>
+  /** The cluster-wide settings. */
+  'GET /v1/spec': Call<SpecResource>
+  /** The admission policy, operator keys, pending nodes, bans and vouchers. */
+  'GET /v1/access': Call<AccessResource>
+  /** The current rollout, and the progress of every node. */
+  'GET /v1/rollout': Call<RolloutResource>
+  /** The configuration file that all nodes share. It contains secrets. */
+  'GET /v1/site-config': Call<SiteConfigResource>
+  /** The public keys that this node trusts to sign images. */
+  'GET /v1/image-keys': Call<ImageKeysResource>
+  /** The current network token. It is a secret. */
+  'GET /v1/token': Call<TokenResource>
+  /** This node's identity, and whether it is quarantined. */
+  'GET /v1/identity': Call<IdentityResource>
+  /** The admin kubeconfig. Only servers have one; 404 until k3s has written it. */
+  'GET /v1/kubeconfig': Call<KubeconfigResource>
+  /** Submits a request that an operator key has signed. 409 if it is refused. */
+  'POST /v1/order': Call<SignedRequestResource, SignedRequestBody>
+  /** Makes this node leave the cluster, or cancels that. 409 if it cannot leave. */
+  'POST /v1/leave': Call<SignedRequestResource, LeaveRequest>
+  /** Drains this node before a reboot, or cancels that. */
+  'POST /v1/drain': Call<DrainResource, DrainRequest>
+  /** Bootstraps the cluster without some nodes. Only for a token without an operator key. */
+  'POST /v1/start': Call<SignedRequestResource, StartRequest>
+  /** Releases this node from quarantine. Only for a token without an operator key. */
+  'POST /v1/identity/keep': Call<SignedRequestResource>
+  /** Starts the upload of an image or a configuration. The node responds with the chunks that it needs. */
+  'POST /v1/releases': Stream<ReleaseEvent, ReleasesRequest>
+  /** Uploads one chunk that the node has asked for. The body is the raw bytes. */
+  'POST /v1/releases/{piece}': Call<Resource<'Piece'>, ChunkUpload>
+}
+
+/** A method and a path, for example `GET /v1/status`. */
+export type Route = keyof Routes
+
+/** The routes that respond with a stream of lines. */
+export type StreamRoute = { [R in Route]: Routes[R]['isStream'] extends true ? R : never }[Route]
+
+/** The routes that respond with one value. */
+export type CallRoute = Exclude<Route, StreamRoute>
+
+/** What a route takes; undefined if it takes nothing. */
+export type RequestOf<R extends Route> = Routes[R]['request']
+
+/** What a route responds with; for a stream, one line. */
+export type ResponseOf<R extends Route> = Routes[R]['response']

@@ -1,0 +1,122 @@
+import type { RemoveResult } from '../../client/types.ts'
+import { formatAge } from '../../core/status/phrases.ts'
+import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
+import { usage } from '../arguments.ts'
+import { agentFlags, type Command, type Invocation } from '../command.ts'
+import { signingFlags } from '../operator-key.ts'
+import { drainFlags } from './draining.ts'
+import { leaveOptionsOf } from './leaving.ts'
+
+/** Commands about single nodes. */
+export const nodeCommands: readonly Command[] = [
+  {
+    path: ['leave'],
+    subject: 'agent',
+    summary: 'Drain this node and remove it from the cluster permanently',
+    description: `The drain respects pod disruption budgets. A server then hands its role to a worker; if there is none to take it, the
+request is refused. The node's address is released, k3s is stopped, and the node deletes its cluster credentials; pod
+data stays. The servers delete its Kubernetes Node object. The command waits until the node has left.`,
+    flags: {
+      cancel: { type: 'boolean', summary: 'cancel the leave request: the node stays, or rejoins' },
+      'no-wait': { type: 'boolean', summary: 'send the leave request and return immediately' },
+      timeout: {
+        type: 'string',
+        value: 'TIME',
+        default: '900',
+        summary: 'how long to wait, in seconds or as 15m',
+      },
+      ...drainFlags,
+      ...agentFlags,
+    },
+    examples: ['muster leave', 'muster leave --no-drain', 'muster leave --cancel'],
+    run: leave,
+  },
+  {
+    path: ['remove'],
+    subject: 'agent',
+    summary: 'Remove a dead node from the cluster',
+    description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for
+\`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live node,
+run \`muster leave\` on it instead. A node that comes back before it is removed stays, and the request is dropped; one
+that comes back later rejoins. If the node is still listed much later, run the command again. Needs the operator key.`,
+    positionals: [{ name: 'NODE' }],
+    flags: { ...signingFlags, ...agentFlags },
+    examples: ['muster remove edge-3 --key muster-operator.key'],
+    run: async (invocation) => {
+      const client = await clientOf(invocation)
+      const result = await client.remove(invocation.words[0] ?? '', optionsOf(invocation))
+      invocation.terminal.stderr.write(`${noQuorumText(result) ?? removalText(result)}\n`)
+    },
+  },
+  {
+    path: ['identity', 'keep'],
+    subject: 'agent',
+    summary: "Confirm that this machine is the rightful owner of the node's identity, and end its quarantine",
+    description: `Use this only if the original machine is permanently off: two machines must never run with the same identity. Needs
+the operator key; if the token has none, root on this machine is enough.`,
+    flags: { ...signingFlags, ...agentFlags },
+    examples: ['muster identity keep --key muster-operator.key'],
+    run: async (invocation) => {
+      const client = await clientOf(invocation)
+      invocation.terminal.stderr.write(`${await client.keepIdentity(optionsOf(invocation))}\n`)
+    },
+  },
+  {
+    path: ['start'],
+    subject: 'agent',
+    summary: 'Bootstrap the cluster without nodes that have gone missing (bootstrap mode `auto` only)',
+    description: `In \`auto\` mode, the bootstrap waits for every node that was ever seen. Name only nodes that are permanently gone: a
+node that is merely partitioned could bootstrap a second cluster. Needs the operator key; if the token has none, root
+is enough.`,
+    flags: {
+      without: {
+        type: 'string',
+        value: 'NODE',
+        multiple: true,
+        summary: 'hostname, node id, or the end of the id',
+      },
+      ...signingFlags,
+      ...agentFlags,
+    },
+    examples: ['muster start --without h4 --key muster-operator.key'],
+    run: async (invocation) => {
+      const missing = invocation.flags.texts('without')
+      if (missing.length === 0) throw usage('name the missing nodes: --without NODE')
+      const client = await clientOf(invocation)
+      invocation.terminal.stderr.write(`${await client.bootstrapWithout(missing, optionsOf(invocation))}\n`)
+    },
+  },
+]
+
+async function leave(invocation: Invocation): Promise<void> {
+  const { flags, terminal, signal } = invocation
+  const seen = new Set<string>()
+  const options = leaveOptionsOf(invocation, ({ type }) => seen.add(type))
+  const client = await clientOf(invocation)
+  if (flags.isSet('cancel')) return void terminal.stderr.write(`${await client.cancelLeave(options)}\n`)
+  if (flags.isSet('no-wait')) return client.leave({ ...options, wait: false })
+  try {
+    await client.leave(options)
+  } catch (error) {
+    // The end of the wait does not cancel the request.
+    if (seen.has('leaving') || (signal.aborted && seen.has('draining')))
+      terminal.stderr.write(
+        'This node is still leaving the cluster. To keep it, run `muster leave --cancel`.\n',
+      )
+    throw error
+  }
+  return void terminal.stderr.write('this node has left the cluster\n')
+}
+
+function removalText({ message, name, isServer, silentMs, deadAfterMs }: RemoveResult): string {
+  const silence =
+    silentMs === undefined ? 'has not been heard from' : `has been silent for ${formatAge(silentMs)}`
+  return [
+    message,
+    `${name} ${silence}. The voters remove it after ${formatAge(deadAfterMs)} of silence.`,
+    ...(isServer
+      ? ['It is a server, so another node must replace it first. Make sure that there is one.']
+      : []),
+    `\`muster plan explain ${name}\` shows when it is removed. The servers then delete its Kubernetes Node object.`,
+  ].join('\n')
+}

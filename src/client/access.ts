@@ -1,0 +1,273 @@
+import type { AccessResource, MemberItem } from '../api/resources.ts'
+import type { AccessSettings, Admission } from '../core/model/access.ts'
+import { type NodeId, sortedIds } from '../core/model/ids.ts'
+import { sameData } from '../core/model/same-data.ts'
+import { addressesIn } from '../core/node/blocked-addresses.ts'
+import { MusterError } from '../errors/index.ts'
+import { accessRequest, admitRequest, banRequest, fingerprint, rotation, voucherFor } from './admission.ts'
+import { isNodeId, usage } from './input.ts'
+import { type KeyFile, readOperatorKey } from './operator.ts'
+import { namedNode, reviewNodes } from './review.ts'
+import { conflict, requireOperator, type Session } from './session.ts'
+import type { ChangeResult, NamedNode, VoucherOptions } from './types.ts'
+
+// The use cases that decide who belongs to the cluster. Each reads the settings, signs, submits, and waits for the plan.
+
+/** How long to wait for the plan that applies a request. */
+const appliedWithinMs = 10_000
+
+export async function admit(session: Session, names: readonly string[]): Promise<readonly NamedNode[]> {
+  const { key, current } = await begin(session)
+  // Resolve all names before any node is admitted.
+  const nodes = names.map((name) =>
+    namedNode(name, findPending(name, current, '`muster access` lists the pending nodes')),
+  )
+  await reviewNodes(session, 'admit', nodes)
+  for (const node of nodes) {
+    await session.submit(await admitRequest(key, current, node.nodeId))
+    session.emit({ type: 'admitted', node })
+  }
+  if (!(await isTokenKey(key, current)))
+    session.warn(
+      'not-token-key',
+      `a new node trusts only the key in its token, ${current.tokenKey?.slice(0, 12)}…: if it stays pending, admit it with that key`,
+    )
+  return nodes
+}
+
+export async function ban(
+  session: Session,
+  names: readonly string[],
+  isForced: boolean,
+): Promise<ChangeResult> {
+  const { key, current } = await begin(session)
+  const { items } = await session.call('GET /v1/members')
+  const hint = '`muster get nodes` and `muster access` list the nodes'
+  const nodes = names.map((name) =>
+    namedNode(name, findMember(name, items) ?? findPending(name, current, hint)),
+  )
+  const ids = nodes.map(({ nodeId }) => nodeId)
+  const addresses = Object.fromEntries(
+    ids.map((id) => [id, addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])]),
+  )
+  await reviewNodes(session, 'ban', nodes, { addresses: Object.values(addresses).flat() })
+  await session.submit(await banRequest(key, current, addresses, isForced))
+  const isBanned = ({ banned }: AccessResource): boolean =>
+    ids.every((id) => banned.some(({ nodeId }) => nodeId === id))
+  const after = await pollAccess(session, isBanned)
+  warnAfterBan(session, nodes, items, (current.inForce ?? current).admission)
+  return { applied: isBanned(after) }
+}
+
+function warnAfterBan(
+  session: Session,
+  nodes: readonly NamedNode[],
+  members: readonly MemberItem[],
+  admission: Admission,
+): void {
+  for (const { name, nodeId } of nodes)
+    if (members.some((one) => one.nodeId === nodeId && one.liveness === 'unknown'))
+      session.warn(
+        'no-address-to-block',
+        `this node has not heard from ${name} since it started, so it has no address to block. Use \`muster.k3s.api_from\` to restrict access to the Kubernetes API.`,
+      )
+  const isBanned = ({ nodeId }: MemberItem): boolean => nodes.some((node) => node.nodeId === nodeId)
+  const isServer = members.some((one) => one.role === 'control-plane' && isBanned(one))
+  const hasSpare = members.some((one) => one.role === 'worker' && one.liveness === 'alive' && !isBanned(one))
+  if (isServer && !hasSpare)
+    session.warn(
+      'no-spare-worker',
+      'no worker can replace this server, so the cluster may not survive another failure. Add a node soon.',
+    )
+  const secrets = { open: 'the token', voucher: 'the token and possibly a voucher', approve: undefined }[
+    admission
+  ]
+  if (secrets !== undefined)
+    session.warn(
+      'token-exposed',
+      `the banned machine still has ${secrets}, and can rejoin with a new identity. Run \`muster token rotate\` to prevent that.`,
+    )
+}
+
+export async function unblock(session: Session, names: readonly string[]): Promise<ChangeResult> {
+  const { key, current } = await begin(session)
+  const nodes = names.flatMap((name) => findBanned(name, current).map((nodeId) => namedNode(name, nodeId)))
+  await reviewNodes(session, 'unblock', nodes)
+  const unblocked = sortedIds([...(current.unblocked ?? []), ...nodes.map(({ nodeId }) => nodeId)])
+  return changeAccess(session, key, current, { unblocked })
+}
+
+export async function setAdmission(session: Session, admission: Admission): Promise<ChangeResult> {
+  const { key, current } = await begin(session)
+  if (admission !== 'open') {
+    // The new join tickets replace those of the nodes, and a new node trusts only nodes that its token's key admitted.
+    if (!(await isTokenKey(key, current)))
+      throw new MusterError('ERR_NOT_TOKEN_KEY', { key: current.tokenKey?.slice(0, 12) ?? '' })
+    await admitMembers(session, key, current)
+  }
+  return changeAccess(session, key, current, { admission })
+}
+
+export async function createVoucher(
+  session: Session,
+  { machines, until, token }: VoucherOptions,
+): Promise<string> {
+  if (!Number.isInteger(machines) || machines < 1 || Number.isNaN(until.getTime()))
+    throw usage('a voucher needs a whole number of machines, at least 1, and a valid date')
+  const site = token === undefined ? await session.call('GET /v1/access') : { token }
+  const voucher = await voucherFor(await session.key(), site, machines, until)
+  if ('admission' in site && site.clusterId !== '' && site.admission !== 'voucher')
+    session.warn('vouchers-disabled', 'the cluster accepts vouchers only after `muster admission voucher`')
+  return voucher
+}
+
+export async function rotateToken(session: Session): Promise<ChangeResult & { readonly token: string }> {
+  const { key, current } = await begin(session)
+  const before = await session.call('GET /v1/token')
+  const { token, digest, secret } = await rotation(key, current, before.token)
+  return { ...(await changeAccess(session, key, current, { secret: digest }, secret)), token }
+}
+
+type OperatorKeysResult = ChangeResult & { readonly operators: readonly string[] }
+
+export async function addOperatorKey(session: Session, wanted: string): Promise<OperatorKeysResult> {
+  const { key, current } = await begin(session)
+  const operators = [...new Set([...current.operators, await publicKeyOf(wanted)])].toSorted()
+  return { ...(await changeAccess(session, key, current, { operators })), operators }
+}
+
+export async function removeOperatorKey(session: Session, wanted: string): Promise<OperatorKeysResult> {
+  const { key, current } = await begin(session)
+  const removed = findOperatorKey(wanted, current) ?? (await publicKeyOf(wanted))
+  const operators = current.operators.filter((each) => each !== removed)
+  if (operators.length === current.operators.length)
+    throw usage(`${wanted} is not an operator key of this cluster: see \`muster access\``)
+  if (operators.length === 0) throw usage('this is the only operator key: add another one first')
+  // A mistyped `operator add` leaves a key that nobody has. Only a signature proves that a remaining key exists.
+  if (!operators.includes((await key.open(current.operators)).publicKey))
+    throw new MusterError('ERR_OPERATOR_SELF', { key: removed.slice(0, 12) })
+  const result = await changeAccess(session, key, current, { operators })
+  // muster 0.2.0 does not report which key its token names.
+  if ((current.tokenKey ?? removed) === removed) {
+    // New nodes do not trust the join tickets that the removed key signed.
+    if (current.admission !== 'open') await admitMembers(session, key, { ...current, operators })
+    session.warn(
+      'token-key-removed',
+      'new nodes need a token that names a remaining key. `muster token show` prints one.',
+    )
+  }
+  return { ...result, operators }
+}
+
+/** The operator key and the current settings. Throws ERR_USAGE, ERR_NO_OPERATOR. */
+async function begin(session: Session): Promise<{ key: KeyFile; current: AccessResource }> {
+  const key = await session.key()
+  const current = await session.call('GET /v1/access')
+  requireOperator(current)
+  return { key, current }
+}
+
+/** Whether new nodes trust this key. Until they have a plan, they know only the one in their token. */
+async function isTokenKey(key: KeyFile, { operators, tokenKey }: AccessResource): Promise<boolean> {
+  return tokenKey === undefined || (await key.open(operators)).publicKey === tokenKey
+}
+
+/** Signs a join ticket for each node of the cluster, because new nodes trust only admitted ones. */
+async function admitMembers(session: Session, key: KeyFile, current: AccessResource): Promise<void> {
+  const { items } = await session.call('GET /v1/members')
+  const nodes = items
+    .filter(({ nodeId, role }) => role !== '' && !current.banned.some((one) => one.nodeId === nodeId))
+    // With the role, a name can never equal the id, which would skip the review.
+    .map(({ nodeId, name, role }) => namedNode(`${name} (${role})`, nodeId))
+  const heading = 'The request admits the nodes of the cluster, as this node reports them:'
+  await reviewNodes(session, 'admit', nodes, { heading })
+  for (const { nodeId } of nodes) await session.submit(await admitRequest(key, current, nodeId))
+}
+
+/**
+ * Signs and submits a change, and waits a few seconds for its plan. Throws ERR_ORDER_REFUSED if another request won.
+ * @param secret the new secret whose digest is in `settings`, in hexadecimal
+ */
+async function changeAccess(
+  session: Session,
+  key: KeyFile,
+  current: AccessResource,
+  settings: Partial<AccessSettings>,
+  secret?: string,
+): Promise<ChangeResult> {
+  const request = await accessRequest(key, current, settings)
+  await session.submit(secret === undefined ? request : { ...request, secret })
+  const isDecided = ({ applied }: AccessResource): boolean => applied > current.serial
+  const after = await pollAccess(session, isDecided)
+  if (!isDecided(after)) return { applied: false, noQuorum: await session.lostQuorum() }
+  const hasChange = (reported: AccessSettings | undefined): boolean =>
+    Object.entries(settings).every(([name, value]) =>
+      sameData(reported?.[name as keyof AccessSettings], value),
+    )
+  // Of two requests with one serial, the voters apply one.
+  if (!hasChange(after) && !hasChange(after.inForce)) throw conflict()
+  return { applied: true }
+}
+
+function pollAccess(session: Session, isDone: (access: AccessResource) => boolean): Promise<AccessResource> {
+  return session.poll(() => session.call('GET /v1/access'), isDone, appliedWithinMs)
+}
+
+/** Finds a pending node by its fingerprint, hostname or id. Throws ERR_USAGE. */
+function findPending(wanted: string, { guests, self }: AccessResource, hint: string): NodeId {
+  const matching = [...guests, self]
+    .map((one) => ({ ...one, fingerprint: fingerprint(one.nodeId) }))
+    .filter(
+      (one) =>
+        one.fingerprint === wanted ||
+        (isName(wanted) && one.hostname === wanted) ||
+        one.nodeId === wanted ||
+        (wanted.length >= 6 && one.nodeId.endsWith(wanted)),
+    )
+  const [first, second] = matching
+  if (second !== undefined)
+    throw usage(`${wanted} is ambiguous: use one of ${matching.map((one) => one.fingerprint).join(', ')}`)
+  if (first !== undefined) return first.nodeId
+  if (isNodeId(wanted)) return wanted
+  throw usage(`unknown node ${wanted}: ${hint}. A full node id always works`)
+}
+
+/** Finds a node of the cluster by its name, hostname or id. Throws ERR_USAGE if several match. */
+function findMember(wanted: string, members: readonly MemberItem[]): NodeId | undefined {
+  const exact = members.filter(({ name, nodeId }) => nodeId === wanted || (isName(wanted) && name === wanted))
+  const found =
+    exact.length > 0 || !isName(wanted)
+      ? exact
+      : members.filter(
+          ({ nodeId, hostname }) => hostname === wanted || (wanted.length >= 6 && nodeId.endsWith(wanted)),
+        )
+  if (found.length > 1)
+    throw usage(`${wanted} is ambiguous: use one of ${found.map(({ nodeId }) => nodeId).join(', ')}`)
+  return found[0]?.nodeId
+}
+
+/** Whether a word is neither a fingerprint nor an id. A machine could use those of another one as its hostname. */
+function isName(word: string): boolean {
+  return !/^([0-9a-f]{4}(-[0-9a-f]{4}){3}|12D3KooW\w{44})$/.test(word)
+}
+
+/** Finds the banned nodes with this name, id or address. Throws ERR_USAGE. */
+function findBanned(wanted: string, { banned }: AccessResource): readonly NodeId[] {
+  const found = banned.filter(({ nodeId, name, addresses = [] }) =>
+    [nodeId, name, ...addresses].includes(wanted),
+  )
+  if (found.length === 0)
+    throw usage(`${wanted} is neither a banned node nor a blocked address: see \`muster access\``)
+  return found.map(({ nodeId }) => nodeId)
+}
+
+/** Finds an operator key by the prefix that `muster access` shows, since a lost key has no file. */
+function findOperatorKey(wanted: string, { operators }: AccessResource): string | undefined {
+  const prefix = wanted.replace(/…$/, '')
+  const known = operators.filter((key) => prefix.length >= 8 && key.startsWith(prefix))
+  return known.length === 1 ? known[0] : undefined
+}
+
+async function publicKeyOf(keyOrPath: string): Promise<string> {
+  return /^[0-9a-f]{64}$/.test(keyOrPath) ? keyOrPath : (await readOperatorKey(keyOrPath)).publicKey
+}

@@ -1,0 +1,134 @@
+import { digest, newSecret, tokenPrimitives } from '../components/keys.ts'
+import { newVoucher } from '../components/vouchers.ts'
+import type { AccessSettings } from '../core/model/access.ts'
+import { accessSettingsOf } from '../core/model/access.ts'
+import type { NodeId } from '../core/model/ids.ts'
+import type { Statement } from '../core/model/statement.ts'
+import { fingerprintOf } from '../core/node/outside.ts'
+import { keysOf, rotated } from '../core/token/key-schedule.ts'
+import { formatToken, parseToken } from '../core/token/text.ts'
+import type { NetworkToken } from '../core/token/token.ts'
+import { MusterError } from '../errors/index.ts'
+import type { KeyFile } from './operator.ts'
+import { signedRequest, signedSettings } from './operator.ts'
+import type { AccessResource, SignedRequestBody } from '../api/resources.ts'
+
+// Signs the requests that control who may join.
+
+/** The fingerprint of a node, computed here: a node that reports one could attach it to any id. */
+export function fingerprint(nodeId: NodeId): string {
+  return fingerprintOf(nodeId, { digest })
+}
+
+/** Signs a request that admits a node. */
+export function admitRequest(
+  key: KeyFile,
+  current: AccessResource,
+  subject: NodeId,
+): Promise<SignedRequestBody> {
+  return signed(key, current, {
+    kind: 'admit',
+    networkId: current.networkId,
+    subject,
+    serial: Date.now(),
+  })
+}
+
+/**
+ * Bans nodes immediately and permanently.
+ * @param addresses of each of them, as far as they are known
+ */
+export async function banRequest(
+  key: KeyFile,
+  current: AccessResource,
+  addresses: Readonly<Record<NodeId, readonly string[]>>,
+  isForced: boolean,
+): Promise<SignedRequestBody> {
+  const request = await signed(key, current, {
+    kind: 'ban',
+    ...about(current),
+    subjects: Object.keys(addresses).toSorted(),
+    ...(current.level > 2 ? { addresses } : {}),
+  })
+  return isForced ? { ...request, force: true } : request
+}
+
+/** Signs a change of the admission policy, the operator keys, the secret or the blocked addresses. */
+export function accessRequest(
+  key: KeyFile,
+  current: AccessResource,
+  change: Partial<AccessSettings>,
+): Promise<SignedRequestBody> {
+  const { serial, applied, operators } = current
+  const settings = { kind: 'access', serial, ...accessSettingsOf(current) } as const
+  return signedSettings(
+    key,
+    { operatorKey: operators[0] ?? 'none', operators },
+    {
+      kind: 'access',
+      ...about(current),
+      serial: serial + 1,
+      ...accessSettingsOf({ ...settings, ...change }),
+    },
+    { ...current, settings, isPending: serial > applied },
+  )
+}
+
+/** A new secret of the network in hexadecimal, its digest, and the token that has it. */
+export interface Rotation {
+  readonly secret: string
+  readonly digest: string
+  readonly token: string
+}
+
+/** Makes a new secret for the network. Throws ERR_TOKEN_*. */
+export async function rotation(key: KeyFile, current: AccessResource, token: string): Promise<Rotation> {
+  const secret = newSecret()
+  const hex = Buffer.from(secret).toString('hex')
+  const before = tokenOf(token)
+  // New nodes trust the key in their token, and only the operator keys are checked against the cluster.
+  const { publicKey } = await key.open(current.operators)
+  const operatorKey = current.operators.includes(before.operatorKey) ? before.operatorKey : publicKey
+  return {
+    secret: hex,
+    digest: digest('muster/secret/1', { secret: hex }),
+    token: formatToken(rotated({ ...before, operatorKey }, secret, tokenPrimitives), tokenPrimitives),
+  }
+}
+
+/** Signs a voucher for the site that has this token, or that reported these settings. Throws ERR_TOKEN_*, ERR_OPERATOR_KEY. */
+export async function voucherFor(
+  key: Pick<KeyFile, 'open'>,
+  site: { readonly token: string } | AccessResource,
+  machines: number,
+  until: Date,
+): Promise<string> {
+  const token = 'token' in site ? tokenOf(site.token) : undefined
+  const networkId =
+    token === undefined ? (site as AccessResource).networkId : keysOf(token, tokenPrimitives).networkId
+  const operators = token === undefined ? (site as AccessResource).operators : [token.operatorKey]
+  const { privateKeyText: operator } = await key.open(operators)
+  return newVoucher({ networkId, machines, until, operator })
+}
+
+function tokenOf(text: string): NetworkToken {
+  const parsed = parseToken(text, tokenPrimitives)
+  if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
+  return parsed.token
+}
+
+function about({
+  networkId,
+  epoch,
+  clusterId,
+}: AccessResource): Pick<AccessResource, 'networkId' | 'epoch' | 'clusterId'> {
+  return { networkId, epoch, clusterId }
+}
+
+function signed(
+  key: KeyFile,
+  { operators }: AccessResource,
+  statement: Statement,
+): Promise<SignedRequestBody> {
+  return signedRequest(key, { operatorKey: operators[0] ?? 'none', operators }, statement)
+}

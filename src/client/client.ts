@@ -1,0 +1,366 @@
+import type {
+  AccessResource,
+  AddressList,
+  ConditionList,
+  ExplainResource,
+  MemberList,
+  PeerList,
+  PlanResource,
+  RolloutResource,
+  SpecResource,
+  StatusResource,
+  WhyResource,
+} from '../api/resources.ts'
+import type { Admission } from '../core/model/access.ts'
+import { MusterError } from '../errors/index.ts'
+import { usage } from './input.ts'
+import type { KeyFile } from './operator.ts'
+import { type Connection, Session } from './session.ts'
+import type { SpecChange } from './spec-changes.ts'
+import { readDestination } from './ssh/destination.ts'
+import { RemoteAgent } from './ssh/remote-agent.ts'
+import type {
+  ChangeResult,
+  ClientOptions,
+  ConfigPreview,
+  DrainOptions,
+  ImageRolloutOptions,
+  KubeconfigOptions,
+  KubeconfigResult,
+  LeaveOptions,
+  NamedNode,
+  RemoveResult,
+  RequestOptions,
+  RolloutOptions,
+  RolloutPreview,
+  RolloutResult,
+  SigningReview,
+  SpecOptions,
+  SpecResult,
+  StrategyOptions,
+  VoucherOptions,
+  WaitOptions,
+} from './types.ts'
+
+/**
+ * Operates a cluster through the agent of one of its nodes. The `muster` command is built on it. It never writes to a terminal
+ * and never prompts. Methods reject with `MusterError` or `AgentError`; both have a stable `code`.
+ *
+ * Each method loads its use case on first use, so that reading the status does not load YAML, schemas or cryptography.
+ */
+export class MusterClient {
+  readonly #options: ClientOptions
+  readonly #remote: RemoteAgent | undefined
+  readonly #connection: Connection
+  #key: Promise<KeyFile> | undefined
+
+  /** Connects on the first call. Throws ERR_USAGE for an invalid `host`. */
+  constructor(options: ClientOptions = {}) {
+    const { host, socket, onSshOutput = () => undefined } = options
+    const destination = host === undefined ? undefined : readDestination(host)
+    this.#options = options
+    this.#remote = destination && new RemoteAgent(destination, socket ?? '', onSshOutput)
+    this.#connection = {
+      socket: this.#remote ?? socket ?? '/run/muster/agent.sock',
+      destination,
+      key: () => (this.#key ??= this.#loadKey()),
+      confirm: (review) => this.#confirm(review),
+    }
+  }
+
+  // Inspect the cluster
+
+  /** The node's state, its conditions, and what it is waiting for. */
+  status(options?: RequestOptions): Promise<StatusResource> {
+    return this.#session(options).call('GET /v1/status')
+  }
+
+  /** Yields the status after every change, and reconnects if the agent restarts. Leave the loop or abort to stop. */
+  async *watchStatus(options?: RequestOptions): AsyncGenerator<StatusResource> {
+    const { watchStatus } = await import('./wait.ts')
+    yield* watchStatus(this.#session(options))
+  }
+
+  /** What blocks the node, and what to do about it. */
+  why(options?: RequestOptions): Promise<WhyResource> {
+    return this.#session(options).call('GET /v1/why')
+  }
+
+  /** The nodes, with their state and role. */
+  nodes(options?: RequestOptions): Promise<MemberList> {
+    return this.#session(options).call('GET /v1/members')
+  }
+
+  /** The node's connections to its peers. */
+  peers(options?: RequestOptions): Promise<PeerList> {
+    return this.#session(options).call('GET /v1/peers')
+  }
+
+  /** The node's conditions. */
+  conditions(options?: RequestOptions): Promise<ConditionList> {
+    return this.#session(options).call('GET /v1/conditions')
+  }
+
+  /** The overlay addresses and their nodes. */
+  addresses(options?: RequestOptions): Promise<AddressList> {
+    return this.#session(options).call('GET /v1/addresses')
+  }
+
+  /** The latest certified plan. Rejects with ERR_NOT_READY if there is none yet. */
+  plan(options?: RequestOptions): Promise<PlanResource> {
+    return this.#session(options).call('GET /v1/plan')
+  }
+
+  /** Why a node has its role and addresses. */
+  explain(node: string, options?: RequestOptions): Promise<ExplainResource> {
+    return this.#session(options).call('GET /v1/explain', { node })
+  }
+
+  /** Waits for a goal of `muster wait`, such as `ready`, `plan=4` or `OverlayReady`. Also waits for the agent to start. */
+  async wait(goal: string, options: WaitOptions = {}): Promise<StatusResource> {
+    const { waitFor } = await import('./wait.ts')
+    return waitFor(this.#session(options), goal, options)
+  }
+
+  /** The admin kubeconfig. The node must be a server. */
+  async kubeconfig(options: KubeconfigOptions = {}): Promise<KubeconfigResult> {
+    const { readKubeconfig } = await import('./kubeconfig.ts')
+    return readKubeconfig(this.#session(options), options)
+  }
+
+  // Control access
+
+  /** The admission policy, operator keys, pending nodes (`guests`), bans and vouchers. */
+  access(options?: RequestOptions): Promise<AccessResource> {
+    return this.#session(options).call('GET /v1/access')
+  }
+
+  /** Admits pending nodes by fingerprint or id. Hostnames need `confirm`. */
+  async admit(nodes: readonly string[], options?: RequestOptions): Promise<readonly NamedNode[]> {
+    const { admit } = await import('./access.ts')
+    return admit(this.#session(options), nodes)
+  }
+
+  /** Bans nodes permanently; with `force`, even if the cluster loses quorum. Needs `confirm` for the addresses to block. */
+  async ban(
+    nodes: readonly string[],
+    options: RequestOptions & { readonly force?: boolean } = {},
+  ): Promise<ChangeResult> {
+    const { ban } = await import('./access.ts')
+    return ban(this.#session(options), nodes, options.force ?? false)
+  }
+
+  /** Unblocks the addresses of banned nodes. Names and addresses need `confirm`; ids do not. */
+  async unblock(nodes: readonly string[], options?: RequestOptions): Promise<ChangeResult> {
+    const { unblock } = await import('./access.ts')
+    return unblock(this.#session(options), nodes)
+  }
+
+  /** Sets the admission policy. `approve` and `voucher` also admit the current nodes, which needs `confirm`. */
+  async setAdmission(admission: Admission, options?: RequestOptions): Promise<ChangeResult> {
+    const { setAdmission } = await import('./access.ts')
+    return setAdmission(this.#session(options), admission)
+  }
+
+  /** Signs a permission for up to N machines to join, and returns its text. */
+  async createVoucher(options: VoucherOptions): Promise<string> {
+    const { createVoucher } = await import('./access.ts')
+    return createVoucher(this.#session(options), options)
+  }
+
+  /** The current network token. It is a secret. */
+  async token(options?: RequestOptions): Promise<string> {
+    return (await this.#session(options).call('GET /v1/token')).token
+  }
+
+  /** Replaces the network secret, and returns the new token. */
+  async rotateToken(options?: RequestOptions): Promise<ChangeResult & { readonly token: string }> {
+    const { rotateToken } = await import('./access.ts')
+    return rotateToken(this.#session(options))
+  }
+
+  /** Adds an operator key, given as a public key or as the path of a key file. */
+  async addOperatorKey(
+    key: string,
+    options?: RequestOptions,
+  ): Promise<ChangeResult & { readonly operators: readonly string[] }> {
+    const { addOperatorKey } = await import('./access.ts')
+    return addOperatorKey(this.#session(options), key)
+  }
+
+  /** Removes an operator key, given as for `addOperatorKey` or by a prefix. Another key must sign. */
+  async removeOperatorKey(
+    key: string,
+    options?: RequestOptions,
+  ): Promise<ChangeResult & { readonly operators: readonly string[] }> {
+    const { removeOperatorKey } = await import('./access.ts')
+    return removeOperatorKey(this.#session(options), key)
+  }
+
+  // Change the nodes
+
+  /** Drains the node, removes it from the cluster, and waits until it has left. An abort does not cancel the request. */
+  async leave(options: LeaveOptions = {}): Promise<void> {
+    const { leave } = await import('./leave.ts')
+    return leave(this.#session(options), options)
+  }
+
+  /** Cancels `leave`: the node stays, or rejoins. Returns the agent's message. */
+  async cancelLeave(options?: RequestOptions): Promise<string> {
+    return (await this.#session(options).call('POST /v1/leave', { cancel: true })).message
+  }
+
+  /** Drains the node before a reboot. If no reboot follows, it is uncordoned after two minutes. */
+  async drain(options: DrainOptions = {}): Promise<void> {
+    const { drain } = await import('./leave.ts')
+    return drain(this.#session(options), options)
+  }
+
+  /** Cancels `drain`, and uncordons the node. */
+  async cancelDrain(options?: RequestOptions): Promise<void> {
+    await this.#session(options).call('POST /v1/drain', { cancel: true, drainMs: 0 })
+  }
+
+  /** Requests the removal of a dead node. A name needs `confirm`; an id does not. */
+  async remove(node: string, options?: RequestOptions): Promise<RemoveResult> {
+    const { remove } = await import('./nodes.ts')
+    return remove(this.#session(options), node)
+  }
+
+  /** Releases the node from quarantine, which needs `confirm`. Returns the agent's message. */
+  async keepIdentity(options?: RequestOptions): Promise<string> {
+    const { keepIdentity } = await import('./nodes.ts')
+    return keepIdentity(this.#session(options))
+  }
+
+  /** Bootstraps the cluster without these nodes. Names need `confirm`; ids do not. Returns the agent's message. */
+  async bootstrapWithout(nodes: readonly string[], options?: RequestOptions): Promise<string> {
+    const { bootstrapWithout } = await import('./nodes.ts')
+    return bootstrapWithout(this.#session(options), nodes)
+  }
+
+  // Change the cluster-wide settings
+
+  /** The cluster-wide settings. */
+  spec(options?: RequestOptions): Promise<SpecResource> {
+    return this.#session(options).call('GET /v1/spec')
+  }
+
+  /** Changes single keys, for example `['controlPlane=5']`. Retries if a concurrent change wins. */
+  async setSpec(settings: readonly string[], options: SpecOptions = {}): Promise<SpecResult> {
+    const { setSpec } = await import('./spec.ts')
+    return setSpec(this.#session(options), settings, options)
+  }
+
+  /** Replaces the spec with a YAML or JSON text. `path` names the text in errors. */
+  async applySpec(text: string, options: SpecOptions & { readonly path?: string } = {}): Promise<SpecResult> {
+    const { applySpec } = await import('./spec.ts')
+    return applySpec(this.#session(options), text, options.path ?? 'the spec', options)
+  }
+
+  /** How a YAML or JSON text differs from the spec. */
+  async diffSpec(
+    text: string,
+    options: RequestOptions & { readonly path?: string } = {},
+  ): Promise<readonly SpecChange[]> {
+    const { diffSpec } = await import('./spec.ts')
+    return diffSpec(this.#session(options), text, options.path ?? 'the spec')
+  }
+
+  // Roll out images and configurations
+
+  /** Rolls out an image from a directory or a tar archive, and waits for the end. Calling it again resumes the wait. */
+  async rollOutImage(source: string, options: ImageRolloutOptions = {}): Promise<RolloutResult> {
+    const { rollOutImage } = await import('./rollout/image.ts')
+    return rollOutImage(this.#session(options), source, options)
+  }
+
+  /** Checks an image as `rollOutImage` does, and changes nothing. Needs no key. */
+  async previewImage(source: string, options: StrategyOptions = {}): Promise<RolloutPreview> {
+    const { previewImage } = await import('./rollout/image.ts')
+    return previewImage(this.#session(options), source, options)
+  }
+
+  /** The text of the configuration file that all nodes share. It contains secrets. */
+  async siteConfig(options?: RequestOptions): Promise<string> {
+    const { readSiteConfig } = await import('./rollout/config.ts')
+    return readSiteConfig(this.#session(options))
+  }
+
+  /** Validates the text of a shared configuration file, rolls it out, and waits for the end. */
+  async applyConfig(text: string, options: RolloutOptions = {}): Promise<RolloutResult> {
+    const { applyConfig } = await import('./rollout/config.ts')
+    return applyConfig(this.#session(options), text, options)
+  }
+
+  /** Checks a configuration as `applyConfig` does, and changes nothing. Needs no key. */
+  async previewConfig(text: string, options: StrategyOptions = {}): Promise<ConfigPreview> {
+    const { previewConfig } = await import('./rollout/config.ts')
+    return previewConfig(this.#session(options), text, options)
+  }
+
+  /** The current rollout, and the progress of every node. */
+  async rolloutStatus(options?: RequestOptions): Promise<RolloutResource> {
+    const { readRollout } = await import('./rollout/follow.ts')
+    return readRollout(this.#session(options))
+  }
+
+  /** Waits for the end of the current rollout, also across a reboot of the node. */
+  async followRollout(options: WaitOptions = {}): Promise<RolloutResult> {
+    const { followRollout } = await import('./rollout/follow.ts')
+    return followRollout(this.#session(options), options)
+  }
+
+  /** Pauses the rollout. A node that is already rebooting finishes its upgrade. */
+  async pauseRollout(options?: RequestOptions): Promise<RolloutResource> {
+    const { pauseRollout } = await import('./rollout/requests.ts')
+    return pauseRollout(this.#session(options))
+  }
+
+  /** Resumes a paused or halted rollout. Strategy settings that are not given keep their values. */
+  async resumeRollout(options: StrategyOptions = {}): Promise<RolloutResource> {
+    const { resumeRollout } = await import('./rollout/requests.ts')
+    return resumeRollout(this.#session(options), options)
+  }
+
+  /** Aborts the rollout. Every node keeps what it runs. */
+  async abortRollout(options?: RequestOptions): Promise<RolloutResource> {
+    const { abortRollout } = await import('./rollout/requests.ts')
+    return abortRollout(this.#session(options))
+  }
+
+  // Disconnect
+
+  /** Closes the SSH connection of a remote client, which otherwise keeps the process alive. `await using` also does this. */
+  async close(): Promise<void> {
+    await this.#remote?.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #session(options: RequestOptions | undefined): Session {
+    return new Session(this.#connection, options)
+  }
+
+  async #loadKey(): Promise<KeyFile> {
+    const { key, passphrase } = this.#options
+    if (key === undefined) throw usage('this request must be signed: give the client an operator `key`')
+    const path = typeof key === 'string' ? key : key()
+    const [{ KeyFile }, { reviewSettings }] = await Promise.all([
+      import('./operator.ts'),
+      import('./review.ts'),
+    ])
+    const readPassphrase = async (): Promise<string> => {
+      if (passphrase === undefined)
+        throw new MusterError('ERR_PASSPHRASE', { path, detail: 'none was given' })
+      return typeof passphrase === 'string' ? passphrase : passphrase(path)
+    }
+    return new KeyFile(path, readPassphrase, (...request) => reviewSettings(this.#connection, ...request))
+  }
+
+  async #confirm(review: SigningReview): Promise<void> {
+    if ((await this.#options.confirm?.(review)) !== true) throw new MusterError('ERR_NOT_CONFIRMED')
+  }
+}

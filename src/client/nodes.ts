@@ -1,0 +1,72 @@
+import type { MemberItem } from '../api/resources.ts'
+import type { MusterError } from '../errors/index.ts'
+import { isNodeId, usage } from './input.ts'
+import { keepRequest, removeRequest, withoutRequest } from './operator.ts'
+import { namedNode, reviewNodes } from './review.ts'
+import { requireOperator, type Session } from './session.ts'
+import type { RemoveResult } from './types.ts'
+
+// Signed requests about single nodes.
+
+export async function remove(session: Session, name: string): Promise<RemoveResult> {
+  const current = await session.call('GET /v1/spec')
+  requireOperator(current)
+  const { items, now } = await session.call('GET /v1/members')
+  // Names in the plan are unique; hostnames need not be.
+  const dead = items.find((item) => item.name === name) ?? findNode(name, items)
+  if (dead === undefined) throw unknownNode(name)
+  await reviewNodes(session, 'remove', [namedNode(name, dead.nodeId)])
+  const { message } = await session.submit(await removeRequest(await session.key(), current, dead))
+  return {
+    message,
+    noQuorum: await session.lostQuorum(),
+    name: dead.name || dead.nodeId,
+    isServer: dead.role === 'control-plane',
+    silentMs: dead.lastHeard === null ? undefined : now - dead.lastHeard,
+    deadAfterMs: current.spec.timers.deadAfterMs,
+  }
+}
+
+export async function keepIdentity(session: Session): Promise<string> {
+  const current = await session.call('GET /v1/identity')
+  if (current.quarantine === null) return 'this node is not quarantined'
+  await reviewNodes(session, 'keep-identity', [namedNode('this node', current.nodeId)])
+  const { message } =
+    current.operatorKey === 'none'
+      ? await session.call('POST /v1/identity/keep')
+      : await session.submit(await keepRequest(await session.key(), current))
+  return message
+}
+
+export async function bootstrapWithout(session: Session, names: readonly string[]): Promise<string> {
+  const current = await session.call('GET /v1/spec')
+  const { items } = await session.call('GET /v1/members')
+  const nodes = names.map((name) => {
+    const nodeId = findNode(name, items)?.nodeId
+    // A whole id also works for a node that this one has never seen.
+    if (nodeId === undefined && !isNodeId(name)) throw unknownNode(name)
+    return namedNode(name, nodeId ?? name)
+  })
+  await reviewNodes(session, 'bootstrap', nodes)
+  const without = nodes.map(({ nodeId }) => nodeId)
+  const { message } =
+    current.operatorKey === 'none'
+      ? await session.call('POST /v1/start', { without })
+      : await session.submit(await withoutRequest(await session.key(), current, without))
+  return message
+}
+
+/** Finds a node by its hostname, its id, or the end of its id. Throws ERR_USAGE if several match. */
+function findNode(name: string, members: readonly MemberItem[]): MemberItem | undefined {
+  const matching = members.filter(
+    ({ nodeId, hostname }) =>
+      hostname === name || nodeId === name || (name.length >= 6 && nodeId.endsWith(name)),
+  )
+  if (matching.length > 1)
+    throw usage(`${name} is ambiguous: use one of ${matching.map(({ nodeId }) => nodeId).join(', ')}`)
+  return matching[0]
+}
+
+function unknownNode(name: string): MusterError {
+  return usage(`unknown node ${name}: see \`muster get nodes\``)
+}

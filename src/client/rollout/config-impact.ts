@@ -1,0 +1,99 @@
+import { configBytesMax } from '../../site-config/config-release.ts'
+import { tokenPrimitives } from '../../components/keys.ts'
+import { networkOf, tokenIn } from '../../site-config/site-config.ts'
+import type { AgentConfig, SiteChange } from '../../config/index.ts'
+import {
+  isSameForMember,
+  machineKeysChanged,
+  readConfig,
+  siteChanges,
+  siteFileOf,
+} from '../../config/index.ts'
+import type { ClusterSpec } from '../../core/model/spec.ts'
+import { checkSpecChange } from '../../core/planner/spec-change.ts'
+import { parseToken } from '../../core/token/text.ts'
+import { MusterError } from '../../errors/index.ts'
+import { loadToken, specOf } from '../../agent/token-config.ts'
+import type { SpecResource } from '../../api/resources.ts'
+
+/** What a site has now. */
+export interface CurrentConfig {
+  /** Text of its file. */
+  readonly text: string
+  readonly spec: Pick<SpecResource, 'networkId' | 'spec'>
+  /** Level of the plan. */
+  readonly level: number
+}
+
+/** What a new configuration changes on the nodes. */
+export interface ConfigImpact {
+  readonly changes: readonly SiteChange[]
+  /** Whether nodes that run the muster image reboot for it. */
+  readonly restartsMachines: boolean
+  /** Whether the agent restarts for it on other nodes. */
+  readonly restartsAgents: boolean
+  /** The cluster-wide settings in the two files. After bootstrap, only a signed request changes them. */
+  readonly asked: { readonly before: ClusterSpec; readonly after: ClusterSpec }
+}
+
+/** Assesses a valid configuration before it is rolled out. Throws ERR_SITE_CONFIG if it would break the site. */
+export function assessSiteConfig(text: string, current: CurrentConfig): ConfigImpact {
+  if (siteFileOf([{ path: '', text }]) === undefined)
+    throw refused('it has no token, so it is not the file that all nodes share')
+  const bytes = Buffer.byteLength(text)
+  if (bytes > configBytesMax) throw refused(`it is ${bytes} bytes long, and the limit is ${configBytesMax}`)
+  const after = configOf(text)
+  const before = configOf(current.text)
+  const { networkId, spec } = current.spec
+  if (after?.token !== undefined && networkOf(after.token) !== networkId)
+    throw refused('its token belongs to a different network')
+  if (after?.tokenFile !== undefined && after.tokenFile !== before?.tokenFile)
+    throw refused('the nodes do not have this muster.token_file: put the token itself in the file')
+  if (after?.stateDirectory !== before?.stateDirectory)
+    throw refused('it changes muster.state_directory, so nodes would lose their identity')
+  const [own] = machineKeysChanged(current.text, text)
+  if (own !== undefined)
+    throw refused(`it changes ${own}, a per-node setting that would then apply to every node`)
+  const asked = { before: specFrom(before) ?? spec, after: specFrom(after) ?? spec }
+  refuseFrozen(asked, spec, current.level)
+  const restartsFor = (reader: 'machine' | 'agent'): boolean => {
+    const [one, other] = [configOf(current.text, reader), configOf(text, reader)]
+    return one === undefined || other === undefined || !isSameForMember(one, other, reader)
+  }
+  return {
+    changes: siteChanges(current.text, text),
+    restartsMachines: restartsFor('machine'),
+    restartsAgents: restartsFor('agent'),
+    asked,
+  }
+}
+
+/** Whether the token in a configuration predates the last rotation. */
+export function hasRotatedToken(text: string, current: string): boolean {
+  const [written, valid] = [tokenIn(text), parseToken(current, tokenPrimitives)]
+  return written !== undefined && valid.ok && Buffer.compare(written.secret, valid.token.secret) !== 0
+}
+
+function configOf(text: string, reader: 'machine' | 'agent' = 'agent'): AgentConfig | undefined {
+  return readConfig([{ path: 'site.yaml', text }], reader).config
+}
+
+/** A `token_file` is on the nodes, so its settings cannot be read here. */
+function specFrom(config: AgentConfig | undefined): ClusterSpec | undefined {
+  return config?.token === undefined ? config?.spec : specOf(config, loadToken(config, ''))
+}
+
+/** Refuses new values for settings that bootstrap has fixed. An unchanged value may differ from the plan. */
+function refuseFrozen({ before, after }: ConfigImpact['asked'], spec: ClusterSpec, level: number): void {
+  const [changed, differs] = [before, spec].map((each) => {
+    const verdict = checkSpecChange(each, after, level)
+    return verdict.allowed ? [] : verdict.frozen
+  })
+  const found = differs?.find(({ key }) => changed?.some((one) => one.key === key))
+  if (found === undefined) return
+  throw refused(`${found.key} was fixed to ${found.is} at bootstrap, and cannot change to ${found.wanted}`)
+}
+
+function refused(detail: string): MusterError {
+  return new MusterError('ERR_SITE_CONFIG', { detail })
+}

@@ -1,0 +1,115 @@
+import { tokenRule } from '../../agent/token-config.ts'
+import { apiVersion, type RolloutResource } from '../../api/resources.ts'
+import { formatDiagnostic, readConfig, withoutSecrets } from '../../config/index.ts'
+import { MusterError } from '../../errors/index.ts'
+import { loginRule } from '../../os/image/login-rule.ts'
+import { machineRule } from '../../os/image/machine-rule.ts'
+import { installRule } from '../../os/install/install-options.ts'
+import { configRelease } from '../../site-config/config-release.ts'
+import type { Session } from '../session.ts'
+import { specChanges } from '../spec-changes.ts'
+import type { ConfigPreview, RolloutOptions, RolloutResult, StrategyOptions } from '../types.ts'
+import { assessSiteConfig, hasRotatedToken } from './config-impact.ts'
+import { readClusterRollout, startSettings } from './requests.ts'
+import { rollOut } from './start.ts'
+import { uploadReleases } from './upload.ts'
+
+export async function readSiteConfig(session: Session): Promise<string> {
+  const { text } = await session.call('GET /v1/site-config')
+  await warnOfRotatedToken(session, text)
+  return text
+}
+
+/** Everything that can be checked is checked before anything is uploaded or signed. */
+export async function applyConfig(
+  session: Session,
+  text: string,
+  options: RolloutOptions,
+): Promise<RolloutResult> {
+  validate(session, text)
+  const key = await session.key()
+  const current = await readClusterRollout(session)
+  await key.open(current.operators)
+  session.emit({ type: 'config-preview', preview: await previewOf(session, text, current, options) })
+  // A configuration has no version of its own, so the time of the request identifies it for people.
+  const { release, pieces } = configRelease(text, new Date().toISOString().slice(0, 19).replace('T', ' '))
+  const upload = (): Promise<void> =>
+    uploadReleases(
+      session,
+      { image: null, config: release },
+      { onProgress: () => undefined, read: async (chunk) => pieces.get(chunk)! },
+    )
+  return rollOut(
+    session,
+    { kind: 'config', release, settings: startSettings(current, options), upload },
+    options,
+  )
+}
+
+export async function previewConfig(
+  session: Session,
+  text: string,
+  options: StrategyOptions,
+): Promise<ConfigPreview> {
+  validate(session, text)
+  return previewOf(session, text, await readClusterRollout(session), options)
+}
+
+/** Emits each error as a warning, and throws ERR_CONFIG_INVALID. */
+function validate(session: Session, text: string): void {
+  const rules = [installRule, tokenRule, loginRule, machineRule]
+  const { diagnostics } = readConfig([{ path: 'site.yaml', text }], 'machine', rules)
+  const errors = diagnostics.filter(({ severity }) => severity === 'error')
+  for (const error of errors) session.warn('invalid-config', formatDiagnostic(error, { colour: false }))
+  if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
+}
+
+/** Throws ERR_CONFIG_LEVEL, ERR_SITE_CONFIG. */
+async function previewOf(
+  session: Session,
+  text: string,
+  current: RolloutResource,
+  options: StrategyOptions,
+): Promise<ConfigPreview> {
+  const { level, items } = current
+  if (level === 1) {
+    const names = items.filter((item) => item.level === 1).map(({ name }) => name)
+    throw new MusterError('ERR_CONFIG_LEVEL', { names: names.join(', ') || 'an offline node' })
+  }
+  const { without } = startSettings(current, options)
+  const spec = await session.call('GET /v1/spec')
+  const { text: before } = await session.call('GET /v1/site-config')
+  const { changes, asked, restartsMachines, restartsAgents } = assessSiteConfig(text, {
+    text: before,
+    spec,
+    level,
+  })
+  await warnOfRotatedToken(session, text)
+  const notInForce = new Set(specChanges(spec.spec, asked.after).map(({ key }) => key))
+  return {
+    apiVersion,
+    kind: 'ConfigPreview',
+    changes,
+    settings: specChanges(asked.before, asked.after)
+      .filter(({ key }) => notInForce.has(key))
+      .map(({ key, from, to }) => {
+        const name = key.split('.').at(-1)
+        return { key, from: withoutSecrets(from, name), to: withoutSecrets(to, name) }
+      }),
+    items: items.map(({ nodeId, name, role, system }) => {
+      const effect = system === null ? restartsAgents && 'agent-restarts' : restartsMachines && 'restarts'
+      return { nodeId, name, role, consequence: without.includes(nodeId) ? 'left-out' : effect || 'nothing' }
+    }),
+  }
+}
+
+/** A machine that is installed from a file with an old token cannot join. */
+async function warnOfRotatedToken(session: Session, text: string): Promise<void> {
+  // muster 0.1.0 has no such route, and cannot rotate its token.
+  const current = await session.call('GET /v1/token').catch(() => undefined)
+  if (current === undefined || !hasRotatedToken(text, current.token)) return
+  session.warn(
+    'token-rotated',
+    'the token in this file was rotated. Existing nodes keep working with it, but a new or reinstalled\nmachine cannot join. `muster token show` prints the current token.',
+  )
+}

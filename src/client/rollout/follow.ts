@@ -1,0 +1,118 @@
+import type { RolloutResource } from '../../api/resources.ts'
+import type { RolloutSettings } from '../../core/model/rollout.ts'
+import { hasTarget } from '../../core/model/rollout.ts'
+import { sameData } from '../../core/model/same-data.ts'
+import { targetText } from '../../core/status/rollout-machine.ts'
+import { MusterError } from '../../errors/index.ts'
+import { hasCode, type Session } from '../session.ts'
+import type { RolloutResult, WaitOptions } from '../types.ts'
+
+/** How long to wait for the plan that applies a request. */
+const appliedWithinMs = 10_000
+
+/** How often the agent is polled while it responds, and while it does not. */
+const [pollIntervalMs, retryIntervalMs] = [500, 2_000]
+
+/** The node that the client talks to reboots too. If it is unreachable for this long, it will not recover. */
+const unreachableMsMax = 900_000
+
+/** An agent that has just started does not see all nodes yet. A node that stays silent for this long is offline. */
+const silentNodeMs = 15_000
+
+/** A node that hangs with an image gets three boots of ten minutes each. After that, it will not recover. */
+const hungNodeMs = 1_800_000
+
+/** A request that the cluster has received. */
+export interface SubmittedRollout extends Pick<RolloutSettings, 'image' | 'config'> {
+  readonly serial: number
+}
+
+/** Throws ERR_SITE_LEVEL if the agent does not support rollouts. */
+export async function readRollout(session: Session): Promise<RolloutResource> {
+  try {
+    return await session.call('GET /v1/rollout')
+  } catch (error) {
+    if (!hasCode(error, 'ERR_USAGE')) throw error
+    throw new MusterError('ERR_SITE_LEVEL', {}, { cause: error })
+  }
+}
+
+/** The rollout once a plan has applied a request, or after a few seconds. Throws ERR_ROLLOUT_REPLACED. */
+export function awaitApplied(session: Session, submitted: SubmittedRollout): Promise<RolloutResource> {
+  const read = async (): Promise<RolloutResource> => {
+    const rollout = await readRollout(session)
+    refuseReplaced(submitted, rollout)
+    return rollout
+  }
+  return session.poll(read, ({ applied }) => applied >= submitted.serial, appliedWithinMs)
+}
+
+/** Throws ERR_ROLLOUT_REPLACED if a concurrent or later request has a different target. */
+export function refuseReplaced(submitted: SubmittedRollout, rollout: RolloutResource): void {
+  const { serial, applied } = rollout
+  // Of two requests with one serial, the voters choose one.
+  const isDecided = serial > submitted.serial || applied >= submitted.serial
+  if (!isDecided || sameData(targetOf(submitted), targetOf(rollout))) return
+  const detail = hasTarget(rollout) ? `the target is now ${targetText(rollout)}` : 'the rollout was aborted'
+  throw new MusterError('ERR_ROLLOUT_REPLACED', { detail })
+}
+
+function targetOf({ image, config }: SubmittedRollout): readonly (string | undefined)[] {
+  return [image?.id, config?.id]
+}
+
+/**
+ * Polls a rollout until it has ended. Throws ERR_ROLLOUT_REPLACED, ERR_TIMEOUT.
+ * @param submitted the request to follow; by default, whatever is being rolled out
+ */
+export async function followRollout(
+  session: Session,
+  { timeoutMs = Number.POSITIVE_INFINITY }: WaitOptions,
+  submitted?: SubmittedRollout,
+): Promise<RolloutResult> {
+  const startedAt = performance.now()
+  // An agent that has never responded is not rebooting: fail immediately.
+  let respondedAt = submitted === undefined ? Number.NEGATIVE_INFINITY : startedAt
+  let endedAt: number | undefined
+  for (;;) {
+    const rollout = await readRollout(session).catch((error: unknown) => {
+      const isRebooting = error instanceof MusterError && hasCode(error, 'ERR_AGENT_UNREACHABLE', 'ERR_SSH')
+      if (!isRebooting || performance.now() - respondedAt > unreachableMsMax) throw error
+      session.emit({ type: 'unreachable', error })
+      return undefined
+    })
+    const now = performance.now()
+    if (rollout !== undefined) {
+      respondedAt = now
+      if (submitted !== undefined) refuseReplaced(submitted, rollout)
+      const end = endOf(rollout, submitted)
+      endedAt = end === undefined ? undefined : (endedAt ?? now)
+      if (end !== undefined && now - (endedAt ?? now) >= end.afterMs) return { outcome: end.outcome, rollout }
+      session.emit({ type: 'rollout-progress', rollout })
+    }
+    if (now - startedAt >= timeoutMs) {
+      const detail = `the rollout continues. ${rollout?.message ?? 'The node is not responding'}`
+      throw new MusterError('ERR_TIMEOUT', {
+        seconds: Math.round(timeoutMs / 1_000),
+        detail: detail.replace(/\.$/, ''),
+      })
+    }
+    await session.sleep(rollout === undefined ? retryIntervalMs : pollIntervalMs)
+  }
+}
+
+/** The outcome if the rollout cannot progress on its own, and how long to wait before that is certain. */
+export function endOf(
+  { applied, state, reason, items }: RolloutResource,
+  submitted: SubmittedRollout | undefined,
+): { readonly outcome: 'done' | 'failed'; readonly afterMs: number } | undefined {
+  if (submitted !== undefined && applied < submitted.serial) return undefined
+  if (reason === 'NotBack') return { outcome: 'failed', afterMs: hungNodeMs }
+  if (state === 'halted' || reason === 'ServerCannot') return { outcome: 'failed', afterMs: 0 }
+  if (state !== 'done' && state !== 'none') return undefined
+  const isCertain = !items.some(({ progress }) => progress === 'off')
+  return {
+    outcome: state === 'none' || reason === 'Done' ? 'done' : 'failed',
+    afterMs: isCertain ? 0 : silentNodeMs,
+  }
+}

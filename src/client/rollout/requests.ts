@@ -1,0 +1,156 @@
+import { callRoute } from '../../api/call.ts'
+import type { RolloutResource, SignedRequestBody } from '../../api/resources.ts'
+import type { NodeId } from '../../core/model/ids.ts'
+import { sortedIds } from '../../core/model/ids.ts'
+import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
+import { hasTarget, isRunning, rolloutOf } from '../../core/model/rollout.ts'
+import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
+import { MusterError } from '../../errors/index.ts'
+import { didYouMean, usage } from '../input.ts'
+import type { KeyFile } from '../operator.ts'
+import { signedSettings } from '../operator.ts'
+import { hasCode, requireOperator, type Session } from '../session.ts'
+import type { StrategyOptions } from '../types.ts'
+import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
+
+// A rollout request always contains all settings, so each one starts from the previous one: a new image keeps the
+// configuration that is being rolled out, and vice versa.
+
+export function pauseRollout(session: Session): Promise<RolloutResource> {
+  return changeRollout(session, () => ({ isPaused: true }))
+}
+
+export function resumeRollout(
+  session: Session,
+  { strategy, without }: StrategyOptions,
+): Promise<RolloutResource> {
+  return changeRollout(session, (current) => ({
+    isPaused: false,
+    without: [...current.without, ...excludedIds(current, without)],
+    pace: { ...current.pace, ...strategy },
+  }))
+}
+
+export function abortRollout(session: Session): Promise<RolloutResource> {
+  return changeRollout(session, abortedRollout)
+}
+
+async function changeRollout(
+  session: Session,
+  change: (current: RolloutResource) => Partial<RolloutSettings>,
+): Promise<RolloutResource> {
+  const key = await session.key()
+  const current = await readClusterRollout(session)
+  if (!hasTarget(current)) throw new MusterError('ERR_ROLLOUT_NONE')
+  return awaitApplied(session, await submitRollout(session, key, current, change(current)))
+}
+
+/** Reads the rollout of a cluster that can accept a request. Throws ERR_NO_OPERATOR, ERR_NOT_READY. */
+export async function readClusterRollout(session: Session): Promise<RolloutResource> {
+  const current = await readRollout(session)
+  requireOperator(current)
+  if (current.generation < 0) throw new MusterError('ERR_NOT_READY', { detail: 'There is no cluster yet.' })
+  return current
+}
+
+/** The settings of a new rollout, except for its release. */
+export type StartSettings = Pick<RolloutSettings, 'pace' | 'without' | 'isPaused'>
+
+/** Throws ERR_USAGE for an excluded node that the cluster does not have. */
+export function startSettings(
+  current: RolloutResource,
+  { strategy, without }: StrategyOptions,
+): StartSettings {
+  return {
+    pace: { ...rolloutOf({}).pace, ...strategy },
+    without: excludedIds(current, without),
+    isPaused: false,
+  }
+}
+
+function excludedIds({ items }: RolloutResource, without: readonly string[] = []): readonly NodeId[] {
+  const ids = without.map((wanted) => {
+    const found = items.find(({ name, nodeId }) => name === wanted || nodeId === wanted)
+    if (found !== undefined) return found.nodeId
+    const names = items.map(({ name }) => name)
+    throw usage(`the cluster has no node '${wanted}'${didYouMean(wanted, names)}`)
+  })
+  return sortedIds(ids)
+}
+
+/** Signs and submits a change. Throws ERR_ROLLOUT_REPLACED if another request came first, and what the agent refuses. */
+export async function submitRollout(
+  session: Session,
+  key: KeyFile,
+  current: RolloutResource,
+  change: Partial<RolloutSettings>,
+): Promise<SubmittedRollout> {
+  const { image, config } = { ...current, ...change }
+  const submitted: SubmittedRollout = { serial: current.serial + 1, image, config }
+  const body = await rolloutRequest(key, current, change)
+  session.signal.throwIfAborted()
+  session.emit({ type: 'rollout-submitting' })
+  try {
+    // Without the signal: an abort comes before or after the request, so the caller knows whether it was sent.
+    await callRoute(session.socket, 'POST /v1/order', body)
+  } catch (error) {
+    if (hasCode(error, 'ERR_ORDER_REFUSED')) refuseReplaced(submitted, await readRollout(session))
+    throw error
+  }
+  return submitted
+}
+
+function rolloutRequest(
+  key: KeyFile,
+  current: RolloutResource,
+  change: Partial<RolloutSettings>,
+): Promise<SignedRequestBody> {
+  const { networkId, epoch, clusterId, generation, serial, operators } = current
+  const { image, config, pace, isPaused, without } = { ...current, ...change }
+  return signedSettings(
+    key,
+    { operatorKey: operators[0] ?? 'none', operators },
+    {
+      kind: 'rollout',
+      networkId,
+      epoch,
+      clusterId,
+      serial: serial + 1,
+      generation,
+      image,
+      config,
+      pace,
+      isPaused,
+      without: [...new Set(without)],
+    },
+    { ...current, settings: { ...current, kind: 'rollout' }, isPending: serial > current.applied },
+  )
+}
+
+/**
+ * The settings that abort a rollout. They keep only what every node already runs, so that nodes that join later still get it.
+ * No node reboots for them, and none rolls back.
+ */
+export function abortedRollout({
+  items,
+  image,
+  config,
+  serial,
+  applied,
+}: RolloutResource): Pick<RolloutSettings, 'image' | 'config' | 'isPaused' | 'without'> {
+  // The nodes' progress refers to the last request that was applied.
+  const over: readonly RolloutProgress[] = serial === applied ? ['foreign', 'done'] : ['foreign']
+  const ifOnEveryNode = (kind: 'image' | 'config', release: Release | null): Release | null => {
+    const isMissing = items.some(
+      ({ progress, system }) =>
+        !over.includes(progress) && !(release && isRunning(system ?? undefined, kind, release)),
+    )
+    return isMissing ? null : release
+  }
+  return {
+    image: ifOnEveryNode('image', image),
+    config: ifOnEveryNode('config', config),
+    isPaused: false,
+    without: [],
+  }
+}

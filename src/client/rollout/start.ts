@@ -1,0 +1,88 @@
+import type { RolloutResource } from '../../api/resources.ts'
+import type { Release } from '../../core/model/rollout.ts'
+import { hasTarget, isRunning } from '../../core/model/rollout.ts'
+import { sameData } from '../../core/model/same-data.ts'
+import { targetText } from '../../core/status/rollout-machine.ts'
+import { MusterError } from '../../errors/index.ts'
+import { hasCode, type Session } from '../session.ts'
+import type { RolloutOptions, RolloutResult } from '../types.ts'
+import { awaitApplied, followRollout, readRollout, type SubmittedRollout } from './follow.ts'
+import { type StartSettings, submitRollout } from './requests.ts'
+
+type Kind = 'image' | 'config'
+
+/** An image or a configuration for every node. */
+export interface NewRelease {
+  readonly kind: Kind
+  readonly release: Release
+  readonly settings: StartSettings
+  /** Uploads it to the node that the client talks to. */
+  readonly upload: () => Promise<void>
+}
+
+/**
+ * Uploads a release to one node, requests its rollout, and follows it. If the same rollout was already requested, only follows
+ * it. Throws ERR_ROLLOUT_REPLACED, ERR_TIMEOUT.
+ */
+export async function rollOut(
+  session: Session,
+  wanted: NewRelease,
+  options: RolloutOptions,
+): Promise<RolloutResult> {
+  const submitted = await start(session, wanted)
+  if (options.wait === false) return { outcome: 'started', rollout: await awaitApplied(session, submitted) }
+  return followRollout(session, options, submitted)
+}
+
+async function start(
+  session: Session,
+  { kind, release, settings, upload }: NewRelease,
+): Promise<SubmittedRollout> {
+  const before = await readRollout(session)
+  const { serial, pace, without, [kind]: requested } = before
+  // A halted or paused rollout stays so, or another node would try what has failed. Only `resumeRollout` continues it.
+  if (
+    requested?.id === release.id &&
+    sameData({ pace, without }, { pace: settings.pace, without: settings.without })
+  ) {
+    // The only node that had the release may be gone.
+    if (before.items.some(({ progress }) => progress === 'getting')) await upload().catch(ignoreBusy)
+    session.emit({ type: 'rollout-started', release: requested, isNew: false })
+    return before
+  }
+  if (hasTarget(before) && before.state !== 'done')
+    session.warn('rollout-replaced', `this replaces the unfinished rollout of ${targetText(before)}`)
+  await upload()
+  // The upload took a while. If another operator made a request meanwhile, a person must decide.
+  const current = await readRollout(session)
+  if (current.serial !== serial) {
+    const detail = `${targetText(current) || 'an abort'} was requested during the upload`
+    throw new MusterError('ERR_ROLLOUT_REPLACED', { detail })
+  }
+  const other = kind === 'image' ? 'config' : 'image'
+  const kept = hasFailed(other, current) ? null : current[other]
+  if (kept === null && current[other] !== null) {
+    const failed = targetText({ image: null, config: null, [other]: current[other] })
+    session.warn('failed-release-dropped', `${failed} failed, and is dropped from the rollout`)
+  }
+  const change = { ...settings, [other]: kept, [kind]: release }
+  const submitted = await submitRollout(session, await session.key(), current, change)
+  session.emit({ type: 'rollout-started', release, isNew: true })
+  return submitted
+}
+
+/** A node that is downloading the release from its peers does not need the upload. */
+function ignoreBusy(error: unknown): void {
+  if (!hasCode(error, 'ERR_IMAGES_BUSY')) throw error
+}
+
+/** Whether a node has rolled back from the current release. A new request must not spread that to the others. */
+function hasFailed(kind: Kind, current: RolloutResource): boolean {
+  const release = current[kind]
+  return (
+    release !== null &&
+    current.items.some(
+      ({ progress, system }) => progress === 'refused' && !isRunning(system ?? undefined, kind, release),
+    )
+  )
+}

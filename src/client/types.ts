@@ -1,0 +1,221 @@
+import type { RolloutItem, RolloutResource, Resource, StatusResource } from '../api/resources.ts'
+import type { SiteChange } from '../config/index.ts'
+import type { Condition } from '../core/model/condition.ts'
+import type { NodeId } from '../core/model/ids.ts'
+import type { Release, RolloutStrategy } from '../core/model/rollout.ts'
+import type { MusterError } from '../errors/index.ts'
+import type { SpecChange } from './spec-changes.ts'
+
+// What `MusterClient` takes, emits and returns. docs/api.md is generated from these declarations.
+
+/** Which agent a client talks to, and how it signs. */
+export interface ClientOptions {
+  /** Path of the agent's socket, on `host` if that is set. Default: /run/muster/agent.sock. */
+  readonly socket?: string | undefined
+  /** `[USER@]HOST[:PORT]` of a remote node. The client uses the system's `ssh`; keys and files stay on this computer. */
+  readonly host?: string | undefined
+  /** Path of the operator key, or a function that returns it when it is first needed. */
+  readonly key?: string | (() => string) | undefined
+  /** The key's passphrase, or a function that is called at most once, and only if the key has one. */
+  readonly passphrase?: string | ((keyPath: string) => Promise<string>) | undefined
+  /** Approves values that come from the node before they are signed. Without it, such requests fail with ERR_NOT_CONFIRMED. */
+  readonly confirm?: ((review: SigningReview) => boolean | Promise<boolean>) | undefined
+  /** Receives what `ssh` writes to stderr, such as banners. Failures are thrown either way. */
+  readonly onSshOutput?: ((text: string) => void) | undefined
+}
+
+/** The last argument of every method. */
+export interface RequestOptions {
+  /** Makes the call reject with the signal's reason. It does not undo a request that was already submitted. */
+  readonly signal?: AbortSignal | undefined
+  readonly onEvent?: ((event: ClientEvent) => void) | undefined
+}
+
+/** What a request would sign on the node's word alone. */
+export interface SigningReview {
+  readonly action: 'admit' | 'ban' | 'unblock' | 'remove' | 'keep-identity' | 'bootstrap' | 'settings'
+  /** The nodes that the caller did not name by id or fingerprint. */
+  readonly nodes: readonly NamedNode[]
+  /** The addresses that a ban blocks. */
+  readonly addresses: readonly string[]
+  /** The settings that the request repeats, where they differ from those of a new cluster. */
+  readonly settings: Readonly<Record<string, unknown>>
+  /** All of it as lines for a person, with control characters escaped. */
+  readonly text: string
+}
+
+/** A node as the caller named it, and the id that the name resolved to. */
+export interface NamedNode {
+  readonly name: string
+  readonly nodeId: NodeId
+  /** Computed by the client from the id. */
+  readonly fingerprint: string
+}
+
+/** Progress of a call. Compare `type` and `code`; a `message` is for people, and may change. */
+export type ClientEvent =
+  /** Something that the operator should know. The call continues. */
+  | { readonly type: 'warning'; readonly code: WarningCode; readonly message: string }
+  /** The goal is not reached yet. `status` is undefined while the agent is unreachable. */
+  | { readonly type: 'waiting'; readonly message: string; readonly status: StatusResource | undefined }
+  /** The agent is unreachable, and the call retries. */
+  | { readonly type: 'unreachable'; readonly error: MusterError }
+  /** What a drain is waiting for, or how it ended. */
+  | { readonly type: 'draining'; readonly message: string }
+  /** The node has accepted the request to leave. */
+  | { readonly type: 'leaving'; readonly message: string }
+  | { readonly type: 'admitted'; readonly node: NamedNode }
+  /** What a spec request changes, with secrets hidden. Emitted before it is signed. */
+  | { readonly type: 'spec-changes'; readonly changes: readonly SpecChange[] }
+  /** What a configuration changes. Emitted before it is uploaded. */
+  | { readonly type: 'config-preview'; readonly preview: ConfigPreview }
+  /** The upload of an image to the first node. `share` goes from 0 to 1. */
+  | { readonly type: 'upload'; readonly release: Release; readonly share: number }
+  /** A step of the upgrade of nodes that run muster 0.1.0. */
+  | { readonly type: 'legacy-upgrade'; readonly message: string }
+  /** The signed rollout request is about to be sent. Before this event, an abort leaves the rollout as it was. */
+  | { readonly type: 'rollout-submitting' }
+  /** The cluster has the request. `isNew` is false if the same rollout had been requested before. */
+  | { readonly type: 'rollout-started'; readonly release: Release; readonly isNew: boolean }
+  /** The state of a rollout that has not ended, on every poll. */
+  | { readonly type: 'rollout-progress'; readonly rollout: RolloutResource }
+
+/** What a warning is about. */
+export type WarningCode =
+  | 'not-token-key'
+  | 'token-key-removed'
+  | 'token-exposed'
+  | 'token-rotated'
+  | 'vouchers-disabled'
+  | 'no-address-to-block'
+  | 'no-spare-worker'
+  | 'name-not-in-certificate'
+  | 'even-server-count'
+  | 'k3s-flag'
+  | 'invalid-config'
+  | 'rollout-replaced'
+  | 'failed-release-dropped'
+
+/** What became of a signed request within a few seconds. */
+export interface ChangeResult {
+  /** Whether a plan has applied it. If not, it stays pending. */
+  readonly applied: boolean
+  /** The `VotersQuorum` condition, if the request is pending because the voters have lost quorum. */
+  readonly noQuorum?: Condition | undefined
+}
+
+/** The result of a spec change. If `changes` is empty, or in a dry run, nothing was signed. */
+export interface SpecResult extends ChangeResult {
+  readonly changes: readonly SpecChange[]
+  /** The generation that has the change or, if it is not applied, the latest one. */
+  readonly generation: number
+}
+
+/** Options of `setSpec` and `applySpec`. */
+export interface SpecOptions extends RequestOptions {
+  /** Only validate and report the changes. Needs no key. */
+  readonly dryRun?: boolean | undefined
+}
+
+/** The result of `remove`. */
+export interface RemoveResult extends Pick<ChangeResult, 'noQuorum'> {
+  readonly message: string
+  readonly name: string
+  readonly isServer: boolean
+  /** How long the node has been silent; undefined if it was never heard from. */
+  readonly silentMs: number | undefined
+  /** How long it must be silent before it is removed. */
+  readonly deadAfterMs: number
+}
+
+/** Options of the calls that wait. */
+export interface WaitOptions extends RequestOptions {
+  /** Reject with ERR_TIMEOUT after this long. Default: no limit. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** Options of `drain`. */
+export interface DrainOptions extends RequestOptions {
+  /** Stop waiting for pods after this long. Default: five minutes. */
+  readonly drainTimeoutMs?: number | undefined
+}
+
+/** Options of `leave`. `timeoutMs` starts after the drain. */
+export interface LeaveOptions extends WaitOptions, DrainOptions {
+  /** Default: true. */
+  readonly drain?: boolean | undefined
+  /** Default: true. If false, returns after the first response, and the agent continues in the background. */
+  readonly wait?: boolean | undefined
+}
+
+/** Options of `kubeconfig`. */
+export interface KubeconfigOptions extends RequestOptions {
+  /** `HOST[:PORT]` at which the caller reaches a server. */
+  readonly server?: string | undefined
+}
+
+/** The result of `kubeconfig`. */
+export interface KubeconfigResult {
+  readonly kubeconfig: string
+  /** When its client certificate expires. */
+  readonly expiresAt: Date | undefined
+  /** The SSH tunnel that must run for it to work, as a shell command; undefined if it needs none. */
+  readonly tunnel: string | undefined
+}
+
+/** Options of `createVoucher`. */
+export interface VoucherOptions extends RequestOptions {
+  /** How many machines may join with it. */
+  readonly machines: number
+  readonly until: Date
+  /** The site's token. With it, no agent is contacted. */
+  readonly token?: string | undefined
+}
+
+/** How a rollout proceeds. */
+export interface StrategyOptions extends RequestOptions {
+  /** Default for a new rollout: one worker at a time, at any hour, without a check. */
+  readonly strategy?: Partial<RolloutStrategy> | undefined
+  /** Names or ids of nodes to exclude. */
+  readonly without?: readonly string[] | undefined
+}
+
+/** Options of `applyConfig`. */
+export interface RolloutOptions extends StrategyOptions, WaitOptions {
+  /** Default: true. If false, returns once the rollout has started. */
+  readonly wait?: boolean | undefined
+}
+
+/** Options of `rollOutImage`. The two SSH options matter only while nodes run muster 0.1.0. */
+export interface ImageRolloutOptions extends RolloutOptions {
+  /** Path of the private SSH key for those nodes. */
+  readonly sshKey?: string | undefined
+  /** The user on those nodes, if the client has no `host`. Default: $SUDO_USER, or the current user. */
+  readonly sshUser?: string | undefined
+}
+
+/** How a rollout ended. */
+export interface RolloutResult {
+  /** `done`: every online node is up to date. `failed`: see `rollout.message`. `started`: the caller did not wait. */
+  readonly outcome: 'done' | 'failed' | 'started'
+  readonly rollout: RolloutResource
+}
+
+/** What `rollOutImage` would do. */
+export interface RolloutPreview extends Resource<'RolloutPreview'> {
+  readonly image: Release
+  readonly pace: RolloutStrategy
+  /** The nodes that are not excluded. */
+  readonly items: readonly RolloutItem[]
+}
+
+/** What `applyConfig` would do. */
+export interface ConfigPreview extends Resource<'ConfigPreview'> {
+  /** What differs in the file, with secrets hidden. */
+  readonly changes: readonly SiteChange[]
+  /** Cluster-wide settings that differ in the file, but change only with `setSpec`. */
+  readonly settings: readonly SpecChange[]
+  readonly items: readonly (Pick<RolloutItem, 'nodeId' | 'name' | 'role'> & {
+    readonly consequence: 'restarts' | 'agent-restarts' | 'nothing' | 'left-out'
+  })[]
+}

@@ -1,0 +1,78 @@
+import { streamRoute } from '../api/call.ts'
+import type { StatusResource } from '../api/resources.ts'
+import { MusterError } from '../errors/index.ts'
+import { parseGoal, waitingLine } from './goals.ts'
+import { didYouMean, usage } from './input.ts'
+import type { Session } from './session.ts'
+import type { WaitOptions } from './types.ts'
+
+const pollIntervalMs = 500
+const reconnectAfterMs = 1_000
+
+/** Throws ERR_TIMEOUT with what is still missing. */
+export async function waitFor(
+  session: Session,
+  goal: string,
+  { timeoutMs = Number.POSITIVE_INFINITY }: WaitOptions,
+): Promise<StatusResource> {
+  const isReached = parseGoal(goal)
+  const giveUpAt = performance.now() + timeoutMs
+  let lastState = ''
+  for (;;) {
+    let status: StatusResource | undefined
+    let awaited: string
+    try {
+      status = await session.call('GET /v1/status')
+      refuseUnknownCondition(goal, status)
+      if (isReached(status)) return status
+      const [first] = status.waiting
+      awaited = first === undefined ? `${goal}, in phase ${status.phase}` : waitingLine(first, status.now)
+    } catch (error) {
+      // The agent may be starting: wait for it too.
+      if (!isUnreachable(error)) throw error
+      awaited = `the agent at ${error.details['path']} to respond`
+    }
+    // Report only if more than the age and the retry time has changed.
+    const waiting = status?.waiting[0]
+    const state =
+      waiting === undefined ? awaited : `${waiting.for} ${waiting.have}/${waiting.need} ${waiting.message}`
+    if (state !== lastState) session.emit({ type: 'waiting', message: `waiting for ${awaited}`, status })
+    lastState = state
+    if (performance.now() >= giveUpAt) {
+      throw new MusterError('ERR_TIMEOUT', {
+        seconds: Math.round(timeoutMs / 1_000),
+        detail: `not ${goal}; still waiting for ${awaited.replace(/\.$/, '')}`,
+      })
+    }
+    await session.sleep(pollIntervalMs)
+  }
+}
+
+/** Reconnects whenever the agent stops, and ends only by throwing. */
+export async function* watchStatus(session: Session): AsyncGenerator<StatusResource> {
+  const { socket, signal } = session
+  let lastError = ''
+  for (;;) {
+    try {
+      yield* streamRoute(socket, 'GET /v1/watch', undefined, signal)
+      lastError = ''
+    } catch (error) {
+      signal.throwIfAborted()
+      if (!isUnreachable(error)) throw error
+      if (error.message !== lastError) session.emit({ type: 'unreachable', error })
+      lastError = error.message
+    }
+    await session.sleep(reconnectAfterMs)
+  }
+}
+
+function isUnreachable(error: unknown): error is MusterError {
+  return error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'
+}
+
+/** Refuses a condition that no node ever has. `Departed` is valid, but exists only while a node leaves and after. */
+function refuseUnknownCondition(goal: string, { conditions }: StatusResource): void {
+  const types = [...conditions.map(({ type }) => type), 'Departed']
+  if (!/^[A-Z]/.test(goal) || conditions.length === 0 || types.includes(goal)) return
+  throw usage(`'${goal}' is not a node condition${didYouMean(goal, types)}`)
+}
