@@ -81,14 +81,14 @@ describe('who waits outside', () => {
     expect(await agent.run('access')).toEqual({
       code: 0,
       stderr: '',
-      stdout: `Who may join: machines that the operator lets in, or that have a voucher (voucher).
-Keys that may sign orders: ${operatorKey.publicKey.slice(0, 12)}….
-A voucher for 9 machines, until 2027-01-31: 3 came in.
+      stdout: `Admission: voucher (new nodes must be admitted by the operator, or have a voucher).
+Operator keys: ${operatorKey.publicKey.slice(0, 12)}….
+Voucher: 3 of 9 used, expires 2027-01-31.
 
-WAITS OUTSIDE   FINGERPRINT           SINCE   WHY             ID
-edge7           ${print}   60s     is not admitted   ${idOf('edge7')}
+PENDING NODE   FINGERPRINT           SINCE   WHY             ID
+edge7          ${print}   60s     is not admitted   ${idOf('edge7')}
 
-Does the console of the machine show the same fingerprint? \`muster admit FINGERPRINT --key FILE\` lets it in.
+Check that the machine's console shows the same fingerprint, then run \`muster admit FINGERPRINT --key FILE\`.
 `,
     })
   })
@@ -96,7 +96,7 @@ Does the console of the machine show the same fingerprint? \`muster admit FINGER
   it('is told how to come in', async () => {
     access = { ...access, self: { ...access.self, isLetIn: false } }
     expect((await agent.run('access')).stdout).toBe(
-      'This machine is not let in. `muster admit aaaa-bbbb-cccc-dddd --key FILE` lets it in, here or on a machine of the cluster.\n',
+      'This node is not admitted. Run `muster admit aaaa-bbbb-cccc-dddd --key FILE`, here or on a node of the cluster.\n',
     )
   })
 
@@ -104,8 +104,8 @@ Does the console of the machine show the same fingerprint? \`muster admit FINGER
     for (const name of [print, 'edge7', idOf('edge7'), idOf('nobody-knows')]) {
       const ran = await sign('admit', name)
       if (name.includes('nobody'))
-        expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('no machine') })
-      else expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining(`${name} may come in\n`) })
+        expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown node') })
+      else expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining(`${name}: admitted\n`) })
     }
     expect(orders()).toMatchObject([1, 2, 3].map(() => ({ kind: 'admit', subject: idOf('edge7') })))
   })
@@ -118,9 +118,7 @@ Does the console of the machine show the same fingerprint? \`muster admit FINGER
     }
     expect(await sign('admit', 'edge7')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining(
-        `may be any of ${print}, ${fingerprint(idOf('twin'))}: name one of these`,
-      ),
+      stderr: expect.stringContaining(`is ambiguous: use one of ${print}, ${fingerprint(idOf('twin'))}`),
     })
     expect(orders()).toEqual([])
   })
@@ -128,20 +126,20 @@ Does the console of the machine show the same fingerprint? \`muster admit FINGER
 
 describe('a ban', () => {
   it.each([
-    ['open', 'has the token, and can come back'],
-    ['voucher', 'has the token and perhaps a voucher, and can come back'],
+    ['open', 'has the token, and can rejoin'],
+    ['voucher', 'has the token and possibly a voucher, and can rejoin'],
   ] as const)('says what a thief can still do where admission is %s', async (admission, warning) => {
     access = { ...access, admission }
     const { code, stderr } = await sign('ban', 'h2')
-    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('h2: cut off\n') })
+    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('h2: banned\n') })
     expect(stderr).toContain(warning)
-    expect(stderr).toContain('`muster token rotate` ends that')
+    expect(stderr).toContain('Run `muster token rotate`')
     expect(orders()).toMatchObject([{ kind: 'ban', subjects: [idOf('h2')] }])
   })
 
   it('is enough where the operator lets each machine in', async () => {
     access = { ...access, admission: 'approve' }
-    expect(await sign('ban', 'h2', 'h1')).toMatchObject({ code: 0, stderr: 'h2, h1: cut off\n' })
+    expect(await sign('ban', 'h2', 'h1')).toMatchObject({ code: 0, stderr: 'h2, h1: banned\n' })
   })
 })
 
@@ -150,8 +148,7 @@ describe('admission', () => {
     access = { ...access, admission: 'open' }
     expect(await sign('admission', 'approve')).toMatchObject({
       code: 0,
-      stderr:
-        'admission is approve: `muster access` lists the machines that wait, `muster admit` lets them in\n',
+      stderr: 'admission is approve: `muster access` lists pending nodes, and `muster admit` admits them\n',
     })
     expect(orders()).toMatchObject([
       { kind: 'admit', subject: idOf('h1') },
@@ -170,17 +167,19 @@ describe('admission', () => {
 
   it('that ignores vouchers is told to whoever makes one', async () => {
     const make = ['voucher', 'new', '--machines', '2', '--until', '2d']
-    expect((await sign(...make)).stderr).toMatch(/^2 machine\(s\) may join with it until \d{4}-\d\d-\d\d\n$/)
+    expect((await sign(...make)).stderr).toMatch(
+      /^2 machines may join with this voucher until \d{4}-\d\d-\d\d\n$/,
+    )
     access = { ...access, admission: 'approve' }
     const { stdout, stderr } = await sign(...make)
     expect(stdout).toMatch(/^muster-voucher1-\S+\n$/)
-    expect(stderr).toContain('It counts once you have run `muster admission voucher`.\n')
+    expect(stderr).toContain('accepts vouchers only after `muster admission voucher`\n')
   })
 
   it.each([
     ['0', '30d', '--machines'],
-    ['3', 'soon', "--until must be a date such as 2027-01-31 or a time such as 30d, not 'soon'"],
-    ['3', '2020-01-01', '--until 2020-01-01 has passed'],
+    ['3', 'soon', "--until must be a date such as 2027-01-31 or a duration such as 30d, not 'soon'"],
+    ['3', '2020-01-01', '--until 2020-01-01 is in the past'],
   ])('a voucher for %s machines until %s is a usage error', async (machines, until, message) => {
     expect(await sign('voucher', 'new', '--machines', machines, '--until', until)).toMatchObject({
       code: 2,
@@ -193,7 +192,7 @@ describe('admission', () => {
 describe('a new secret', () => {
   it('goes to the agent with its order, and to the operator as a token of the same network', async () => {
     const { code, stdout, stderr } = await sign('token', 'rotate')
-    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('lets nobody in any more') })
+    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('is no longer valid') })
     const secret = (
       JSON.parse(agent.requests.find(({ url }) => url === '/v1/order')!.body) as SignedRequestBody
     ).secret
@@ -266,7 +265,7 @@ describe('one command after another', () => {
     expect(await sign('token', 'rotate')).toMatchObject({
       code: 1,
       stdout: '',
-      stderr: expect.stringContaining('another change came first'),
+      stderr: expect.stringContaining('conflicts with a concurrent change'),
     })
   })
 
@@ -281,7 +280,7 @@ describe('one command after another', () => {
       '/v1/order': { accepted: true },
     })
     expect((await sign('ban', 'h2', 'h3')).stderr).toMatch(
-      /cut off\nThis node has not heard of h3 .* no address to block/,
+      /has not heard from h3 .* no address to block.*h2, h3: banned/s,
     )
     expect(orders()).toMatchObject([{ addresses: { [idOf('h2')]: ['192.0.2.2'] } }])
   })

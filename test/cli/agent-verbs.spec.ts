@@ -58,15 +58,15 @@ describe('the verbs', () => {
 Phase:    membership
 Role:     none yet
 Plan:     none yet
-Members:  2 of 2 alive, 1 connected
+Nodes:    2 of 2 alive, 1 connected
 
-WAITING FOR   HAVE   MISSING   SINCE   NEXT TRY   WHY
-machines      2/3    h3        41s     in 3s      Two of three machines are here.
+WAITING FOR   HAVE   MISSING   SINCE   RETRY   WHY
+machines      2/3    h3        41s     in 3s   Two of three machines are here.
 
 CONDITION     STATUS   REASON           SINCE   MESSAGE
 AddressFree   false    AddressOverlap   60s     The overlay is in the way.
 
-\`muster why\` says what to do about it.
+Run \`muster why\` to see what to do.
 `,
     })
   })
@@ -74,7 +74,7 @@ AddressFree   false    AddressOverlap   60s     The overlay is in the way.
   it('status says so when nothing is awaited, and wide shows what holds', async () => {
     agent.answer({ '/v1/status': statusFixture({ waiting: [], assignment, plan, phase: 'k3s' }) })
     const { stdout } = await agent.run('status', '-o', 'wide')
-    expect(stdout).toContain('Waiting for nothing.\n')
+    expect(stdout).toContain('Not waiting for anything.\n')
     expect(stdout).toContain('Role:     control-plane as h1, 10.144.0.1, fd00::1\n')
     expect(stdout).toContain('Plan:     generation 2, active, a799445cdfd8 of cluster 37302f9c33fd\n')
     expect(stdout).toMatch(/^PeersFound +true/m)
@@ -107,7 +107,7 @@ AddressFree   false    AddressOverlap   60s     The overlay is in the way.
     ])
   })
 
-  it('get members shows ages, marks this node, and has more columns when wide', async () => {
+  it('get nodes shows ages, marks this node, and has more columns when wide', async () => {
     const member = {
       nodeId: '12D3KooWxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx1',
       hostname: 'h1',
@@ -144,18 +144,16 @@ AddressFree   false    AddressOverlap   60s     The overlay is in the way.
       items: [member, { ...other, liveness: 'suspect', phase: 'waiting', lastHeard: 1_200 }],
     }
     agent.answer({ '/v1/members': list })
-    expect((await agent.run('get', 'members')).stdout)
-      .toBe(`NAME   STATE     PROGRESS    ROLE            ADDRESS      PLAN   HEARD   NOTE
-h1*    alive     k3s-ready   control-plane   10.144.0.1   2      -       -
-h2     suspect   waiting     -               -            -      3s      -
+    expect((await agent.run('get', 'nodes')).stdout)
+      .toBe(`NAME   STATE     PROGRESS    ROLE            ADDRESS      PLAN   LAST SEEN   NOTE
+h1*    alive     k3s-ready   control-plane   10.144.0.1   2      -           -
+h2     suspect   waiting     -               -            -      3s          -
 `)
-    expect((await agent.run('get', 'members', '-o', 'wide')).stdout).toContain('/ip4/10.77.0.1/tcp/1')
+    expect((await agent.run('get', 'nodes', '-o', 'wide')).stdout).toContain('/ip4/10.77.0.1/tcp/1')
     // What others say of themselves neither moves the cursor nor makes up a row.
     const note = '\u001B[2J\u009B1A\u0007\nh9     alive'
     agent.answer({ '/v1/members': { ...list, items: [{ ...member, note }] } })
-    expect((await agent.run('get', 'members')).stdout).toMatch(
-      /^NAME.*\nh1\* .* \?\[2J\?1A\? h9     alive\n$/,
-    )
+    expect((await agent.run('get', 'nodes')).stdout).toMatch(/^NAME.*\nh1\* .* \?\[2J\?1A\? h9     alive\n$/)
   })
 
   it('get plan and role list show names, not keys', async () => {
@@ -176,8 +174,8 @@ h2     suspect   waiting     -               -            -      3s      -
     }
     agent.answer({ '/v1/plan': resource })
     const { stdout } = await agent.run('get', 'plan')
-    expect(stdout).toContain('Votes:    h1 (ballot 3)\nGrant:    1 to h1\n')
-    expect(stdout).toContain('Parent:   none: this is the charter\n')
+    expect(stdout).toContain('Votes:    h1 (ballot 3)\nInitial:  servers h1 (attempt 1)\n')
+    expect(stdout).toContain('Parent:   none (initial plan)\n')
     expect((await agent.run('role', 'list')).stdout).toBe(
       'NAME   ROLE            ADDRESS      REASON\nh1     control-plane   10.144.0.1   fittest\n',
     )
@@ -250,7 +248,7 @@ h2     suspect   waiting     -               -            -      3s      -
       expect(await agent.run('kubeconfig', '--server', server)).toEqual({
         code: 0,
         stdout: expect.stringContaining(`server: https://${server}:6443\n`),
-        stderr: expect.stringContaining(`the certificate of the API does not contain ${server} (tls_san)`),
+        stderr: expect.stringContaining(`the API server's certificate does not include ${server} (tls_san)`),
       })
     })
 
@@ -281,7 +279,7 @@ h2     suspect   waiting     -               -            -      3s      -
       code: 3,
       stdout: '',
       stderr: expect.stringContaining(
-        'Timed out after 0 s: not active; still waiting for machines 2/3, missing h3, for 41s, next try in 3s: Two of three machines are here.\n',
+        'Timed out after 0 s: not active; still waiting for machines 2/3, missing h3, for 41s, retry in 3s: Two of three machines are here.\n',
       ),
     })
     agent.answer({ '/v1/status': statusFixture({ plan }) })
@@ -296,7 +294,7 @@ h2     suspect   waiting     -               -            -      3s      -
     const alone = ['wait', 'active', '--timeout', '700ms', '--root', '/nowhere']
     const { code, stderr } = await muster(alone)
     expect(code).toBe(3)
-    const line = 'waiting for the agent at /nowhere/run/muster/agent.sock to answer'
+    const line = 'waiting for the agent at /nowhere/run/muster/agent.sock to respond'
     expect(stderr.split(line)).toHaveLength(3)
     expect(stderr).toMatch(
       new RegExp(`^${line}\nmuster: Timed out after 1 s: not active; still ${line}\\.\n`),
@@ -304,7 +302,7 @@ h2     suspect   waiting     -               -            -      3s      -
     agent.answer({ '/v1/status': statusFixture() })
     expect(await agent.run('wait', 'PeerFound')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining("'PeerFound' is not a condition of a node; did you mean 'PeersFound'?"),
+      stderr: expect.stringContaining("'PeerFound' is not a node condition; did you mean 'PeersFound'?"),
     })
     expect(await agent.run('wait', 'Departed', '--timeout', '1ms')).toMatchObject({ code: 3 })
   })

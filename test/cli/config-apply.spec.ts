@@ -52,7 +52,7 @@ it('brings the file to one machine, orders it for all, and keeps the image', asy
   const again = await apply(text, '--max-unavailable', '2', '-o', 'json')
   expect(again).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(/^Configuration .* is ordered already/),
+    stderr: expect.stringMatching(/^The rollout of configuration .* was already requested/),
   })
   expect(JSON.parse(again.stdout)).toMatchObject({ kind: 'Rollout', config: { id: digestOf(text) } })
   expect(site.orders).toHaveLength(1)
@@ -75,7 +75,7 @@ it('does not order an image again that has failed', async () => {
   site.change({ image: release, state: 'halted', items })
   expect(await apply(textOf(', log_level: debug'), '--no-wait')).toMatchObject({
     code: 0,
-    stderr: expect.stringContaining('This order leaves out what failed: image 0.3.0.'),
+    stderr: expect.stringContaining('image 0.3.0 failed, and is dropped from the rollout'),
   })
   expect(site.orders).toMatchObject([{ image: null, config: { k3sVersion: '' } }])
 })
@@ -104,18 +104,18 @@ it('shows what would change and who restarts, and no secret', async () => {
   expect(await apply(text, '--dry-run', '--without', 'h4')).toEqual({
     code: 0,
     stderr: '',
-    stdout: `KEY                    IS         WILL BE
+    stdout: `KEY                    CURRENT    NEW
 k3s.env.GOFLAGS        (hidden)   (hidden)
 muster.control_plane   -          5
 muster.k3s.disable     -          ["traefik"]
 muster.log_level       -          debug
 
-MACHINE   ROLE            CONSEQUENCE
-h1        control-plane   it restarts
-h2        control-plane   its agent restarts, and k3s runs on
-h4        worker          it is left out
+NODE   ROLE            ACTION
+h1     control-plane   Reboot
+h2     control-plane   Restart the agent (k3s keeps running)
+h4     worker          Excluded
 
-The cluster keeps these settings, since no file changes them after the founding. To change them as well:
+After bootstrap, a configuration file does not change cluster-wide settings. To change them too, run:
   muster spec set controlPlane=5 'k3s.disable=["traefik"]' --key FILE
 `,
   })
@@ -129,14 +129,22 @@ describe('before anything is sent or signed', () => {
   const other = newNetwork({ name: 'other' }).token
   it.each<readonly [string, string, string]>([
     ['with a mistake', textOf(', controlplane: 3'), 'ERR_CONFIG_INVALID'],
-    ['of another network', before.replace(token, other), 'its token belongs to another network'],
-    ['without a token', 'muster: {log_level: debug}', 'it is not the file that all machines share'],
-    ['with a token in a file', 'muster: {token_file: /a}', 'it changes muster.token_file'],
-    ['with other addresses', textOf(', addresses: {ipv4: 10.99.0.0/16}'), 'addresses.ipv4 is 10.144.0.0/16'],
-    ['with other networks', textOf(', k3s: {cluster_cidr: 10.99.0.0/16}'), 'k3s.clusterCidr is 10.42.0.0/16'],
+    ['of another network', before.replace(token, other), 'its token belongs to a different network'],
+    ['without a token', 'muster: {log_level: debug}', 'it is not the file that all nodes share'],
+    ['with a token in a file', 'muster: {token_file: /a}', 'do not have this muster.token_file'],
+    [
+      'with other addresses',
+      textOf(', addresses: {ipv4: 10.99.0.0/16}'),
+      'addresses.ipv4 was fixed to 10.144.0.0/16',
+    ],
+    [
+      'with other networks',
+      textOf(', k3s: {cluster_cidr: 10.99.0.0/16}'),
+      'k3s.clusterCidr was fixed to 10.42.0.0/16',
+    ],
     ['with the name of one machine', `hostname: h1\n${before}`, 'it changes hostname'],
-    ['with the state elsewhere', textOf(', state_directory: /a'), 'machines would lose their identity'],
-    ['that is too large', `${before}#${'x'.repeat(300_000)}\n`, 'it has 300'],
+    ['with the state elsewhere', textOf(', state_directory: /a'), 'nodes would lose their identity'],
+    ['that is too large', `${before}#${'x'.repeat(300_000)}\n`, 'it is 300'],
   ])('a file %s is refused', async (_, text, reason) => {
     expect(await apply(text)).toMatchObject({ code: 4, stderr: expect.stringContaining(reason) })
     expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])

@@ -8,7 +8,7 @@ const departed = (status: 'true' | 'false'): object =>
   statusFixture({
     conditions: [{ type: 'Departed', status, reason: '', message: '', hint: '', since: 0 }],
   })
-const goesOn = 'This machine is still leaving the cluster. `muster leave --cancel` lets it stay.\n'
+const goesOn = 'This node is still leaving the cluster. To keep it, run `muster leave --cancel`.\n'
 
 let agent: FakeAgent
 beforeEach(async () => {

@@ -110,7 +110,7 @@ describe('a command about an agent', () => {
     const words = ['--host', 'admin@far', 'spec', 'set', 'controlPlane=5', '--key', key]
     expect(await agent.run(...words, '--socket', agent.socket)).toMatchObject({
       code: 0,
-      stderr: 'generation 4 has the change\n',
+      stderr: 'applied in plan generation 4\n',
     })
     expect(orders()).toBe(1)
     expect(agent.requests.length).toBeGreaterThan(2)
@@ -153,7 +153,7 @@ describe('a command about an agent', () => {
     const words = ['kubeconfig', '--host', 'admin@far:222', '--socket', agent.socket]
     expect(await agent.run(...words)).toMatchObject({
       stdout: kubeconfig.replace('10.144.1.1', '127.0.0.1'),
-      stderr: expect.stringContaining('this runs: ssh -N -L 6443:127.0.0.1:6443 -p 222 admin@far\n'),
+      stderr: expect.stringContaining('keep it running: ssh -N -L 6443:127.0.0.1:6443 -p 222 admin@far\n'),
     })
     const apiAddress = { address: '192.0.2.10', held: true, holder: '' }
     const shared = kubeconfig.replace('10.144.1.1', '192.0.2.10')
@@ -209,7 +209,7 @@ describe('a command about an agent', () => {
     vi.stubEnv('PATH', there)
     expect(await agent.run('status', '--host', 'far')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('there is no program `ssh` on this computer'),
+      stderr: expect.stringContaining('`ssh` is not installed on this computer'),
     })
   })
 })

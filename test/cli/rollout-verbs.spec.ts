@@ -35,20 +35,20 @@ const pace = { ...rolloutOf({}).pace, workers: 2, check: 'k3s kubectl get nodes'
 describe('the status', () => {
   it('says who is next, and what each machine has and waits for', async () => {
     site.change({ pace })
-    expect(await site.agent.run('upgrade', 'status')).toEqual({
+    expect(await site.agent.run('rollout', 'status')).toEqual({
       code: 0,
       stderr: '',
       stdout: `h3 is next to restart for image 0.3.0. It waits until h2 has restarted.
 
-Pace: up to 2 workers at once.
-Before each restart: k3s kubectl get nodes
+Strategy: up to 2 workers at a time.
+Check before each reboot: k3s kubectl get nodes
 
-MACHINE   ROLE            IMAGE   STATUS
-h2        control-plane   0.2.0   Rebooting
-h3        control-plane   0.2.0   Waiting to reboot
-h4        worker          0.2.0   Downloading (40 %)
-h5        worker          0.2.0   Failed (The boot partition has no room for another entry.)
-h1*       control-plane   0.3.0   nothing
+NODE   ROLE            IMAGE   STATUS
+h2     control-plane   0.2.0   Rebooting
+h3     control-plane   0.2.0   Waiting to reboot
+h4     worker          0.2.0   Downloading (40 %)
+h5     worker          0.2.0   Failed (The boot partition has no room for another entry.)
+h1*    control-plane   0.3.0   nothing
 `,
     })
     const lines = rolloutText(site.rollout, { width: 80 }).split('\n')
@@ -59,21 +59,21 @@ h1*       control-plane   0.3.0   nothing
   it('of a machine says what that one waits for', async () => {
     const rollout = { brings: 'image 0.3.0', progress: 'getting', detail: '40 %' } as const
     site.agent.answer({ '/v1/status': statusFixture({ rollout }) })
-    const line = 'Roll-out: image 0.3.0: Downloading (40 %)\n'
+    const line = 'Rollout: image 0.3.0: Downloading (40 %)\n'
     expect((await site.agent.run('status')).stdout).toContain(line)
     site.agent.answer({ '/v1/status': statusFixture({ rollout: { ...rollout, progress: 'done' } }) })
-    expect((await site.agent.run('status')).stdout).not.toContain('Roll-out')
+    expect((await site.agent.run('status')).stdout).not.toContain('Rollout')
   })
 
   it('is the same for programs', async () => {
-    const { stdout } = await site.agent.run('upgrade', 'status', '-o', 'json')
+    const { stdout } = await site.agent.run('rollout', 'status', '-o', 'json')
     expect(JSON.parse(stdout)).toEqual(site.rollout)
   })
 
   it('says that an agent is too old to know any', async () => {
     const body = { code: 'ERR_USAGE', message: 'the agent has no /v1/rollout', hint: '', exitCode: 2 }
     site.agent.answer({ '/v1/rollout': { status: 400, body } })
-    expect(await site.agent.run('upgrade', 'status')).toMatchObject({
+    expect(await site.agent.run('rollout', 'status')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('ERR_SITE_LEVEL'),
     })
@@ -83,8 +83,8 @@ h1*       control-plane   0.3.0   nothing
 describe('an order', () => {
   it('to pause and to resume changes nothing else', async () => {
     site.change({ pace, without: [machine('h5').nodeId] })
-    expect(await site.sign('upgrade', 'pause')).toMatchObject({ code: 0, stderr: '' })
-    const words = ['upgrade', 'resume', '--without', 'h4', '--max-unavailable', '50%', '--check', '']
+    expect(await site.sign('rollout', 'pause')).toMatchObject({ code: 0, stderr: '' })
+    const words = ['rollout', 'resume', '--without', 'h4', '--max-unavailable', '50%', '--check', '']
     expect(await site.sign(...words)).toMatchObject({ code: 0 })
     expect(site.orders).toMatchObject([
       { serial: 4, generation: 7, image: release, isPaused: true, pace },
@@ -94,12 +94,12 @@ describe('an order', () => {
   })
 
   it('to abort leaves each machine with what it runs, and names who is where', async () => {
-    const { code, stdout } = await site.sign('upgrade', 'abort')
+    const { code, stdout } = await site.sign('rollout', 'abort')
     expect(site.orders).toMatchObject([{ image: null, config: null, isPaused: false, without: [] }])
     expect({ code, stdout }).toEqual({
       code: 0,
       stdout: expect.stringMatching(
-        /^Nothing is rolled out\.\n\nMACHINE +ROLE +IMAGE\nh2 +control-plane +0\.2\.0\n/,
+        /^Nothing is rolled out\.\n\nNODE +ROLE +IMAGE\nh2 +control-plane +0\.2\.0\n/,
       ),
     })
   })
@@ -107,17 +107,17 @@ describe('an order', () => {
   it('needs something that is rolled out, a name of the cluster, and the key', async () => {
     const other = join(site.agent.directory, 'other.key')
     writeFileSync(other, newNetwork({ name: 'other' }).operatorKey.privateKeyText)
-    expect(await site.agent.run('upgrade', 'abort', '--key', other)).toMatchObject({
+    expect(await site.agent.run('rollout', 'abort', '--key', other)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('is not the key of this cluster’s operator'.replace('’', "'")),
+      stderr: expect.stringContaining('is not an operator key of this cluster'),
     })
-    expect(await site.agent.run('upgrade', 'pause')).toMatchObject({ code: 2 })
-    expect(await site.sign('upgrade', 'resume', '--without', 'h55')).toMatchObject({
+    expect(await site.agent.run('rollout', 'pause')).toMatchObject({ code: 2 })
+    expect(await site.sign('rollout', 'resume', '--without', 'h55')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining("the cluster has no machine 'h55'; did you mean 'h5'?"),
+      stderr: expect.stringContaining("the cluster has no node 'h55'; did you mean 'h5'?"),
     })
     site.change({ operators: [] })
-    expect(await site.sign('upgrade', 'pause')).toMatchObject({
+    expect(await site.sign('rollout', 'pause')).toMatchObject({
       stderr: expect.stringContaining('ERR_NO_OPERATOR'),
     })
     site.change({ operators: [], image: null })
@@ -131,15 +131,15 @@ describe('an order', () => {
       setTimeout(() => site.change({ applied: serial }), 300)
       return { image: other, serial }
     }
-    expect(await site.sign('upgrade', 'pause')).toMatchObject({
+    expect(await site.sign('rollout', 'pause')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('A newer rollout replaced this one: it brings image 0.4.0.'),
+      stderr: expect.stringContaining('A newer rollout replaced this one: the target is now image 0.4.0.'),
     })
   })
 })
 
 describe('who waits for the end', () => {
-  const watch = (...words: readonly string[]) => site.agent.run('upgrade', 'status', '--watch', ...words)
+  const watch = (...words: readonly string[]) => site.agent.run('rollout', 'status', '--watch', ...words)
   const done = { state: 'done', reason: 'Done', message: 'All machines have image 0.3.0.' } as const
   const halted = 'The roll-out of image 0.3.0 is halted, since it failed on h2: no network.'
 
@@ -161,7 +161,7 @@ describe('who waits for the end', () => {
     expect(await watch('--timeout', '1s')).toMatchObject({
       code: 3,
       stdout: '',
-      stderr: expect.stringContaining('Timed out after 1 s: the roll-out goes on. h3 is next to restart'),
+      stderr: expect.stringContaining('Timed out after 1 s: the rollout continues. h3 is next to restart'),
     })
   })
 
@@ -170,7 +170,7 @@ describe('who waits for the end', () => {
     const gone = { status: 502, body: 'gone' }
     const answers = [() => site.rollout, () => gone, () => ({ ...site.rollout, ...done })]
     site.agent.answer({ '/v1/rollout': () => answers[Math.min(asked++, 2)]!() })
-    expect(await watch()).toMatchObject({ code: 0, stderr: expect.stringContaining('may be restarting') })
+    expect(await watch()).toMatchObject({ code: 0, stderr: expect.stringContaining('may be rebooting') })
   })
 
   it('is connected anew to a machine behind ssh that restarts', async () => {
@@ -192,7 +192,7 @@ esac`
     const ran = await watch('--host', 'far', '--socket', socket).finally(() => vi.unstubAllEnvs())
     expect(ran).toMatchObject({
       code: 0,
-      stderr: expect.stringMatching(/may be restarting\nAll machines have image 0\.3\.0\.\n$/),
+      stderr: expect.stringMatching(/may be rebooting\nAll machines have image 0\.3\.0\.\n$/),
     })
   })
 
@@ -214,7 +214,7 @@ esac`
 
   it('can leave', async () => {
     const stop = new AbortController()
-    const ran = muster(['upgrade', 'status', '-w'], { MUSTER_SOCKET: site.agent.socket }, '', stop.signal)
+    const ran = muster(['rollout', 'status', '-w'], { MUSTER_SOCKET: site.agent.socket }, '', stop.signal)
     await vi.waitFor(() => expect(site.agent.requests).not.toEqual([]))
     stop.abort('SIGINT')
     expect(await ran).toMatchObject({ code: 1, stdout: '' })
@@ -232,7 +232,7 @@ describe('the pace', () => {
     expect(read('window', '22:00-04:00', -120).window).toEqual({ from: 1_200, until: 120 })
     expect(read('window', '22:00-24:00', 300).window).toEqual({ from: 180, until: 300 })
     expect(strategyText(read('window', '1:30-4:00', -120), -120)).toBe(
-      'one worker at a time, from 23:30 to 02:00 UTC (here 01:30 to 04:00)',
+      'one worker at a time, from 23:30 to 02:00 UTC (01:30 to 04:00 local time)',
     )
     expect(read('window', 'always').window).toBeNull()
   })

@@ -56,10 +56,10 @@ describe('spec', () => {
     const order = { accepted: true, reason: 'HandedToVoters', message: 'sent' }
     const words = ['spec', 'set', 'controlPlane=5', '--key', key]
     agent.answer({ '/v1/spec': afterOrders(5), '/v1/order': order })
-    expect(await agent.run(...words)).toMatchObject({ code: 0, stderr: 'generation 5 has the change\n' })
+    expect(await agent.run(...words)).toMatchObject({ code: 0, stderr: 'applied in plan generation 5\n' })
     agent.requests.length = 0
     agent.answer({ '/v1/spec': afterOrders(1, 5), '/v1/order': order })
-    expect(await agent.run(...words)).toMatchObject({ code: 0, stderr: 'generation 6 has the change\n' })
+    expect(await agent.run(...words)).toMatchObject({ code: 0, stderr: 'applied in plan generation 6\n' })
   })
 
   it('finds a change below another key in the new plan', async () => {
@@ -70,7 +70,7 @@ describe('spec', () => {
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
     const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--key', key)
-    expect(ran).toMatchObject({ code: 0, stderr: 'generation 5 has the change\n' })
+    expect(ran).toMatchObject({ code: 0, stderr: 'applied in plan generation 5\n' })
     expect(agent.requests.filter(({ method }) => method === 'POST')).toHaveLength(1)
   })
 
@@ -83,7 +83,7 @@ describe('spec', () => {
     agent.answer({ '/v1/spec': afterOrders(1), '/v1/order': { accepted: true, reason: '', message: '' } })
     expect(await agent.run('spec', 'apply', path, '--key', key)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('another change came first, and this one was not made'),
+      stderr: expect.stringContaining('conflicts with a concurrent change'),
     })
   })
 
@@ -97,7 +97,7 @@ describe('spec', () => {
     })
     writeFileSync(path, readFileSync(path, 'utf8').replace('controlPlane: 3', 'controlPlane: 5'))
     expect((await agent.run('spec', 'diff', path)).stdout).toBe(
-      'KEY            IS   WILL BE\ncontrolPlane   3    5\n',
+      'KEY            CURRENT   NEW\ncontrolPlane   3         5\n',
     )
     writeFileSync(path, (await agent.run('spec', 'show', '-o', 'yaml')).stdout)
     expect(await agent.run('spec', 'diff', path)).toMatchObject({ stdout: '' })
@@ -130,7 +130,7 @@ describe('spec', () => {
       2,
       "write, for example, 'timers.dead_after=30s'",
     ],
-    [['spec', 'set', 'k3s.serverArgs.node-name=[a]', '--dry-run'], 4, 'a flag that muster sets itself'],
+    [['spec', 'set', 'k3s.serverArgs.node-name=[a]', '--dry-run'], 4, 'muster sets this one itself'],
     [['spec', 'set', 'cluster_cidr=10.1.0.0/16', '--dry-run'], 2, "did you mean 'k3s.clusterCidr'?"],
     [['spec', 'set', '__proto__.x=5', '--dry-run'], 2, "no key '__proto__.x'"],
     [['spec', 'set', 'controlPlane', '--dry-run'], 2, 'KEY=VALUE'],
@@ -154,7 +154,7 @@ describe('spec', () => {
     const ran = await agent.run('spec', 'set', 'k3s.agentArgs.node-lable=[tier=edge]', '--dry-run')
     expect(ran).toMatchObject({
       code: 0,
-      stderr: "warning: muster knows no flag 'node-lable' of k3s: did you mean 'node-label'?\n",
+      stderr: "warning: unknown k3s flag 'node-lable': did you mean 'node-label'?\n",
     })
   })
 
@@ -185,7 +185,9 @@ describe('spec', () => {
       'timers.initTimeoutMs=5000',
     ]
     const ran = await agent.run('spec', 'set', ...settings, '--dry-run', '-o', 'json')
-    expect(ran.stderr).toBe('warning: controlPlane 4 gives 3: etcd needs an odd number\n')
+    expect(ran.stderr).toBe(
+      'warning: controlPlane 4 is rounded down to 3: etcd needs an odd number of servers\n',
+    )
     expect((JSON.parse(ran.stdout) as { items: object[] }).items).toMatchObject([
       { key: 'controlPlane', to: 4 },
       { key: 'timers.deadAfterMs', to: 60_000 },
@@ -201,7 +203,7 @@ describe('spec', () => {
       agent.answer({ '/v1/spec': { ...present, operatorSerial: 7 } })
       expect(await agent.run('spec', 'apply', path, '--dry-run')).toMatchObject({
         code: 1,
-        stderr: expect.stringContaining('after request 6, and request 7 changes them'),
+        stderr: expect.stringContaining('after request 6, and request 7 has changed them'),
       })
       agent.answer({ '/v1/spec': present })
       expect(await agent.run('spec', 'apply', path, '--dry-run')).toMatchObject({ code: 0 })
@@ -223,7 +225,7 @@ describe('spec', () => {
     agent.answer({ '/v1/spec': { ...present, operatorSerial: 7 } })
     expect(await agent.run('spec', 'apply', path, '--dry-run')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('after request 6, and request 7 changes them'),
+      stderr: expect.stringContaining('after request 6, and request 7 has changed them'),
     })
   })
 
@@ -246,7 +248,7 @@ describe('spec', () => {
       }),
     })
     const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--key', key)
-    expect(ran.stderr).toContain('only if a majority of the voters comes back. Only 1 of 3.')
+    expect(ran.stderr).toContain('only when the voters regain quorum. Only 1 of 3.')
     expect(ran.stderr).not.toContain('muster wait')
     const { signed } = JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body) as {
       signed: string
@@ -288,7 +290,7 @@ describe('spec', () => {
   it('refuses the key of another operator, and passes on a refusal of the voters', async () => {
     writeFileSync(key, newNetwork({ name: 'other' }).operatorKey.privateKeyText)
     expect(await agent.run('spec', 'set', 'controlPlane=5', '--key', key)).toMatchObject({
-      stderr: expect.stringContaining("is not the key of this cluster's operator"),
+      stderr: expect.stringContaining('is not an operator key of this cluster'),
     })
     writeFileSync(key, network.operatorKey.privateKeyText)
     agent.answer({ '/v1/spec': present, '/v1/order': { status: 409, body: refusal } })

@@ -70,7 +70,7 @@ it('brings an image to one machine, orders it for all, and waits until they have
   // Once more, as a loop over many sites does after an interruption.
   expect(await upgrade(...words)).toMatchObject({
     code: 0,
-    stderr: 'Image 0.3.0 is ordered already.\nAll have it.\n',
+    stderr: 'The rollout of image 0.3.0 was already requested.\nAll have it.\n',
   })
   expect(site.orders).toHaveLength(1)
 })
@@ -86,7 +86,7 @@ it('brings an image again that is ordered, as long as machines lack it: who had 
     site.change({ isPaused: true, items: [machine('h1'), machine('h2', { progress })] })
     expect(await upgrade('--no-wait')).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('ordered already'),
+      stderr: expect.stringContaining('already requested'),
     })
   }
   expect(prepare).toHaveBeenCalledTimes(1)
@@ -115,7 +115,7 @@ it('shows what it would do, without a key', async () => {
   const { code, stdout } = await site.agent.run('upgrade', '--site', `dir:${source}`, '--dry-run')
   expect({ code, stdout }).toEqual({
     code: 0,
-    stdout: expect.stringContaining('one worker at a time.\n\nMACHINE'),
+    stdout: expect.stringContaining('one worker at a time.\n\nNODE'),
   })
   expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
 })
@@ -126,7 +126,12 @@ describe('an order is refused before anything is sent:', () => {
   const runs = { version: '0.4.0', imageId: 'a1', configId: '', roomBytes: 2 ** 31 }
 
   it.each<readonly [string, string, () => void, string]>([
-    ['an older image', 'ERR_SITE_NEWER', all({ system: runs }), 'it has version 0.3.0, and h1'],
+    [
+      'an older image',
+      'ERR_SITE_NEWER',
+      all({ system: runs }),
+      'it is version 0.3.0, but 0.4.0 is running on h1',
+    ],
     [
       'no room',
       'ERR_SITE_ROOM',
@@ -158,7 +163,7 @@ describe('an order is refused before anything is sent:', () => {
     const ran = await site.agent.run('upgrade', '--site', source, '--key', key)
     expect(ran).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("not the key of this cluster's operator"),
+      stderr: expect.stringContaining('not an operator key of this cluster'),
     })
     expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
   })
@@ -208,7 +213,7 @@ describe('somebody else', () => {
     }
     expect(await upgrade()).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('image 0.4.0 was ordered while this image was sent'),
+      stderr: expect.stringContaining('image 0.4.0 was requested during the upload'),
     })
     expect(site.orders).toEqual([])
   })
@@ -218,7 +223,7 @@ describe('somebody else', () => {
     const ran = upgrade()
     await vi.waitFor(() => expect(site.orders).toHaveLength(1), 10_000)
     site.change({ ...rolloutOf({}), serial: 5, applied: 5, state: 'none' })
-    expect(await ran).toMatchObject({ code: 1, stderr: expect.stringContaining('it ended the roll-out') })
+    expect(await ran).toMatchObject({ code: 1, stderr: expect.stringContaining('the rollout was aborted') })
   })
 })
 
@@ -231,6 +236,6 @@ it('goes on after ^C, and says so', async () => {
   stop.abort('SIGINT')
   expect(await ran).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining('The roll-out of image 0.3.0 goes on without you.'),
+    stderr: expect.stringContaining('The rollout of image 0.3.0 continues in the background.'),
   })
 })

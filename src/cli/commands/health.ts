@@ -51,7 +51,7 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
   const outcome = await awaitHealth(request, { timeoutMs, onlyOnTrial: bless, signal })
   if (outcome === undefined) {
-    say('this image is already marked as good')
+    say('this image is known to be good')
     return 0
   }
   await print(invocation, outcome)
@@ -61,13 +61,8 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const isInterrupted = signal.aborted && end === 'open'
   if (isInterrupted && outcome.verdict === 'waiting') return 3
   const isBlessed = bless && (await concludeTrial(root, outcome))
-  if (end === 'good') say(`this boot is healthy${isBlessed ? ', and its image is marked as good' : ''}`)
-  else
-    say(
-      end === 'bad'
-        ? `this boot is unhealthy: ${awaited}`
-        : `the health of this boot is not known yet: ${awaited}`,
-    )
+  if (end === 'good') say(`this boot is good${isBlessed ? ', and so is its image' : ''}`)
+  else say(end === 'bad' ? `this boot is not good: ${awaited}` : `this boot cannot be judged yet: ${awaited}`)
   return ({ good: 0, bad: 1, open: 3 } as const)[end]
 }
 

@@ -182,7 +182,7 @@ const steps = (name: Name, server: Name = name): readonly string[] => [
 it('upgrades one machine after another, servers first, and leaves nothing there', async () => {
   const { code, said, log } = await upgrade()
   expect([code, log]).toEqual([0, [...steps('m2'), ...steps('m3'), ...steps('w4', 'm1')]])
-  expect(said).toContain('m2 gets image 1.0.0.\n')
+  expect(said).toContain('Uploading image 1.0.0 to m2.\n')
   expect(readdirSync(join(home, 'm2/persist'))).toEqual([])
   expect(readFileSync(join(home, 'm2/got'), 'utf8').split('\n')).toContain('root.img')
   expect(readFileSync(join(home, 'ssh'), 'utf8')).toMatch(
@@ -241,7 +241,7 @@ it.each(['ssh: connect to host m2 port 22: Connection timed out\n', ''])(
     mark('m2', 'late', words)
     const { code, said } = await upgrade()
     expect(code).toBe(0)
-    expect(said).toContain('m2 restarts.\n')
+    expect(said).toContain('m2 is rebooting.\n')
   },
 )
 
@@ -250,7 +250,7 @@ it('begins only when the machine that was upgraded by hand is well', async () =>
   setTimeout(() => rmSync(join(home, 'm1/trial')), 1_000)
   const { code, said } = await upgrade()
   expect(code).toBe(0)
-  expect(said).toMatch(/^m1 was upgraded by hand. Waiting until its image has proved itself.\nm2 gets/)
+  expect(said).toMatch(/^m1 was upgraded manually. Waiting for its health check.\nUploading .* m2/)
 })
 
 it('waits while another server is not ready, and when the machine itself says that it is needed', async () => {
@@ -259,10 +259,8 @@ it('waits while another server is not ready, and when the machine itself says th
   setTimeout(() => rmSync(join(home, 'm3/unwell')), 1_500)
   const { code, said } = await upgrade()
   expect(code).toBe(0)
-  expect(said).toContain(
-    'm2 is next to restart. It waits: m3 is not ready, and etcd could not miss another server.',
-  )
-  expect(said).toContain('m2 is next to restart. It waits: m3 is missing.')
+  expect(said).toContain('m2 is next to reboot, but must wait: m3 is not ready, and etcd would lose quorum.')
+  expect(said).toContain('m2 is next to reboot, but must wait: m3 is missing.')
 })
 
 it('halts at the first machine that goes back, and lets its pods come again', async () => {
@@ -296,7 +294,7 @@ it("runs the operator's check on a server before each restart", async () => {
   const pace = { workers: 1, isShare: false, window: null, check }
   const { code, said, log } = await upgrade({ pace, without: ['id-w4'] })
   expect(code).toContain('ERR_OLDER_OFF')
-  expect(said).toContain('It waits: the check on m1 fails: no order came in.')
+  expect(said).toContain('must wait: the check on m1 fails: no order came in.')
   expect(log.filter((line) => line.endsWith(': check')).length).toBeGreaterThanOrEqual(3)
 })
 
