@@ -2,8 +2,9 @@ import { join } from 'node:path'
 import type { StatusResource } from '../api/resources.ts'
 import type { MusterClient } from '../client/client.ts'
 import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
-import type { FlagValues, Invocation } from './command.ts'
+import { type FlagValues, type Invocation, subjectOf } from './command.ts'
 import { confirmSigning, operatorKeyPath, passphraseOf } from './operator-key.ts'
+import { reportExposure } from './tell-exposure.ts'
 
 /** The agent's default socket, below `--root`. */
 const defaultSocket = '/run/muster/agent.sock'
@@ -33,17 +34,20 @@ const clients = new WeakMap<Invocation, MusterClient>()
 /** The client for the agent of this machine, or of the one that `--host` names. */
 export async function clientOf(invocation: Invocation): Promise<MusterClient> {
   const { MusterClient } = await import('../client/client.ts')
-  const { host, flags, terminal } = invocation
-  const client =
-    clients.get(invocation) ??
-    new MusterClient({
-      host,
-      socket: host === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
-      key: () => operatorKeyPath(invocation),
-      passphrase: (path) => passphraseOf(invocation, path),
-      confirm: (review) => confirmSigning(invocation, review),
-      onSshOutput: (text) => void terminal.stderr.write(text),
-    })
+  const known = clients.get(invocation)
+  if (known !== undefined) return known
+  const { command, host, flags, terminal } = invocation
+  // For a command about a machine, `--key` is a public key for images.
+  const key = subjectOf(command, flags) === 'agent' ? flags.text('key') : undefined
+  if (key !== undefined) reportExposure(terminal, key, 'sign requests with it')
+  const client = new MusterClient({
+    host,
+    socket: host === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
+    key: () => operatorKeyPath(invocation),
+    passphrase: (path) => passphraseOf(invocation, path),
+    confirm: (review) => confirmSigning(invocation, review),
+    onSshOutput: (text) => void terminal.stderr.write(text),
+  })
   clients.set(invocation, client)
   return client
 }

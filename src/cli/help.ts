@@ -7,7 +7,7 @@ import { folded } from '../terminal/table.ts'
 const callColumns = 30
 
 /** The top-level help: the first word of every command, on one screen of 80 by 50. */
-const topLevel = `muster turns machines that share one token into one k3s cluster.
+const topLevel = `Turn machines that share one token into one k3s cluster.
 
 Usage: muster COMMAND [FLAGS]
 

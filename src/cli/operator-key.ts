@@ -3,7 +3,6 @@ import { MusterError } from '../errors/index.ts'
 import { readSavedText } from '../system/saved-text.ts'
 import { usage } from './arguments.ts'
 import type { Flag, Invocation } from './command.ts'
-import { reportExposure } from './tell-exposure.ts'
 
 /** A shorter passphrase is easy to brute-force. */
 const passphraseLengthMin = 8
@@ -27,11 +26,10 @@ export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
   ...passphraseFlag,
 }
 
-/** The path in `--key`. Warns if other users can read the file. Throws ERR_USAGE if there is none. */
-export function operatorKeyPath({ flags, terminal }: Invocation): string {
+/** The path in `--key`. Throws ERR_USAGE if there is none. */
+export function operatorKeyPath({ flags }: Invocation): string {
   const path = flags.text('key')
   if (path === undefined) throw usage('this request must be signed: pass the operator key with --key FILE')
-  reportExposure(terminal, path, 'sign requests with it')
   return path
 }
 

@@ -85,7 +85,7 @@ describe('who waits outside', () => {
 Operator keys: ${operatorKey.publicKey.slice(0, 12)}….
 Voucher: 3 of 9 used, expires 2027-01-31.
 
-PENDING NODE   FINGERPRINT           SINCE   WHY             ID
+PENDING NODE   FINGERPRINT           SINCE   WHY               ID
 edge7          ${print}   60s     is not admitted   ${idOf('edge7')}
 
 Check that the machine's console shows the same fingerprint, then run \`muster admit FINGERPRINT --key FILE\`.

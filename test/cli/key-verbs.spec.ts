@@ -52,7 +52,7 @@ function atTerminal(words: readonly string[], answers: readonly string[]): Promi
 describe('a passphrase', () => {
   it('is asked for at the terminal, without being shown, also where stdin is a pipe', async () => {
     const made = await atTerminal(['key', 'new', key, '--passphrase'], [`${first}\r`, `${first}\r`])
-    expect(made).toMatch(/^New passphrase for .*: \nThe same again: \n[0-9a-f]{64}\nexit 0$/)
+    expect(made).toMatch(/^New passphrase for .*: \nRepeat the passphrase: \n[0-9a-f]{64}\nexit 0$/)
     // With a letter too many that is taken back, and a line that begins anew.
     const typed = ['wrong\u0015correct horses\u007F\r', `${second}\r`, `${second}\r`]
     expect(await atTerminal(['key', 'passphrase', key], typed)).toContain('has the new passphrase\nexit 0')
@@ -69,7 +69,7 @@ describe('a passphrase', () => {
     await muster(['key', 'new', key])
     const before = readFileSync(key, 'utf8')
     const change = ['key', 'passphrase', key]
-    expect(await atTerminal(change, [`${first}\r`, `${second}\r`])).toContain('the two are not the same')
+    expect(await atTerminal(change, [`${first}\r`, `${second}\r`])).toContain('the two entries do not match')
     expect(await atTerminal(change, ['\u0003'])).toContain('nobody typed it at a terminal')
     expect(await atTerminal(change, ['short\r'])).toContain('at least 8 characters')
     expect(readFileSync(key, 'utf8')).toBe(before)
@@ -134,7 +134,7 @@ describe('an order', () => {
     expect((await muster(order)).stderr).not.toContain('warning')
     chmodSync(directory, 0o755)
     expect((await muster(order)).stderr).toContain(
-      `every user of this machine can read ${key}, and sign orders with it. Run \`chmod 600 ${key}\`.`,
+      `every user of this machine can read ${key}, and sign requests with it. Run \`chmod 600 ${key}\`.`,
     )
     chmodSync(key, 0o600)
     expect((await muster(order)).stderr).not.toContain('warning')
@@ -152,7 +152,7 @@ describe('an order', () => {
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
     const shown = await atTerminal([...set, key, '--socket', agent.socket], [`${first}\r`])
-    expect(shown).toMatch(/^[^:]*Passphrase of [^:]*: \ngeneration 7 has the change\nexit 0$/)
+    expect(shown).toMatch(/^[^:]*Passphrase for [^:]*: \napplied in plan generation 7\nexit 0$/)
     expect(orders()).toBe(3)
   })
 
@@ -175,7 +175,7 @@ describe('an order', () => {
     })
     const admission = ['admission', 'approve', '--key', key, '--socket', agent.socket]
     const shown = await atTerminal(admission, [`${first}\r`])
-    expect(shown).toMatch(/^[^:]*Passphrase of [^:]*: \nadmission is approve: [^\n]+\nexit 0$/)
+    expect(shown).toMatch(/^[^:]*Passphrase for [^:]*: \nadmission is approve: [^\n]+\nexit 0$/)
     expect(orders()).toBe(3)
   })
 
@@ -187,7 +187,7 @@ describe('an order', () => {
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
     const stranger = await agent.run(...set, key)
-    expect(stranger.stderr).toContain(`${key} is not the key of this cluster's operator`)
+    expect(stranger.stderr).toContain(`${key} is not an operator key of this cluster`)
     expect(orders()).toBe(0)
     const operators = [present.operatorKey, publicKey]
     agent.answer({

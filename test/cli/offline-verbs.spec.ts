@@ -65,7 +65,7 @@ describe('token', () => {
     const later = rotated(parsed.token, new Uint8Array(32), tokenPrimitives)
     const { stdout } = await muster(['token', 'inspect'], {}, formatToken(later, tokenPrimitives))
     expect(stdout).toMatch(/^Format: +muster2$/m)
-    expect(stdout).toMatch(/^Network: +fd[0-9a-f:]+\/64, with a new secret$/m)
+    expect(stdout).toMatch(/^Network: +fd[0-9a-f:]+\/64, rotated$/m)
   })
 
   it('says why a file cannot be read', async () => {
@@ -82,7 +82,9 @@ describe('token', () => {
     expect(await muster(['token', 'new', '--key', key])).toMatchObject({
       code: 2,
       stdout: '',
-      stderr: expect.stringContaining(`${key} exists, and no key is ever replaced: move it, or name another`),
+      stderr: expect.stringContaining(
+        `${key} already exists, and a key is never overwritten: move it, or name another`,
+      ),
     })
     expect(readFileSync(key, 'utf8')).toBe('precious')
     expect(await muster(['token', 'new', '--key', '/nowhere/key'])).toMatchObject({
@@ -442,7 +444,7 @@ stages: {boot: [{files: [{path: /b, content: topsecret}], environment: {B: topse
 
   it('says which file cannot be read', async () => {
     const ran = await muster(['config', 'show', join(directory, 'none.yaml')])
-    expect(ran).toMatchObject({ code: 4, stderr: expect.stringContaining('none.yaml cannot be read') })
+    expect(ran).toMatchObject({ code: 4, stderr: expect.stringContaining('none.yaml: it does not exist') })
     expect(await muster(['config', 'show', '--root', directory])).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('name a file'),

@@ -48,7 +48,7 @@ h2     control-plane   0.2.0   Rebooting
 h3     control-plane   0.2.0   Waiting to reboot
 h4     worker          0.2.0   Downloading (40 %)
 h5     worker          0.2.0   Failed (The boot partition has no room for another entry.)
-h1*    control-plane   0.3.0   nothing
+h1*    control-plane   0.3.0   Up to date
 `,
     })
     const lines = rolloutText(site.rollout, { width: 80 }).split('\n')
