@@ -94,7 +94,10 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     const install = (device: string, ...flags: readonly string[]) =>
       muster(['install', '--device', device, '--source', publish(one), '--root', root, ...config, ...flags])
     const precious = write(join(directory, 'precious'), 'data')
-    expect(await install(precious)).toMatchObject({ code: 1, stderr: expect.stringContaining('holds data') })
+    expect(await install(precious)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('contains data'),
+    })
     expect((await install(precious, '--wipe', '--dry-run')).code).toBe(0)
     expect(readFileSync(precious, 'utf8')).toBe('data')
     const ran = await install(disk)
@@ -136,11 +139,11 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     write(pinned, Buffer.concat([Buffer.alloc(4), Buffer.from('muster_1*\0', 'utf16le')]))
     expect(await slots()).toMatchObject([{ next: true }, { next: false }, {}])
     expect((await muster(['slots', '--root', root])).stdout).toContain(
-      'the boot loader always starts muster_1* (LoaderEntryDefault)',
+      'the boot loader always boots muster_1* (LoaderEntryDefault)',
     )
     const again = await muster(['upgrade', '--source', publish(two), '--root', root, '-o', 'json', ...key()])
     expect(JSON.parse(again.stdout)).toMatchObject({ kind: 'Upgrade', changed: false })
-    expect(again.stderr).toContain('always starts muster_1* (LoaderEntryDefault): taken back')
+    expect(again.stderr).toContain('always boots muster_1* (LoaderEntryDefault): override cleared')
     expect(await slots()).toMatchObject([{ next: false }, { next: true }, {}])
     const agent = new FakeAgent()
     await agent.listen()

@@ -147,7 +147,7 @@ describe('a site whose machines run an image', () => {
     `runcmd: [[nft, 'table inet no_driver { chain a { type filter hook input priority -300; ${packets} drop; }; }']]\n`
   for (const [name, packets, reason] of [
     ['stops k3s', 'iifname muster0 meta l4proto tcp', 'k3s'],
-    ['breaks the network', 'iifname eth0', 'none of 2 machines'],
+    ['breaks the network', 'iifname eth0', 'none of the 2 known peers'],
   ] as const)
     scenario(`goes back on the first machine from one that ${name}`, async (lab) => {
       const before = textsOf(lab)
