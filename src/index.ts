@@ -26,6 +26,7 @@ export type { Admission } from './core/model/access.ts'
 export type { Condition, Waiting } from './core/model/condition.ts'
 export type { Crypto } from './core/model/crypto.ts'
 export type { CertifiedPlan, ClusterPlan, NodeAssignment, NodeRole } from './core/model/plan.ts'
+export { causeText } from './core/planner/sentences.ts'
 export type { Release, RolloutStrategy } from './core/model/rollout.ts'
 export type { BootstrapSetting, ClusterSpec } from './core/model/spec.ts'
 export type {
