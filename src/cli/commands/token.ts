@@ -24,7 +24,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
         type: 'string',
         value: 'FILE',
         default: 'muster-operator.key',
-        summary: 'file for the operator key; an existing file is never overwritten',
+        summary: 'file for the operator key; never overwritten',
       },
       ...lockFlags,
       addresses: {
