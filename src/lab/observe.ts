@@ -101,8 +101,11 @@ const waitLabels: Readonly<Record<string, string>> = {
 /** `votes 1/3 (missing h2, h4)`, or `the first server (h2)` if there is only one thing to wait for. */
 function describeWaiting(waiting: Waiting): string {
   const label = waitLabels[waiting.for] ?? waiting.for
-  // Voters come as `NAME (ID)`. Names in a lab are unique.
-  const missing = waiting.missing.map((name) => name.replace(/ \(\S+\)$/, '')).join(', ')
+  // Names in a lab are unique, so `NAME (ID)` needs no id. `2 unknown` adds nothing to the count.
+  const missing = waiting.missing
+    .filter((name) => !/^\d+ unknown$/.test(name))
+    .map((name) => name.replace(/ \(\S+\)$/, ''))
+    .join(', ')
   if (waiting.need <= 1) return missing === '' ? label : `${label} (${missing})`
   return `${label} ${waiting.have}/${waiting.need}${missing === '' ? '' : ` (missing ${missing})`}`
 }

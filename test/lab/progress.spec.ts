@@ -124,13 +124,13 @@ describe('ProgressView', () => {
     expect(out.text).toMatch(/\[6A\n{4}.\[J$/)
   })
 
-  it('shows a protocol term in plain words', () => {
+  it('shows a protocol term in plain words, and only the names of hosts', () => {
     const wait = {
       ...waiting.status!.waiting[0]!,
       for: 'initialiser',
       have: 0,
       need: 1,
-      missing: ['h2 (nJQHSk)'],
+      missing: ['h2 (nJQHSk)', '2 unknown'],
     }
     const host = { ...waiting, status: statusFixture({ waiting: [wait] }) }
     expect(hostPresentation.statusOf(host)).toBe('waiting for the first server (h2)')
