@@ -1,3 +1,4 @@
+import { apiPage } from './api-page.ts'
 import { cliPage } from './cli-page.ts'
 import { conditionsPage } from './conditions-page.ts'
 import { configurationPage } from './configuration-page.ts'
@@ -10,6 +11,7 @@ import { scenarioJsonSchema } from '../../simulations/scenarios/schema.ts'
 export const generatedPages: ReadonlyMap<string, () => string> = new Map([
   ['docs/cli.md', cliPage],
   ['docs/conditions.md', conditionsPage],
+  ['docs/api.md', apiPage],
   ['docs/configuration.md', configurationPage],
   ['docs/errors.md', errorsPage],
   ['docs/limits.md', limitsPage],

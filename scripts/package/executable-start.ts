@@ -1,6 +1,6 @@
 // The first code of the single executable. It gives Node the programs that the file carries, and starts one of them: the
 // contract double for `muster k3s-contract …`, which the labs call, and a script for `muster -e SCRIPT …`, by which others
-// reach the agent of a machine that has no other Node (src/cli/far/scripts.ts).
+// reach the agent of a machine that has no other Node (src/client/ssh/scripts.ts).
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire, registerHooks } from 'node:module'
 import { homedir, tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { newNetwork, writeOperatorKey } from '../../src/agent/api/operator.ts'
+import { newNetwork, writeOperatorKey } from '../../src/client/operator.ts'
 import type { StatusResource } from '../../src/api/resources.ts'
 import { MusterError } from '../../src/errors/index.ts'
 import type { Lab } from '../../src/lab/lab.ts'

@@ -1,4 +1,4 @@
-import { callAgent } from '../api/call.ts'
+import { callRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
 import { type AgentState, agentState, socketOf } from './hosts.ts'
@@ -30,7 +30,7 @@ export function observeHosts(state: LabState, timeoutMs = 3_000): Promise<HostOb
       const agent = agentState(state, host)
       const status =
         agent === 'running'
-          ? await callAgent<StatusResource>(socketOf(host), 'GET', '/v1/status', undefined, {
+          ? await callRoute(socketOf(host), 'GET /v1/status', undefined, {
               timeoutMs,
             }).catch(() => undefined)
           : undefined

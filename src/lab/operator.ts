@@ -1,9 +1,8 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { admitRequest, voucherFor } from '../agent/api/admission.ts'
-import { callAgent } from '../api/call.ts'
-import { KeyFile } from '../agent/api/operator.ts'
-import type { AccessResource } from '../api/resources.ts'
+import { admitRequest, voucherFor } from '../client/admission.ts'
+import { callRoute } from '../api/call.ts'
+import { KeyFile } from '../client/operator.ts'
 import { labHostsMax } from './addresses.ts'
 import { socketOf } from './hosts.ts'
 import type { LabHost, LabState } from './state.ts'
@@ -36,13 +35,8 @@ export async function admitHost(state: LabState, host: LabHost): Promise<void> {
   const giveUpAt = performance.now() + answersWithinMs
   for (;;) {
     try {
-      const access = await callAgent<AccessResource>(socket, 'GET', '/v1/access')
-      await callAgent(
-        socket,
-        'POST',
-        '/v1/order',
-        await admitRequest(keyOf(state), access, access.self.nodeId),
-      )
+      const access = await callRoute(socket, 'GET /v1/access')
+      await callRoute(socket, 'POST /v1/order', await admitRequest(keyOf(state), access, access.self.nodeId))
       return
     } catch (error) {
       // The agent is starting. If it has exited instead, this times out, and its log has the reason.

@@ -1,6 +1,6 @@
 import { accessSync, chmodSync, constants, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { newNetwork } from '../agent/api/operator.ts'
+import { newNetwork } from '../client/operator.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
 import { address4Of, address6Of, labHostsMax, type NetworkMode } from './addresses.ts'

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { callAgent } from '../../src/api/call.ts'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import type { RolloutResource, StatusResource } from '../../src/api/resources.ts'
 import { contractDouble } from '../../src/lab/programs.ts'
 import { muster, type Ran } from '../cli/fake-agent.ts'
@@ -75,7 +75,7 @@ describe.skipIf(!canNetns)('a site (skipped without root and network namespaces)
     const before = pidsOf('k3s')
     expect(before).not.toEqual([])
     const wanted = await change('log_level: debug')
-    expect((await follow(preview)).stdout).toMatch(/muster\.log_level +- +debug[^]*its agent restarts/)
+    expect((await follow(preview)).stdout).toMatch(/muster\.log_level +- +debug[^]*Restart the agent/)
     const { code, stdout, stderr } = await follow(apply)
     expect(code, `${stdout}${stderr}`).toBe(0)
     expect(own()).toBe(wanted)

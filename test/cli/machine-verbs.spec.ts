@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import { statusFixture } from '../support/status-fixture.ts'
@@ -110,7 +110,7 @@ describe('identity keep', () => {
     agent.answer({ '/v1/identity': { ...identity, quarantine: null } })
     expect(await agent.run('identity', 'keep', '--key', key)).toMatchObject({
       code: 0,
-      stderr: 'the identity of this node is not in doubt\n',
+      stderr: 'this node is not quarantined\n',
     })
     expect(agent.requests.some(({ method }) => method === 'POST')).toBe(false)
   })
@@ -136,7 +136,7 @@ describe('remove', () => {
         code: 0,
         stdout: '',
         stderr: expect.stringMatching(
-          /For 12s, nothing was heard of edge-3\. After 5m0s [^]*the servers delete its Node in Kubernetes\.\n$/,
+          /edge-3 has been silent for 12s\. .* after 5m0s [^]*then delete its Kubernetes Node object\.\n$/,
         ),
       })
       const { networkId, epoch, clusterId } = identity
@@ -165,7 +165,7 @@ describe('remove', () => {
   })
 
   it.each([
-    [['remove', 'edge-9', '--key', 'k'], 'no machine edge-9'],
+    [['remove', 'edge-9', '--key', 'k'], 'unknown node edge-9'],
     [['remove', 'edge-3'], '--key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })
@@ -195,8 +195,8 @@ describe('start --without', () => {
   })
 
   it.each([
-    [['start'], 'name the missing machines'],
-    [['start', '--without', 'h5', '--key', 'k'], 'no machine h5'],
+    [['start'], 'name the missing nodes'],
+    [['start', '--without', 'h5', '--key', 'k'], 'unknown node h5'],
     [['start', '--without', 'h4'], '--key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })

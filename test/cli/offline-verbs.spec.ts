@@ -270,7 +270,7 @@ describe('config', () => {
   it('who forgot the token, or left everybody out, is told so', async () => {
     const path = join(directory, 'bare.yaml')
     const noToken = 'warning: no token is set: with only this file, a node cannot join a cluster'
-    const nobody = 'warning: no user has a key or a password: nobody can log in'
+    const nobody = 'warning: no user has a key or a password: no one can log in'
     const validate = ['config', 'validate', path]
     const inject = ['image', 'inject', 'none.iso', '--config', path]
     const said = async (words: readonly string[], text: string): Promise<string> => {

@@ -132,7 +132,7 @@ describe('a reset that does not come about', () => {
     answerInTurn(statusFixture, accepted, unwilling)
     const { stderr } = await agent.run(...late())
     expect(stderr).toMatch(
-      /could not be cancelled, and this machine is still leaving.*\n.*`muster leave --cancel`/,
+      /could not be cancelled, and this node is still leaving.*\n.*`muster leave --cancel`/,
     )
   })
 
@@ -180,7 +180,7 @@ describe('before a restart', () => {
     const alone = { MUSTER_SOCKET: join(machine.root, 'no.sock') }
     expect(await muster(soft(), alone)).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('This machine is not drained'),
+      stderr: expect.stringContaining('Could not drain this node'),
     })
   })
 })

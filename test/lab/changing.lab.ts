@@ -88,7 +88,7 @@ describe('a site without images', () => {
     await change(lab, 'log_level: debug')
     const shown = await follow(lab, preview)
     expect(shown.stdout).toMatch(/muster\.log_level +\S+ +debug/)
-    expect(shown.stdout.match(/its agent restarts, and k3s runs on/g)).toHaveLength(3)
+    expect(shown.stdout.match(/Restart the agent/g)).toHaveLength(3)
     await applied(lab)
     expect(textsOf(lab)).toEqual(nodes.map(() => wantedIn(lab)))
     expect(await pidsOf(lab)).toBe(before)
@@ -125,7 +125,7 @@ describe('a site whose machines run an image', () => {
   scenario('restarts into another configuration by turns, also if the power fails', async (lab) => {
     await until(lab, 'a cluster', 240, isWell)
     await change(lab, 'log_level: debug')
-    expect((await follow(lab, preview)).stdout.match(/it restarts/g)).toHaveLength(3)
+    expect((await follow(lab, preview)).stdout.match(/ Reboot$/gm)).toHaveLength(3)
     const given = await follow(lab, [...apply, '--no-wait'])
     expect(given.code, given.stderr).toBe(0)
     const tried = await eventually(

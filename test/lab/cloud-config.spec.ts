@@ -1,6 +1,6 @@
 // Proves that a lab's file means what the lab was asked for, and what is left of it for somebody who found the token.
 import { expect, it } from 'vitest'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import { newVoucher } from '../../src/components/vouchers.ts'
 import { readConfig } from '../../src/config/index.ts'
 import { labCloudConfig, withTokenAlone } from '../../src/lab/cloud-config.ts'

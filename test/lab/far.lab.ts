@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { parseOperatorKey } from '../../src/adapters/crypto/operator-key.ts'
-import { newNetwork } from '../../src/agent/api/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { timeFactor, until, withLab } from '../support/site.ts'
 import { apiAnswers } from './support/api-address.ts'
@@ -52,7 +52,7 @@ it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${no
     const order = ['spec', 'set', 'timers.dead_after=7m', '--key', key]
     expect(await laptop.muster('--host', 'far', ...order)).toMatchObject({
       code: 0,
-      stderr: expect.stringMatching(/^generation \d+ has the change$/m),
+      stderr: expect.stringMatching(/^applied in plan generation \d+$/m),
     })
     await until(lab, 'h1 has a plan', 10, (said) => said.get('h1')?.plan?.phase === 'active')
     expect((await lab.exec('h1', ['muster', 'spec', 'show'])).stdout).toContain('deadAfterMs: 420000')

@@ -137,7 +137,7 @@ function highestLevel(lab: Lab): Promise<Said> {
 
 /** Gives each order about access in a cluster that everybody with the token could join until now. */
 async function takeControl(lab: Lab): Promise<void> {
-  expect((await lab.exec('h1', ['muster', 'access'])).stdout).toContain('every machine that has the token')
+  expect((await lab.exec('h1', ['muster', 'access'])).stdout).toContain('any machine with the token')
   await order(lab, 'h1', ['admission', 'approve'])
   const late = await lab.add()
   await until(lab, 'a newcomer waits', 60, (said) => said.get(late)?.waiting[0]?.for === 'admission')

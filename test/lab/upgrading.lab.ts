@@ -51,11 +51,11 @@ it.skipIf(isSkipped)(`the commands of the page upgrade a site${skipNote}`, async
 
       const [preview = [], order = [], watch = [], pause = [], resume = [], abort = [], ...others] = commands
       expect(others).toEqual([])
-      expect(await well(preview)).toContain('fits these machines')
+      expect(await well(preview)).toContain('These nodes can run image')
       const ordered = well(order)
       await vi.waitFor(async () => expect((await rollout()).state).toBe('going'), 300_000 * timeFactor)
       expect(await well(pause)).toContain('is paused')
-      expect(await well(resume)).toContain('up to 2 workers at once')
+      expect(await well(resume)).toContain('up to 2 workers at a time')
       expect(await well(watch)).toContain('All nodes run image 0.3.0.')
       expect(await ordered).toContain('All nodes run image 0.3.0.')
       await well(abort)

@@ -87,8 +87,8 @@ async function init(invocation: Invocation): Promise<void> {
     method === 'iso'
       ? await sshKeysOf(invocation, (usual) => answer('ssh-key', 'Which SSH key may log in?', usual))
       : []
-  const { newNetwork } = await import('../../agent/api/operator.ts')
-  const { voucherFor } = await import('../../agent/api/admission.ts')
+  const { newNetwork } = await import('../../client/operator.ts')
+  const { voucherFor } = await import('../../client/admission.ts')
   const name = flags.text('name') ?? ''
   // A new site has no machine with muster 0.1.0.
   const { token, operatorKey } = newNetwork({

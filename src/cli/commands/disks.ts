@@ -7,12 +7,12 @@ import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
 import type { UpgradeResult } from '../../os/install/upgrade-image.ts'
-import { ask, rootOf, socketPathOf } from '../agent-access.ts'
+import { rootOf, socketPathOf, statusOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { drainFlags, drainMsOf, restartDrained } from './draining.ts'
-import { Goodbye, isDeparting } from './leaving.ts'
+import { Departure, isDeparting } from './leaving.ts'
 import { passphraseFlag } from '../operator-key.ts'
 import { siteFlags } from '../rollout/flags.ts'
 
@@ -311,7 +311,7 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
  * machine, it does not contribute to the quorum and may reboot. Throws ERR_SERVER_NEEDED.
  */
 async function refuseQuorumLoss(invocation: Invocation): Promise<void> {
-  const status = await ask<StatusResource>(invocation, '/v1/status').catch(() => undefined)
+  const status = await statusOf(invocation).catch(() => undefined)
   const conditionOf = (type: string): StatusResource['conditions'][number] | undefined =>
     status?.conditions.find((condition) => condition.type === type)
   const redundant = conditionOf('EtcdRedundant')
@@ -387,10 +387,10 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
-  const goodbye = new Goodbye(invocation)
+  const departure = new Departure(invocation)
   let isScheduled = false
   try {
-    const left = mustLeave && (await leaveIfPossible(goodbye, invocation, force))
+    const left = mustLeave && (await leaveIfPossible(departure, invocation, force))
     // The command was interrupted while the machine left: do nothing more.
     if (signal.aborted) return 1
     const { hasIdentity } = await import('../../os/install/reset.ts')
@@ -400,15 +400,19 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     isScheduled = true
   } finally {
     // Without a reset, the machine stays in the cluster.
-    if (!isScheduled) await goodbye.takeBack()
+    if (!isScheduled) await departure.cancel()
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
 }
 
-async function leaveIfPossible(goodbye: Goodbye, { terminal }: Invocation, force: boolean): Promise<boolean> {
+async function leaveIfPossible(
+  departure: Departure,
+  { terminal }: Invocation,
+  force: boolean,
+): Promise<boolean> {
   try {
-    return (await goodbye.say()) === 0
+    return (await departure.leave()) === 0
   } catch (error) {
     // Without an agent, the machine cannot leave. Whether that matters depends on the data on the disk.
     const isAway = error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'

@@ -10,7 +10,7 @@ export const labImageCommands: readonly Command[] = [
   {
     path: ['lab', 'image'],
     summary: 'Create a small test image for lab hosts to boot or upgrade to',
-    description: `muster treats it like a real image, but hosts always run the lab's own muster, so the image only carries a
+    description: `It works like a real image, but hosts always run the lab's own muster, so the image only carries a
 version and optional faults. FAULT is \`panic\` or \`hang\` (of the kernel), \`no-network\` (a missing driver) or
 \`no-k3s\` (k3s exits immediately). \`FAULT:2\` affects only the second host that boots the image.`,
     positionals: [{ name: 'DIR' }],

@@ -69,7 +69,7 @@ function makeFiles(input: K3sFilesInput): readonly FileIntent[] {
     return [config, { path: tokenPath, mode: 0o600, content: token('node', secrets.agentPassword) }]
   }
   invariant(secrets.serverPassword !== '', 'a server needs the server password')
-  invariant(role === 'server' || input.serverAddress === '', 'the first server joins nobody')
+  invariant(role === 'server' || input.serverAddress === '', 'the first server has no server to join')
   return [
     config,
     { path: tokenPath, mode: 0o600, content: token('server', secrets.serverPassword) },

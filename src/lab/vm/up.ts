@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { newNetwork } from '../../agent/api/operator.ts'
+import { newNetwork } from '../../client/operator.ts'
 import { readIsoFiles } from '../../os/model/iso9660.ts'
 import { imageFiles, k3sMark } from '../../os/model/layout.ts'
 import { sectionContent } from '../../os/model/pe.ts'

@@ -1,8 +1,7 @@
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { callAgent } from '../../api/call.ts'
-import type { StatusResource } from '../../api/resources.ts'
+import { callRoute } from '../../api/call.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { missingPartitions } from '../install/mounted.ts'
 import { version } from '../../version.ts'
@@ -60,7 +59,7 @@ export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promis
 }
 
 async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView> {
-  const agent = await callAgent<StatusResource>(socketPath, 'GET', '/v1/status', undefined, {
+  const agent = await callRoute(socketPath, 'GET /v1/status', undefined, {
     timeoutMs: 5_000,
   }).catch(() => undefined)
   const receipt = jsonAt<{ fingerprint?: string }>(root, `${systemPaths.config}/${configPaths.receipt}`)

@@ -19,7 +19,7 @@ const defaultNetwork = embeddedText(
 /** What a site has in /etc/systemd/network under the names of the default. */
 export interface SiteNetwork {
   /** Whether there is a file with the current or the previous name. */
-  readonly replaced: 'no' | 'by its former name' | 'by its name'
+  readonly replaced: 'no' | 'by its previous name' | 'by its name'
   /** Texts of the drop-ins for the previous name, which networkd does not read. */
   readonly formerAdditions: readonly string[]
   /** Texts of the drop-ins for the current name. */
@@ -36,7 +36,7 @@ export function networkFiles(cards: readonly string[], site: SiteNetwork): Reado
   const isReplaced = site.replaced !== 'no'
   const textOf = (...parts: readonly string[]): string => (isReplaced ? '' : parts.join('\n'))
   // networkd passes over an empty file, and over one of the same name in the image.
-  if (site.replaced === 'by its former name' || site.formerAdditions.length > 0)
+  if (site.replaced === 'by its previous name' || site.formerAdditions.length > 0)
     files.set(defaultNetworkName, textOf(defaultNetwork, ...site.formerAdditions))
   if (cards.length < 2) return files
   for (const [index, address] of cards.entries()) {

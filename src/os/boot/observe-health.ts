@@ -1,7 +1,7 @@
 import { rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { callAgent } from '../../api/call.ts'
-import type { MemberList, PeerItem, PeerList, StatusResource } from '../../api/resources.ts'
+import { callRoute } from '../../api/call.ts'
+import type { PeerItem } from '../../api/resources.ts'
 import { tokenPrimitives } from '../wiring/boot.ts'
 import { readConfig } from '../../config/index.ts'
 import type { AgentHealth, HealthObservation, MountHealth } from '../model/health.ts'
@@ -88,13 +88,12 @@ async function observeBootPartition(root: string): Promise<MountHealth> {
 }
 
 async function queryAgent(socketPath: string): Promise<AgentHealth | undefined> {
-  const ask = <T>(path: string): Promise<T> =>
-    callAgent<T>(socketPath, 'GET', path, undefined, { timeoutMs: answerTimeoutMs })
+  const options = { timeoutMs: answerTimeoutMs }
   try {
     const [status, members, peers] = await Promise.all([
-      ask<StatusResource>('/v1/status'),
-      ask<MemberList>('/v1/members'),
-      ask<PeerList>('/v1/peers'),
+      callRoute(socketPath, 'GET /v1/status', undefined, options),
+      callRoute(socketPath, 'GET /v1/members', undefined, options),
+      callRoute(socketPath, 'GET /v1/peers', undefined, options),
     ])
     const servers = members.items.filter(({ role }) => role === 'control-plane')
     const connected = peers.items.filter((peer) => peer.connected).map(({ nodeId }) => nodeId)

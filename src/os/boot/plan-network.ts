@@ -41,7 +41,7 @@ function siteNetworkOf(root: string): SiteNetwork {
     replaced: isThere(defaultNetworkName)
       ? 'by its name'
       : isThere(legacyDefaultName)
-        ? 'by its former name'
+        ? 'by its previous name'
         : 'no',
     formerAdditions: additionsTo(legacyDefaultName),
     additions: additionsTo(defaultNetworkName),

@@ -3,7 +3,7 @@ import { keyListsOf, usersWithPassword } from '../../config/index.ts'
 import { remoteKeys } from '../boot/plan-keys.ts'
 import { faultOfKeys } from '../boot/public-key.ts'
 
-/** Reports unusable SSH keys, and warns if nobody can log in: an image has no accounts of its own. */
+/** Reports unusable SSH keys, and warns if no one can log in: an image has no accounts of its own. */
 export const loginRule: Rule = ({ machine }) => {
   const lists = keyListsOf(machine)
   const wrong = lists.flatMap(({ path, keys }) =>
@@ -22,5 +22,5 @@ export const loginRule: Rule = ({ machine }) => {
     : []
 }
 
-const nobody = 'no user has a key or a password: nobody can log in to a machine installed with only this file'
+const nobody = 'no user has a key or a password: no one can log in to a machine installed with only this file'
 const onConsole = 'no user has an SSH key: logins work only on the console of the machine'

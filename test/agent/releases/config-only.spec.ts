@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { newNetwork } from '../../../src/agent/api/operator.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
 import type { ConfigHealth } from '../../../src/agent/releases/config-only.ts'

@@ -1,4 +1,4 @@
-import { newNetwork } from '../../../src/agent/api/operator.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 
 /** A cloud-config with a new token, this bootstrap setting, and more lines below `muster:`. */
 export function labConfig(bootstrap: string, more = ''): string {

@@ -4,7 +4,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { newNetwork } from '../../../src/agent/api/operator.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 import { digestOf, siteConfigOfMachine } from '../../../src/site-config/site-config.ts'
 import { applyEarly } from '../../../src/os/boot/apply.ts'
 import { healthBaseline } from '../../../src/os/boot/health.ts'

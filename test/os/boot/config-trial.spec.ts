@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { newNetwork } from '../../../src/agent/api/operator.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 import { digestOf, siteConfigOfMachine } from '../../../src/site-config/site-config.ts'
 import type { SiteConfig } from '../../../src/site-config/site-config.ts'
 import { applyEarly } from '../../../src/os/boot/apply.ts'

@@ -13,7 +13,7 @@ const read = (text: string): ReturnType<typeof readConfig> =>
 function told(text: string): readonly string[] {
   return read(text)
     .diagnostics.filter(
-      ({ message }) => !/nobody can log in|SSH accepts the password|become part of the value/.test(message),
+      ({ message }) => !/no one can log in|SSH accepts the password|become part of the value/.test(message),
     )
     .map(
       ({ line, severity, path, message, suggestion = '' }) =>

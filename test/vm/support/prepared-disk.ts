@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { newNetwork } from '../../../src/agent/api/operator.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { configPaths, espPaths, partitionNames } from '../../../src/os/model/layout.ts'
 import type { HealthBaseline } from '../../../src/os/model/records.ts'
