@@ -80,5 +80,3 @@ export function noQuorumText({ noQuorum }: Pick<ChangeResult, 'noQuorum'>): stri
   if (noQuorum === undefined) return undefined
   return `Not applied: the request takes effect only when the voters regain quorum. ${noQuorum.message}\n${noQuorum.hint}`
 }
-
-export const ask = <T>(invocation: Invocation, _: string): Promise<T> => statusOf(invocation) as Promise<T>

@@ -48,7 +48,7 @@ export class Session implements Connection {
     const { signal } = this
     signal.throwIfAborted()
     try {
-      return (await callRoute<CallRoute>(this.socket, route, request, { signal })) as ResponseOf<R>
+      return await callRoute<CallRoute>(this.socket, route, request, { signal })
     } catch (error) {
       signal.throwIfAborted()
       throw error

@@ -14,7 +14,7 @@ it('the top-level help fits 50 lines of 80 columns', () => {
   expect(lines.filter((line) => line.length > 80)).toEqual([])
 })
 
-it('it lists the first word of every visible command exactly once', () => {
+it('the top-level help lists the first word of every visible command exactly once', () => {
   const words = new Set(commands.flatMap(({ path, hidden }) => (hidden ? [] : path.slice(0, 1))))
   expect(listed.toSorted()).toEqual([...words].toSorted())
 })

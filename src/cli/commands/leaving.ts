@@ -58,13 +58,3 @@ export class Departure {
     }
   }
 }
-
-export class Goodbye extends Departure {
-  say(): Promise<ExitCode> {
-    return this.leave()
-  }
-
-  takeBack(): Promise<void> {
-    return this.cancel()
-  }
-}
