@@ -1,8 +1,12 @@
 import { availableParallelism } from 'node:os'
+import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 
 /** One factor scales every time-out: machines differ 3 to 5 times in speed. */
 const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+
+// The tests start Node thousands of times. With the cache, each start takes half the time.
+process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
 
 /** Tests of functions without any state: these files can share a process, which saves its start for each of them. */
 const pure = ['test/core/**/*.spec.ts', 'test/config/**/*.spec.ts']

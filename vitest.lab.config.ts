@@ -1,8 +1,12 @@
+import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** One factor scales every time-out: machines differ 3 to 5 times in speed. */
 const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+
+// The tests start Node thousands of times. With the cache, each start takes half the time.
+process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
 
 /** The contract double hurries: k3s makes a new server wait for up to 15 s, and each cluster has at least two. */
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'

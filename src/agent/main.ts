@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
-import { passOfVoucher } from '../components/vouchers.ts'
+import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
@@ -106,7 +106,7 @@ async function run(
       admission: config.admission,
       ...(config.voucher === undefined
         ? {}
-        : { pass: passOfVoucher(config.voucher, keys.networkId, components.self) }),
+        : { pass: joinTicketOfVoucher(config.voucher, keys.networkId, components.self) }),
       secrets: components.secrets,
       clock: Date.now() / 1_000,
       spec: specOf(config, token),

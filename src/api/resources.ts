@@ -5,10 +5,10 @@ import type { Liveness, MemberPhase } from '../core/model/member.ts'
 import type { NodeRole, PlanPhase } from '../core/model/plan.ts'
 import type { RolloutSettings } from '../core/model/rollout.ts'
 import type { ClusterSpec } from '../core/model/spec.ts'
-import type { PassFault } from '../core/planner/notes.ts'
+import type { TicketFault } from '../core/planner/notes.ts'
 import type { DiscoveredVia } from '../core/ports.ts'
 import type { OwnRollout, RolloutProgress } from '../core/status/rollout-machine.ts'
-import type { RolloutNews } from '../core/status/rollout.ts'
+import type { RolloutSummary } from '../core/status/rollout.ts'
 
 // The JSON resources of the agent's API. They are a versioned contract: within `muster/v1`, fields are only added.
 // `now` is the time of the response on the agent's monotonic clock. All other instants use the same clock, so `now - since`
@@ -283,7 +283,7 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   /** This node. */
   readonly self: MachineName & { readonly isLetIn: boolean }
   /** Pending nodes: they have the token, but are not admitted. */
-  readonly guests: readonly (MachineName & Dated & { readonly since: Instant; readonly fault: PassFault })[]
+  readonly guests: readonly (MachineName & Dated & { readonly since: Instant; readonly fault: TicketFault })[]
   readonly banned: readonly {
     readonly nodeId: NodeId
     readonly name: string
@@ -345,7 +345,7 @@ export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, R
   readonly serial: number
   /** Serial of the last one that was applied. `state` and the fields below describe that one. */
   readonly applied: number
-  readonly state: RolloutNews['state']
+  readonly state: RolloutSummary['state']
   readonly reason: string
   readonly message: string
   readonly hint: string

@@ -4,7 +4,7 @@ import type { MusterClient } from '../client/client.ts'
 import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
 import { type FlagValues, type Invocation, subjectOf } from './command.ts'
 import { confirmSigning, operatorKeyPath, passphraseOf } from './operator-key.ts'
-import { reportExposure } from './tell-exposure.ts'
+import { reportExposure } from './report-exposure.ts'
 
 /** The agent's default socket, below `--root`. */
 const defaultSocket = '/run/muster/agent.sock'

@@ -6,11 +6,11 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
-import { retryText, waitingLabel } from '../client/goals.ts'
+import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
-import { formatAge } from '../core/status/phrases.ts'
+import { formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../core/status/rollout-machine.ts'
 import { type Column, folded, formatTable, type TableView } from '../terminal/table.ts'
 

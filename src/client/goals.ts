@@ -1,7 +1,7 @@
 import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
-import { formatAge } from '../core/status/phrases.ts'
+import { formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { usage } from './input.ts'
 
 // What a caller can wait for, and what a node waits for, in words. The command line's help loads this file.
@@ -34,20 +34,6 @@ export function waitingLine(waiting: Waiting, now: Instant): string {
   const retry = waiting.retryAt === undefined ? '' : `, retry ${retryText(waiting.retryAt, now)}`
   const age = formatAge(now - waiting.since)
   return `${waitingLabel(waiting)} ${waiting.have}/${waiting.need}${missing}, for ${age}${retry}: ${waiting.message}`
-}
-
-/** Values of `Waiting.for` that are protocol terms, in the operator's words. */
-const labels: ReadonlyMap<string, string> = new Map([
-  ['charter', 'initial plan'],
-  ['grant', 'choice of servers'],
-  ['initialiser', 'first server'],
-  ['first servers', 'servers'],
-  ['founders', 'bootstrap voters'],
-  ['roll-out', 'rollout'],
-])
-
-export function waitingLabel(waiting: Waiting): string {
-  return labels.get(waiting.for) ?? waiting.for
 }
 
 /** For example `in 3s`; empty if the node does not retry on a timer. */

@@ -30,7 +30,7 @@ export function newVoucher({ networkId, machines, until, operator }: VoucherTerm
 }
 
 /** The join ticket that a node derives from its voucher, valid for this node only. Throws ERR_VOUCHER. */
-export function passOfVoucher(
+export function joinTicketOfVoucher(
   text: string,
   networkId: Hash,
   nodeId: NodeId,

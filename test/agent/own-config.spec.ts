@@ -8,8 +8,8 @@ import { callAgent } from '../../src/api/call.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import type { SiteConfigResource } from '../../src/api/resources.ts'
 import { openOwnConfig } from '../../src/agent/own-config.ts'
-import { configRelease } from '../../src/components/config-release.ts'
-import { networkOf } from '../../src/components/site-config.ts'
+import { configRelease } from '../../src/site-config/config-release.ts'
+import { networkOf } from '../../src/site-config/site-config.ts'
 import { canNetns, createNetLab, timeFactor } from '../support/netns.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')

@@ -5,7 +5,7 @@ import { assignmentOf } from '../../core/model/plan.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { rolloutOf, shownSystem } from '../../core/model/rollout.ts'
 import type { NodeView } from '../../core/node.ts'
-import { rolloutNews } from '../../core/status/rollout.ts'
+import { rolloutSummary } from '../../core/status/rollout.ts'
 import { pendingRequest } from './pending.ts'
 import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
@@ -18,7 +18,7 @@ export function presentRollout(view: NodeView, operatorKey: string, clock: numbe
   const plan = view.chain.newest?.plan
   const applied = rolloutOf(plan?.body ?? {})
   const pending = pendingRequest(view, 'rollout', applied.serial)
-  const { machines, ...news } = rolloutNews({
+  const { machines, ...news } = rolloutSummary({
     ...view,
     plan: view.chain.newest,
     view: view.membership,

@@ -1,5 +1,5 @@
-import { readConfigChunk, receiveConfig } from '../../components/config-release.ts'
-import type { SiteConfig, TrialEnd } from '../../components/site-config.ts'
+import { readConfigChunk, receiveConfig } from '../../site-config/config-release.ts'
+import type { SiteConfig, TrialEnd } from '../../site-config/site-config.ts'
 import type { Installations } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { Time } from './time.ts'

@@ -1,7 +1,7 @@
 import type { AccessResource } from '../../api/resources.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { sameData } from '../../core/model/same-data.ts'
-import { whyOutside } from '../../core/status/admission.ts'
+import { pendingReasons } from '../../core/status/admission.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { formatTable, type TableView } from '../../terminal/table.ts'
 
@@ -42,7 +42,7 @@ export function accessText(access: AccessResource, view: TableView): string {
       { title: 'PENDING NODE', of: (one: AccessResource['guests'][number]) => one.hostname, sorts: true },
       { title: 'FINGERPRINT', of: ({ fingerprint }) => fingerprint },
       { title: 'SINCE', of: ({ since }) => formatAge(now - since) },
-      { title: 'WHY', of: ({ fault }) => whyOutside[fault] },
+      { title: 'WHY', of: ({ fault }) => pendingReasons[fault] },
       { title: 'ID', of: ({ nodeId }) => nodeId },
     ],
     guests,

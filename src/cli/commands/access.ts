@@ -7,7 +7,7 @@ import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
-import { reportExposure } from '../tell-exposure.ts'
+import { reportExposure } from '../report-exposure.ts'
 import { accessText } from './access-text.ts'
 
 const requestFlags = { ...signingFlags, ...agentFlags }

@@ -8,7 +8,7 @@ import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type FlagValues, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
-import { reportExposure } from '../tell-exposure.ts'
+import { reportExposure } from '../report-exposure.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 
 export const tokenCommands: readonly Command[] = [

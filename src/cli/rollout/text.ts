@@ -1,7 +1,7 @@
 import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import type { RolloutPreview } from '../../client/types.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
-import { awaitedBy, targetText } from '../../core/status/rollout-machine.ts'
+import { rolloutStatusText, targetText } from '../../core/status/rollout-machine.ts'
 import { type Column, folded, formatTable, type TableView } from '../../terminal/table.ts'
 import { strategyText } from './strategy.ts'
 
@@ -25,7 +25,9 @@ export function headline(rollout: RolloutResource): string {
 export function rolloutText(rollout: RolloutResource, view: TableView): string {
   const { items, hint, state, pace, serial, applied } = rollout
   const line = (text: string): string => `${folded(text, view.width, 0)}\n`
-  const columns = hasTarget(rollout) ? [...nodeColumns, { title: 'STATUS', of: awaitedBy }] : nodeColumns
+  const columns = hasTarget(rollout)
+    ? [...nodeColumns, { title: 'STATUS', of: rolloutStatusText }]
+    : nodeColumns
   const summary = [headline(rollout), ...(hint === '' || serial > applied ? [] : [hint])]
   const strategy = [
     `Strategy: ${strategyText(pace)}.`,

@@ -15,11 +15,11 @@ import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
 import { admitNewcomers, genuineTicketOf } from '../planner/access.ts'
-import type { PassFault } from '../planner/notes.ts'
+import type { TicketFault } from '../planner/notes.ts'
 import type { AdmissionView, PendingNode } from '../status/types.ts'
 import { BlockedAddresses } from './blocked-addresses.ts'
 import type { NodeContext } from './outbox.ts'
-import { fingerprintOf, refusedMembers } from './outside.ts'
+import { fingerprintOf, refusedMembers } from './pending-nodes.ts'
 
 /** Signed requests that admission control acts on. */
 const accessRequests: ReadonlySet<Statement['kind']> = new Set(['access', 'ban', 'admit'])
@@ -35,7 +35,7 @@ const answersAtOnce = 50
 const notLetIn = 'NotLetIn'
 
 /** The reasons of a refusal for each fault. Nodes below level 3 know only the first. */
-const refusalReasons: Readonly<Record<PassFault, string>> = {
+const refusalReasons: Readonly<Record<TicketFault, string>> = {
   'no-pass': notLetIn,
   'used-before': 'PassUsed',
   'voucher-full': 'VoucherUsedUp',
@@ -83,7 +83,7 @@ export class AdmissionControl {
   #published: { readonly banned: readonly NodeId[]; readonly members: readonly NodeId[] } | undefined
   #shown: readonly unknown[] = []
   /** Why a cluster has refused this node. */
-  #refusal: PassFault | undefined
+  #refusal: TicketFault | undefined
 
   constructor(context: NodeContext, sources: AdmissionSources) {
     this.#context = context
@@ -140,7 +140,7 @@ export class AdmissionControl {
   }
 
   /** Why a node that is not in the plan may not join. A used-up or expired ticket is not valid. */
-  #faultOf(record: MemberRecord | undefined): PassFault | undefined {
+  #faultOf(record: MemberRecord | undefined): TicketFault | undefined {
     const { init, moment } = this.#context
     const { networkId, crypto } = init
     if (record === undefined || genuineTicketOf(record, this.#rule, crypto) === undefined) return 'no-pass'
@@ -262,7 +262,7 @@ export class AdmissionControl {
   /** Records a refusal which says that this machine is not admitted. */
   noteRefusal(message: Message): void {
     if (message.kind !== 'refuse' || this.#isAssigned) return
-    const faults = Object.keys(refusalReasons) as PassFault[]
+    const faults = Object.keys(refusalReasons) as TicketFault[]
     this.#refusal = faults.find((fault) => refusalReasons[fault] === message.reason) ?? this.#refusal
   }
 

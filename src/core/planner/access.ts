@@ -10,7 +10,7 @@ import type { ClusterPlan, Retired } from '../model/plan.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { SignedOf } from './evidence.ts'
 import { statementsOf } from './evidence.ts'
-import type { PassFault } from './notes.ts'
+import type { TicketFault } from './notes.ts'
 
 // How access settings change from one plan to the next. The planner and the judge use the same functions.
 
@@ -70,7 +70,7 @@ export interface Admitted {
   readonly nodes: readonly NodeId[]
   readonly passes: readonly JoinTicket[]
   readonly vouchers: readonly Voucher[]
-  readonly refused: readonly { readonly node: NodeId; readonly fault: PassFault }[]
+  readonly refused: readonly { readonly node: NodeId; readonly fault: TicketFault }[]
 }
 
 /** What the admission of newcomers depends on. */
@@ -92,7 +92,7 @@ export function admitNewcomers(input: AdmissionInput, wanted: readonly NodeId[])
   const used = new Map(access.vouchers.map(({ voucher, used: count }) => [voucher.key, count]))
   const fresh = new Map<string, Voucher>()
   const passes: JoinTicket[] = []
-  const refused: { readonly node: NodeId; readonly fault: PassFault }[] = []
+  const refused: { readonly node: NodeId; readonly fault: TicketFault }[] = []
   for (const node of wanted) {
     const shown = genuineTicketOf(
       input.recordOf(node),
@@ -133,7 +133,7 @@ function faultOf(
   previous: Retired | undefined,
   used: ReadonlyMap<string, number>,
   clock: number,
-): PassFault | undefined {
+): TicketFault | undefined {
   if (shown === undefined) return 'no-pass'
   const { pass, voucher } = shown
   if (!isNewEnough(pass, previous)) return 'used-before'

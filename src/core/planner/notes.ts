@@ -5,7 +5,7 @@ import type { Change } from '../model/plan.ts'
 import type { EtcdMember } from '../model/statement.ts'
 
 /** Why a machine with the token cannot join. */
-export type PassFault = 'no-pass' | 'used-before' | 'voucher-full' | 'voucher-over'
+export type TicketFault = 'no-pass' | 'used-before' | 'voucher-full' | 'voucher-over'
 
 /** A key that cannot change after bootstrap, with its current and its requested value. */
 export interface FrozenKey {
@@ -63,7 +63,7 @@ export type Wait =
   | { readonly code: 'all-is-well' | 'just-booted' | 'no-list' | 'lists-differ' | 'members-differ' }
   | { readonly code: 'no-initialiser' }
   | { readonly code: 'too-old'; readonly level: number; readonly nodes: readonly NodeId[] }
-  | { readonly code: 'not-let-in'; readonly fault: PassFault; readonly nodes: readonly NodeId[] }
+  | { readonly code: 'not-let-in'; readonly fault: TicketFault; readonly nodes: readonly NodeId[] }
   | { readonly code: 'spec-refused'; readonly serial: number; readonly frozen: readonly FrozenKey[] }
   | { readonly code: 'team-not-ready'; readonly initialiser: NodeId }
   | { readonly code: 'team-in-doubt'; readonly nodes: readonly NodeId[] }

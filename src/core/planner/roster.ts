@@ -12,7 +12,7 @@ import type { Draft } from './draft.ts'
 import { evidenceFits, isMemberOf, memberLists, removalRequest, serversOf, stalledProof } from './evidence.ts'
 import { enrol } from './newcomers.ts'
 import { membersById } from '../model/member.ts'
-import type { PlanAction, PassFault, Wait } from './notes.ts'
+import type { PlanAction, TicketFault, Wait } from './notes.ts'
 import { nextVoters, voterForInitialiser } from './voters.ts'
 
 /** Retires nodes, takes in newcomers and replaces voters. Voters retire only if the others can go on without them. */
@@ -140,7 +140,9 @@ function welcome(context: PlanningContext, draft: Draft): Draft {
   }
 }
 
-function notLetIn(refused: readonly { readonly node: NodeId; readonly fault: PassFault }[]): readonly Wait[] {
+function notLetIn(
+  refused: readonly { readonly node: NodeId; readonly fault: TicketFault }[],
+): readonly Wait[] {
   const faults = new Set(refused.map(({ fault }) => fault))
   return [...faults].map((fault) => {
     const nodes = refused.flatMap((one) => (one.fault === fault ? [one.node] : []))

@@ -3,7 +3,7 @@ import { shortId } from '../model/ids.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Change } from '../model/plan.ts'
 import { causeOfLevel1 } from './level1-causes.ts'
-import type { PlanAction, FrozenKey, PassFault, Wait } from './notes.ts'
+import type { PlanAction, FrozenKey, TicketFault, Wait } from './notes.ts'
 
 // The planner's codes as sentences for users. No program reads them: decisions compare codes (notes.ts,
 // model/cause.ts).
@@ -139,7 +139,7 @@ function doneSentence({ kind, node }: Change): string {
   return kind === 'remove' ? `${shortId(node)} was removed from etcd.` : `${shortId(node)} has joined etcd.`
 }
 
-const ticketFaults: Readonly<Record<PassFault, string>> = {
+const ticketFaults: Readonly<Record<TicketFault, string>> = {
   'no-pass': 'not admitted (run `muster admit`)',
   'used-before': 'removed from the cluster earlier (run `muster admit` again)',
   'voucher-full': 'the voucher is used up (run `muster admit`, or use a new voucher)',

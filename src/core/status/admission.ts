@@ -2,7 +2,7 @@ import { presentedTicket } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
-import type { PassFault } from '../planner/notes.ts'
+import type { TicketFault } from '../planner/notes.ts'
 import { clockHint, expirySentence } from '../planner/voucher-expiry.ts'
 import { type ConditionDraft, draft, relayed, waitFor, type WaitingDraft } from './condition-log.ts'
 import { lockoutOf } from './lockout.ts'
@@ -10,7 +10,7 @@ import { counted, listed } from './phrases.ts'
 import type { PendingNode, StatusInput } from './types.ts'
 
 /** Why a machine with the token cannot join. Follows its name or `This machine`. */
-export const whyOutside: Readonly<Record<PassFault, string>> = {
+export const pendingReasons: Readonly<Record<TicketFault, string>> = {
   'no-pass': 'is not admitted',
   'used-before': 'was removed from the cluster and needs to be admitted again',
   'voucher-full': 'has a voucher that is used up',
@@ -52,7 +52,7 @@ export function admission(input: StatusInput): ConditionDraft {
     late === undefined ? strangerHint : `${expiry(input, late.nodeId, late.voucherUntil)} ${strangerHint}`
   if (pending.length === 1) {
     const name = nameOf(first)
-    const message = `${name} ${whyOutside[first.fault]}. If its console shows fingerprint ${first.fingerprint}, admit it with ${admit(first.fingerprint)}.`
+    const message = `${name} ${pendingReasons[first.fault]}. If its console shows fingerprint ${first.fingerprint}, admit it with ${admit(first.fingerprint)}.`
     return draft('Admission', 'false', 'MachinesWait', message, hint)
   }
   const names = pending.map((one) => `${nameOf(one)} (${one.fingerprint})`)
@@ -87,7 +87,7 @@ export function admissionWait(input: StatusInput): readonly WaitingDraft[] {
   if (lockout !== undefined) return [waitFor('admission', lockout.message)]
   if (!isOutside(input)) return []
   const { fingerprint, fault = 'no-pass' } = input.door
-  const message = `This machine ${whyOutside[fault]}. Its fingerprint is ${fingerprint}. To admit it, run ${admit(fingerprint)} here or on any cluster node.`
+  const message = `This machine ${pendingReasons[fault]}. Its fingerprint is ${fingerprint}. To admit it, run ${admit(fingerprint)} here or on any cluster node.`
   return [
     waitFor('admission', fault === 'voucher-over' ? `${message} ${expiry(input, input.self)}` : message),
   ]

@@ -129,3 +129,18 @@ export function aliveAmong(input: StatusInput, ids: readonly string[]): Readonly
   )
   return new Set(ids.filter((id) => id === input.self || alive.has(id)))
 }
+
+/** Values of `Waiting.for` that are protocol terms, in the operator's words. */
+const waitingLabels: ReadonlyMap<string, string> = new Map([
+  ['charter', 'initial plan'],
+  ['grant', 'choice of servers'],
+  ['initialiser', 'first server'],
+  ['first servers', 'servers'],
+  ['founders', 'bootstrap voters'],
+  ['roll-out', 'rollout'],
+])
+
+/** What a node waits for, in a word or two. */
+export function waitingLabel(waiting: { readonly for: string }): string {
+  return waitingLabels.get(waiting.for) ?? waiting.for
+}

@@ -70,7 +70,7 @@ export function ownRollout({ plan, view }: Pick<StatusInput, 'plan' | 'view'>): 
 }
 
 /** The STATUS column of a node in a rollout. */
-export function awaitedBy({ progress, detail }: Pick<RolloutMachine, 'progress' | 'detail'>): string {
+export function rolloutStatusText({ progress, detail }: Pick<RolloutMachine, 'progress' | 'detail'>): string {
   const because = detail === '' ? '' : ` (${detail})`
   switch (progress) {
     case 'silent':
@@ -107,5 +107,5 @@ export function isBehind(own: OwnRollout | undefined): own is OwnRollout {
 
 /** The rollout's target and this node's status, in one line. */
 export function ownRolloutText(own: OwnRollout): string {
-  return `${own.brings}: ${awaitedBy(own)}`
+  return `${own.brings}: ${rolloutStatusText(own)}`
 }

@@ -15,7 +15,7 @@ import type { StatusInput } from './types.ts'
 
 // The status of a rollout, as text. Every node computes it by the same rules that grant reboot leases.
 
-export interface RolloutNews {
+export interface RolloutSummary {
   /** `done`: every machine that can have the release now has it. */
   readonly state: 'none' | 'going' | 'waiting' | 'paused' | 'halted' | 'done'
   /** CamelCase word for programs. */
@@ -28,7 +28,7 @@ export interface RolloutNews {
   readonly machines: readonly RolloutMachine[]
 }
 
-type Summary = Omit<RolloutNews, 'machines'>
+type Summary = Omit<RolloutSummary, 'machines'>
 
 export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now' | 'clock'>
 
@@ -39,7 +39,7 @@ const nothing: Summary = {
   hint: '',
 }
 
-export function rolloutNews(input: RolloutInput): RolloutNews {
+export function rolloutSummary(input: RolloutInput): RolloutSummary {
   const { plan, view, now, clock } = input
   if (plan === undefined) return { ...nothing, machines: [] }
   const { header, body } = plan.plan
@@ -255,14 +255,14 @@ export function clockText(minute: number): string {
 
 /** Whether the nodes run the rollout's target. False if the operator has to decide. */
 export function rolledOut(input: StatusInput): ConditionDraft {
-  const { state, reason, message, hint } = rolloutNews(input)
+  const { state, reason, message, hint } = rolloutSummary(input)
   const isDone = state === 'none' || (state === 'done' && reason === 'Done')
   return draft('RolledOut', isDone ? 'true' : state === 'halted' ? 'false' : 'unknown', reason, message, hint)
 }
 
 /** What a rollout waits for, on every machine; empty if nothing more happens. */
 export function rolloutWaits(input: StatusInput): readonly WaitingDraft[] {
-  const { state, message, machines } = rolloutNews(input)
+  const { state, message, machines } = rolloutSummary(input)
   if (state === 'none' || state === 'done') return []
   const counted = machines.filter(({ progress }) => progress !== 'foreign' && progress !== 'left-out')
   const have = counted.filter(({ progress }) => progress === 'done').length

@@ -5,7 +5,7 @@ import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { CertifiedPlan, NodeAssignment, PlanPhase } from '../model/plan.ts'
 import type { BootstrapSetting } from '../model/spec.ts'
-import type { PassFault, Wait } from '../planner/notes.ts'
+import type { TicketFault, Wait } from '../planner/notes.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'
@@ -130,7 +130,7 @@ export interface PendingNode {
   readonly hostname: string
   readonly since: Instant
   /** Why it cannot join. */
-  readonly fault: PassFault
+  readonly fault: TicketFault
   /** When its voucher expires, in seconds since 1970; left out: it shows none. */
   readonly voucherUntil?: number | undefined
 }
@@ -145,7 +145,7 @@ export interface AdmissionView {
   /** Whether this node has a join ticket, or needs none. */
   readonly isLetIn: boolean
   /** Why this node cannot join the cluster that it knows; undefined if it has joined or nothing blocks it. */
-  readonly fault: PassFault | undefined
+  readonly fault: TicketFault | undefined
   /** A cluster has refused to admit this node. */
   readonly isTurnedAway: boolean
   readonly banned: readonly NodeId[]

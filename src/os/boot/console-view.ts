@@ -1,4 +1,5 @@
 import type { StatusResource } from '../../api/resources.ts'
+import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
 import type { MachineFacts } from './machine.ts'
 
@@ -127,7 +128,7 @@ function agentLines(agent: StatusResource | undefined): readonly string[] {
     ...(isBehind(rollout) ? field('rollout', ownRolloutText(rollout)) : []),
     ...field(
       'waits for',
-      wait === undefined ? 'nothing' : `${wait.for} ${wait.have}/${wait.need}: ${wait.message}`,
+      wait === undefined ? 'nothing' : `${waitingLabel(wait)} ${wait.have}/${wait.need}: ${wait.message}`,
     ),
   ]
 }
@@ -198,7 +199,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
       agent?.plan === null || agent === undefined ? '' : `${agent.plan.generation} ${agent.plan.phase}`,
     ],
     ['rollout', isBehind(agent?.rollout) ? ownRolloutText(agent.rollout) : ''],
-    ['waits for', wait === undefined ? '' : `${wait.for} ${wait.have}/${wait.need}`],
+    ['waits for', wait === undefined ? '' : `${waitingLabel(wait)} ${wait.have}/${wait.need}`],
     [
       'ready',
       agent?.conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true') === true

@@ -79,7 +79,7 @@ export async function readRecords({
 type ReadableDisk = Pick<DiskTarget, 'read'> & DiskGeometry
 
 /** Looks for a partition table at both ends of a disk. */
-export async function lookForTable(disk: ReadableDisk): Promise<FoundTable> {
+export async function readTableState(disk: ReadableDisk): Promise<FoundTable> {
   const { primary, backup } = tableRegions(disk)
   return findTable(
     {
@@ -92,7 +92,7 @@ export async function lookForTable(disk: ReadableDisk): Promise<FoundTable> {
 
 /** The partition table, or its copy if the first is damaged. Only for a disk that is known to be ours. */
 export async function readTable(disk: ReadableDisk): Promise<Gpt | undefined> {
-  const found = await lookForTable(disk)
+  const found = await readTableState(disk)
   return found.kind === 'none' ? undefined : found.table
 }
 
@@ -100,7 +100,7 @@ export async function readTable(disk: ReadableDisk): Promise<Gpt | undefined> {
 export async function findInstallation(
   disk: ReadableDisk & Pick<DiskTarget, 'readTextFile'>,
 ): Promise<{ readonly receipt: InstallReceipt | undefined } | undefined> {
-  const found = await lookForTable(disk)
+  const found = await readTableState(disk)
   if (found.kind === 'none' || found.kind === 'stale' || !hasOurPartitions(found.table)) return undefined
   // The boot partition is written before the copy of the table. If it is empty, the disk has been wiped since.
   if (found.kind === 'cut' && !(await hasBootPartition(disk, found.table))) return undefined

@@ -1,7 +1,7 @@
 import { tableRegions } from '../model/gpt.ts'
 import { edgeBytes } from '../model/partitions.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
-import { lookForTable } from './inspect.ts'
+import { readTableState } from './inspect.ts'
 
 /**
  * Erases both copies of the partition table. Write nothing else to the disk before this resolves: an interruption
@@ -48,7 +48,7 @@ async function erase(disk: DiskTarget, { offset, bytes }: DiskRegion): Promise<v
  * disk and left the old copy behind. Returns whether there was something to repair.
  */
 export async function repairTable(disk: DiskTarget): Promise<boolean> {
-  const found = await lookForTable(disk)
+  const found = await readTableState(disk)
   if (found.kind !== 'cut') return false
   for (const batch of found.missing) {
     for (const { offset, bytes } of batch) await disk.write(offset, bytes)

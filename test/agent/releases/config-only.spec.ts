@@ -9,8 +9,8 @@ import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
 import type { ConfigHealth } from '../../../src/agent/releases/config-only.ts'
 import { configOnlyInstallations, judgeConfig } from '../../../src/agent/releases/config-only.ts'
-import { configRelease } from '../../../src/components/config-release.ts'
-import type { TrialEnd } from '../../../src/components/site-config.ts'
+import { configRelease } from '../../../src/site-config/config-release.ts'
+import type { TrialEnd } from '../../../src/site-config/site-config.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
 
 const { token } = newNetwork({ name: 'test' })

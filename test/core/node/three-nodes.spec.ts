@@ -10,7 +10,7 @@ import type { NodeInit } from '../../../src/core/node/node-view.ts'
 import { refuseRollout } from '../../../src/core/node/rollout-requests.ts'
 import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
 import { isChangeMade } from '../../../src/core/status/etcd.ts'
-import { rolloutNews } from '../../../src/core/status/rollout.ts'
+import { rolloutSummary } from '../../../src/core/status/rollout.ts'
 import { factsOf } from '../../../simulations/world/hardware.ts'
 import { type VirtualCluster, virtualCrypto, virtualId } from '../../support/virtual-cluster.ts'
 import {
@@ -80,7 +80,7 @@ describe('a ban', () => {
     for (const host of [0, 2]) {
       const { membership: view, planning, chain, now } = cluster.view(host)
       expect(isChangeMade({ view, planning }, planOf(cluster)!)).toBe(true)
-      expect(rolloutNews({ view, planning, plan: chain.newest, now, clock: 0 }).machines).toHaveLength(2)
+      expect(rolloutSummary({ view, planning, plan: chain.newest, now, clock: 0 }).machines).toHaveLength(2)
     }
     cluster.start(3)
     expect(cluster.run(180_000, () => `${members(cluster)}` === '0,2,3')).toBe(true)

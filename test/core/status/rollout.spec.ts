@@ -5,9 +5,9 @@ import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { ShownRelease, RolloutSettings } from '../../../src/core/model/rollout.ts'
 import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollout.ts'
-import type { RolloutNews } from '../../../src/core/status/rollout.ts'
+import type { RolloutSummary } from '../../../src/core/status/rollout.ts'
 import { ownRollout } from '../../../src/core/status/rollout-machine.ts'
-import { rolloutNews } from '../../../src/core/status/rollout.ts'
+import { rolloutSummary } from '../../../src/core/status/rollout.ts'
 import { why } from '../../../src/core/status/why.ts'
 import { Site, node, nodes, operatorKey } from '../planner/site.ts'
 import { condition, inputOf, statusOf } from './support.ts'
@@ -53,8 +53,8 @@ class Rolling extends Site {
     return this.certified().plan.body.assignments.find(({ nodeId }) => nodeId === id)!.name
   }
 
-  get news(): RolloutNews {
-    return rolloutNews(inputOf(this))
+  get news(): RolloutSummary {
+    return rolloutSummary(inputOf(this))
   }
 
   get workers(): readonly NodeId[] {
@@ -133,7 +133,7 @@ describe('what a roll-out waits for', () => {
     const named = expected.replaceAll(/\$(\d)/g, (__, index: string) =>
       site.name(site.servers()[Number(index)]!),
     )
-    const { message } = rolloutNews({ ...inputOf(site), clock: site.clock })
+    const { message } = rolloutSummary({ ...inputOf(site), clock: site.clock })
     expect(message.replace(/^Rolling out image 0\.3\.0\. Next to reboot: \S+\. /, '')).toBe(named)
   })
 })

@@ -70,9 +70,7 @@ describe('what was chosen', () => {
 
   it('is a default, also one that fits only after a change of the counter', () => {
     for (const pattern of ['muster_1.3.efi', 'muster_1.3+2-1.efi', 'muster_1*', 'auto-efi-shell'])
-      expect(chosen({ LoaderEntryDefault: pattern })).toEqual([
-        `LoaderEntryDefault: always boots ${pattern}`,
-      ])
+      expect(chosen({ LoaderEntryDefault: pattern })).toEqual([`LoaderEntryDefault: always boots ${pattern}`])
   })
 
   it('is not the default of another system with this loader', () => {

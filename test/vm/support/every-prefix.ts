@@ -6,7 +6,7 @@ import type { BootOutcome, ModelEntry, ModelSlot } from '../../../src/testing/bo
 import { bootUntilSettled } from '../../../src/testing/boot-model.ts'
 import { chooseDisk } from '../../../src/os/model/disk-choice.ts'
 import { espPaths } from '../../../src/os/model/layout.ts'
-import { lookForTable } from '../../../src/os/install/inspect.ts'
+import { readTableState } from '../../../src/os/install/inspect.ts'
 import type { DiskEvent } from './volatile-disk.ts'
 import { remainsAfter, type Remnant } from './write-log.ts'
 import { MemoryDiskTarget } from '../../../src/testing/memory-disk.ts'
@@ -122,7 +122,7 @@ class Judge {
   async #lookAtTable(edges: readonly Remnant[]): Promise<'table' | 'medium' | { readonly failure: string }> {
     const disk = new MemoryDiskTarget({ sizeBytes: this.#disk.bytes })
     for (const { offset, data } of edges) await disk.write(offset, data)
-    const { kind } = await lookForTable(disk)
+    const { kind } = await readTableState(disk)
     if (kind === 'whole') return 'table'
     const facts = { ...probedFacts(disk, '/dev/vda'), hasInstallation: kind === 'cut' }
     const choice = chooseDisk([facts], {

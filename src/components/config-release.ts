@@ -1,1 +1,0 @@
-export * from '../site-config/config-release.ts'

@@ -1,1 +1,0 @@
-export { createInstaller } from '../os/wiring/installer.ts'

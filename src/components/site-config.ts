@@ -1,1 +1,0 @@
-export * from '../site-config/site-config.ts'
