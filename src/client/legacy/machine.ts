@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { embeddedText } from '../../system/embedded-text.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
 import type { Destination } from '../ssh/destination.ts'
@@ -19,56 +20,11 @@ export type ImageState =
   /** The machine tried it, and rolled back. */
   | { readonly kind: 'rejected'; readonly reason: string }
 
-/**
- * The archive goes to the data partition, and overwrites that of an interrupted attempt. It is synced as it arrives, because
- * etcd shares the disk and would stall on one large flush.
- */
-const receive = `file=/persist/muster-upgrade.tar
-trap 'rm -f "$file"' EXIT
-trap 'exit 1' HUP INT TERM
-mountpoint -q /persist || { echo "its data partition is not mounted" >&2; exit 1; }
-left=$(df -B1 --output=avail /persist | tail -n1)
-[ "$left" -gt "$1" ] || { echo "/persist has less than $1 bytes free" >&2; exit 1; }
-dd of="$file" bs=4M iflag=fullblock oflag=dsync status=none
-[ "$(stat -c %s "$file")" = "$1" ] || { echo "the upload was incomplete" >&2; exit 1; }
-muster upgrade --source "file:$file"`
-
-/**
- * With the manifest alone, muster finds the image in its slot and only reboots. It first checks again that etcd
- * keeps its quorum.
- */
-const reboot = `directory=/run/muster-upgrade
-mkdir -p "$directory" && tar -xf - -C "$directory" && muster upgrade --source "dir:$directory" --reboot`
-
-/**
- * The annotation makes the new image uncordon the node. A node that a person cordoned gets none. A pod without a
- * controller stays, as in any other drain for a reboot: kubectl would evict nothing because of it, or with `--force`
- * delete it permanently. kubectl can leave pods out only by a label.
- */
-const drain = `[ "$(kubectl get node "$1" -o 'jsonpath={.spec.unschedulable}')" = true ] ||
-  kubectl annotate --overwrite node "$1" muster/drained=restart >/dev/null
-bare=$(kubectl get pods --all-namespaces --field-selector "spec.nodeName=$1" \\
-  -o 'jsonpath={range .items[*]}{.metadata.namespace}/{.metadata.name}/{.metadata.ownerReferences[*].controller} {end}' |
-  tr ' ' '\\n' | grep -E '/(false)?$')
-label() {
-  for pod in $bare; do
-    pod=\${pod%/*}
-    kubectl label --overwrite --namespace "\${pod%/*}" pod "\${pod#*/}" "$1" >/dev/null 2>&1
-  done
-}
-label muster/stays=restart
-kubectl drain "$1" --ignore-daemonsets --delete-emptydir-data --pod-selector '!muster/stays' --timeout="$2s"
-code=$?
-label muster/stays-
-exit $code`
-
-/** One request to the JSON gateway of the machine's etcd. */
-const etcd = `cd /var/lib/rancher/k3s/server/tls/etcd &&
-curl --silent --show-error --fail --max-time 30 --noproxy '*' --cacert server-ca.crt --cert client.crt --key client.key \\
-  --data "$2" "https://127.0.0.1:2382/v3/$1"`
-
-const uncordon = `[ "$(kubectl get node "$1" -o 'jsonpath={.metadata.annotations.muster/drained}')" = restart ] || exit 0
-kubectl annotate node "$1" muster/drained- >/dev/null; kubectl uncordon "$1"`
+const receive = embeddedText(new URL('scripts/receive.sh', import.meta.url))
+const reboot = embeddedText(new URL('scripts/reboot.sh', import.meta.url))
+const drain = embeddedText(new URL('scripts/drain.sh', import.meta.url))
+const etcd = embeddedText(new URL('scripts/etcd.sh', import.meta.url))
+const uncordon = embeddedText(new URL('scripts/uncordon.sh', import.meta.url))
 
 /** The exit code 255 would be taken for a failure of ssh. */
 const check = `sh -c "$1" || { code=$?; exit $((code == 255 ? 1 : code)); }`

@@ -1,9 +1,10 @@
+import { embeddedText } from '../../system/embedded-text.ts'
 import { shellWord } from './shell-word.ts'
 
 // The scripts that run on a remote machine. They are sent with each command, so they work with every version of muster and
 // leave nothing behind. muster may be installed, or be a checkout in /opt/muster (docs/operating.md).
 
-/** Exit codes of the scripts that no other program there has by chance. */
+/** Exit codes of the scripts beside this file, which no other program there has by chance. */
 export const remoteExitCodes = { noMuster: 96, noRights: 97 } as const
 
 /** The relay prints this line first. Whatever a login prints comes before it. */
@@ -33,32 +34,10 @@ process.stdout.on("error", () => process.exit())
 process.stdout.write(${JSON.stringify(relayGreeting)})
 server.emit("connection", Duplex.from({ readable: process.stdin, writable: process.stdout }))`
 
-/** Sets $root to what makes a command run as root. */
-const becomeRoot = (sudo: string): string => `root=
-if [ "$(id -u)" != 0 ]; then root="${sudo}"; $root true || exit ${remoteExitCodes.noRights}; fi`
-
-/** The Debian package has its Node in /usr/lib/muster, and the single executable is one itself. */
-const joinSocket = `socket=\${2:-\${MUSTER_SOCKET:-$MUSTER_ROOT/run/muster/agent.sock}}
-PATH=$PATH:/usr/lib/muster:/opt/muster/node_modules/.bin
-node=$(command -v node || command -v muster) || exit ${remoteExitCodes.noMuster}
-[ -w "$socket" ] && exec "$node" -e "$1" "$socket"
-${becomeRoot('sudo -n')}
-exec $root "$node" -e "$1" "$socket"`
-
-/** Sets the words of the script to the command line of muster. */
-const findMuster = `if command -v muster >/dev/null; then set -- muster "$@"
-elif [ -e /opt/muster/src/cli/main.ts ]; then
-  set -- /opt/muster/node_modules/.bin/node /opt/muster/src/cli/main.ts "$@"
-else exit ${remoteExitCodes.noMuster}; fi`
-
-/** Without a terminal, a command gets no SIGHUP when the connection closes, so it watches for the end of stdin. */
-const endWithStdin = `exec 3<&0
-"$@" </dev/null 3<&- & command=$!
-{ while read -r _; do :; done <&3; kill $command; } >/dev/null 2>&1 & watch=$!
-exec 3<&-
-wait $command; code=$?
-kill $watch
-exit $code`
+const joinSocket = embeddedText(new URL('relay.sh', import.meta.url))
+const runMuster = embeddedText(new URL('run-muster.sh', import.meta.url))
+const asRoot = embeddedText(new URL('as-root.sh', import.meta.url))
+const endWithStdin = embeddedText(new URL('end-with-stdin.sh', import.meta.url))
 
 /** Command line that joins stdin and stdout to the agent; `socket` is empty for the usual one there. */
 export function relayCommand(socket: string): string {
@@ -67,13 +46,12 @@ export function relayCommand(socket: string): string {
 
 /** Command line that runs muster with these words. At a terminal, sudo may ask for a password. */
 export function musterCommand(words: readonly string[], hasTerminal: boolean): string {
-  const run = hasTerminal ? 'exec $root "$@"' : `exec $root sh -c '${endWithStdin}' sh "$@"`
-  return shellCommand(`${findMuster}\n${becomeRoot(hasTerminal ? 'sudo' : 'sudo -n')}\n${run}`, words)
+  return shellCommand(runMuster, [...(hasTerminal ? ['sudo', ''] : ['sudo -n', endWithStdin]), ...words])
 }
 
 /** Command line that runs a script as root, without asking for a password. */
 export function rootCommand(script: string, words: readonly string[]): string {
-  return shellCommand(`${becomeRoot('sudo -n')}\nexec $root sh -c "$0" sh "$@"`, words, script)
+  return shellCommand(asRoot, words, script)
 }
 
 /**
