@@ -11,9 +11,11 @@ const top = fileURLToPath(new URL('../..', import.meta.url))
 const firstWords = new Set(commands.map(({ path }) => path[0]))
 
 /** Calls in a text: in backquotes (escaped within a template), also without `muster` where a flag follows, or as a line of an example. */
-function callsIn(text: string): readonly string[] {
+function callsIn(text: string, isPage: boolean): readonly string[] {
   const quoted = [...text.matchAll(/`([a-z][^`\\\n]*)/g)].map((match) => match[1]!)
-  const lines = [...text.matchAll(/^(?:sudo )?(muster [^\n`]*)/gm)].map((match) => match[1]!)
+  // On a page, a sentence may begin with the name of the program: examples are in code blocks.
+  const examples = isPage ? (text.match(/^```[^]*?^```/gm) ?? []).join('\n') : text
+  const lines = [...examples.matchAll(/^(?:sudo )?(muster [^\n`]*)/gm)].map((match) => match[1]!)
   const short = quoted.filter((call) => /^[a-z]+ --/.test(call) && firstWords.has(call.split(' ')[0]))
   return [...quoted.filter((call) => call.startsWith('muster ')), ...short, ...lines]
     .filter((call) => !call.includes('${'))
@@ -63,7 +65,7 @@ it('names only commands and flags that exist', () => {
   const pages = readdirSync(join(top, 'docs')).filter((file) => file.endsWith('.md'))
   const files = ['README.md', ...pages.map((page) => join('docs', page)), ...filesBelow('src', '.ts')]
   const calls = files.flatMap((file) =>
-    callsIn(readFileSync(join(top, file), 'utf8')).map((call) => ({ file, call })),
+    callsIn(readFileSync(join(top, file), 'utf8'), file.endsWith('.md')).map((call) => ({ file, call })),
   )
   // Where nothing is found, nothing is proved.
   expect(calls.length).toBeGreaterThan(100)

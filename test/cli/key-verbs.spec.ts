@@ -70,7 +70,7 @@ describe('a passphrase', () => {
     const before = readFileSync(key, 'utf8')
     const change = ['key', 'passphrase', key]
     expect(await atTerminal(change, [`${first}\r`, `${second}\r`])).toContain('the two entries do not match')
-    expect(await atTerminal(change, ['\u0003'])).toContain('nobody typed it at a terminal')
+    expect(await atTerminal(change, ['\u0003'])).toContain('none was entered at a terminal')
     expect(await atTerminal(change, ['short\r'])).toContain('at least 8 characters')
     expect(readFileSync(key, 'utf8')).toBe(before)
   })

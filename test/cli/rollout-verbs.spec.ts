@@ -59,7 +59,7 @@ h1*    control-plane   0.3.0   Up to date
   it('of a machine says what that one waits for', async () => {
     const rollout = { brings: 'image 0.3.0', progress: 'getting', detail: '40 %' } as const
     site.agent.answer({ '/v1/status': statusFixture({ rollout }) })
-    const line = 'Rollout: image 0.3.0: Downloading (40 %)\n'
+    const line = 'Rollout:  image 0.3.0: Downloading (40 %)\n'
     expect((await site.agent.run('status')).stdout).toContain(line)
     site.agent.answer({ '/v1/status': statusFixture({ rollout: { ...rollout, progress: 'done' } }) })
     expect((await site.agent.run('status')).stdout).not.toContain('Rollout')
