@@ -16,6 +16,7 @@ export default defineConfig({
     testTimeout: 180_000 * factor,
     hookTimeout: 180_000 * factor,
     pool: 'forks',
+    setupFiles: process.env['MUSTER_TEST_SEED'] === undefined ? [] : ['test/support/fixed-seed.ts'],
     // One more than there are processors: tests with real processes often wait.
     maxWorkers: availableParallelism() + 1,
     projects: [
