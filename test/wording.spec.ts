@@ -36,7 +36,7 @@ const exceptions: readonly (readonly [path: string, text: RegExp, why: string])[
   ['', /guest[ -]agent/i, "QEMU's name for it"],
   [
     '',
-    /(wait|phase|default) chartered|chartered( +the initial plan|, active)/,
+    /(wait|phase|default:) chartered|chartered( +the initial plan|, active)/,
     'a goal of `muster wait`, and a phase of the plan',
   ],
   ['docs/conditions.md', /Chartered/, 'a condition type'],

@@ -78,5 +78,5 @@ export async function statusOf(invocation: Invocation): Promise<StatusResource> 
 /** What to print for a request that stays pending because the voters have lost quorum; undefined if they have not. */
 export function noQuorumText({ noQuorum }: Pick<ChangeResult, 'noQuorum'>): string | undefined {
   if (noQuorum === undefined) return undefined
-  return `Not applied: the request takes effect only when the voters regain quorum. ${noQuorum.message}\n${noQuorum.hint}`
+  return `Pending: the request is stored, and takes effect only when the voters regain quorum. ${noQuorum.message}\n${noQuorum.hint}`
 }

@@ -65,7 +65,7 @@ export function overview(sections: readonly Section[], group: readonly string[] 
   const listed = sections
     .flatMap(({ commands }) => commands)
     .filter(({ path, hidden }) => !hidden && group.every((word, index) => path[index] === word))
-  return `Usage: muster COMMAND [FLAGS]
+  return `Usage: muster ${group.join(' ')} COMMAND [FLAGS]
 
 Commands:
 ${linesOf(listed)}
@@ -140,6 +140,6 @@ export function spell(name: string, flag: Flag): string {
 /** What a flag does, its choices and its default. */
 export function describe(flag: Flag): string {
   const choices = flag.choices === undefined ? '' : `: ${flag.choices.join(', ')}`
-  const fallback = flag.default === undefined ? '' : ` (default ${flag.default})`
+  const fallback = flag.default === undefined ? '' : ` (default: ${flag.default})`
   return `${flag.summary}${choices}${fallback}${flag.multiple === true ? '; may be repeated' : ''}`
 }

@@ -141,7 +141,7 @@ export function statusText(status: StatusResource, view: TableView): string {
       'Plan',
       plan === null
         ? 'none yet'
-        : `generation ${plan.generation}, ${plan.phase}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
+        : `generation ${plan.generation}, ${plan.phase}${plan.phase === 'active' ? '' : ' (bootstrapping)'}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
     ],
     [
       'Nodes',

@@ -12,6 +12,7 @@ export async function runCommandLine(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<ExitCode> {
+  let commandName = 'COMMAND'
   try {
     const { host: named, rest: argv } = takeHost(commandLine)
     const spelled = argv[0] === '--version' || argv[0] === '-V' ? ['version', ...argv.slice(1)] : argv
@@ -26,6 +27,7 @@ export async function runCommandLine(
       stream.write(fittedHelp(overview(sections, group), stream.columns))
       return wantsHelp ? 0 : 2
     }
+    commandName = found.command.path.join(' ')
     const { words: given, flags } = parseCommand(found.command, found.rest, commands)
     if (flags.isSet('help')) {
       terminal.stdout.write(fittedHelp(commandHelp(found.command), terminal.stdout.columns))
@@ -38,7 +40,7 @@ export async function runCommandLine(
     const { runRemote } = await import('./remote.ts')
     return await runRemote(host, invocation, words)
   } catch (error) {
-    return report(error, terminal)
+    return report(error, terminal, commandName)
   }
 }
 
@@ -73,14 +75,14 @@ function hostOf(
 }
 
 /** Prints an error and what to do about it. Returns the exit code. */
-export function report(error: unknown, terminal: Terminal): ExitCode {
+export function report(error: unknown, terminal: Terminal, commandName = 'COMMAND'): ExitCode {
   if (isCoded(error)) {
+    const hint = error.hint.replace('muster COMMAND --help', `muster ${commandName} --help`)
     const { columns } = terminal.stderr
     terminal.stderr.write(`${folded(`muster: ${error.message}`, columns, 8)}\n`)
     // A usage error explains itself. The other codes help to find the error in docs/errors.md.
     const code = error.code === 'ERR_USAGE' ? '' : ` (${error.code})`
-    if (error.hint !== '')
-      terminal.stderr.write(`        ${folded(`${error.hint}${code}`, columns && columns - 8, 8)}\n`)
+    if (hint !== '') terminal.stderr.write(`        ${folded(`${hint}${code}`, columns && columns - 8, 8)}\n`)
     return error.exitCode
   }
   // This is a bug in muster: print the stack for the report.

@@ -141,8 +141,8 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_NOT_CONFIRMED: {
-    message: 'The request was not signed, because you did not confirm it.',
-    hint: 'If it listed settings or nodes that you do not recognise, the node you asked may be compromised. Run the command with a different --host and compare.',
+    message: 'The request was not signed, because it was not confirmed.',
+    hint: 'If it listed settings or nodes that you do not recognise, the node you asked may be compromised. Run the command with a different --host and compare. A program that uses MusterClient must pass `confirm`, or name nodes by id.',
     exitCode: 1,
   },
   ERR_PASSPHRASE: {
@@ -431,7 +431,7 @@ const catalogue = {
   },
   ERR_IMAGE_SOURCE: {
     message: 'The image at {source} cannot be read: {detail}.',
-    hint: 'Use `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory.',
+    hint: 'Check the path. `--site` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory.',
     exitCode: 1,
   },
   ERR_IMAGE_UNSIGNED: {

@@ -160,7 +160,7 @@ describe('remove', () => {
       '/v1/status': { conditions: [lost] },
     })
     const { stderr } = await agent.run('remove', 'edge-3', '--key', key)
-    expect(stderr).toMatch(/Not applied: .* Only 1 of 3\.\nRecover\.\n$/)
+    expect(stderr).toMatch(/Pending: .* Only 1 of 3\.\nRecover\.\n$/)
     expect(stderr).not.toContain('retire')
   })
 

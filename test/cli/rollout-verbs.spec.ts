@@ -40,7 +40,7 @@ describe('the status', () => {
       stderr: '',
       stdout: `h3 is next to restart for image 0.3.0. It waits until h2 has restarted.
 
-Strategy: up to 2 workers at a time.
+Strategy: one server at a time, then up to 2 workers at a time.
 Check before each reboot: k3s kubectl get nodes
 
 NODE   ROLE            IMAGE   STATUS

@@ -34,7 +34,7 @@ export const accessCommands: readonly Command[] = [
     summary: 'Admit pending nodes to the cluster',
     description: `MACHINE is the fingerprint that the machine's console shows, its hostname, or its node id. \`muster access\` lists the
 pending nodes. Check the fingerprint: anyone who has the token can choose any hostname.`,
-    positionals: [{ name: 'MACHINE', rest: true }],
+    positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,
     examples: ['muster admit 12ab-34cd-56ef-7890 --key muster-operator.key'],
     run: async (invocation) => {

@@ -18,7 +18,8 @@ const nodeColumns: readonly Column<RolloutItem>[] = [
 /** What a rollout is doing or waiting for, in one line. */
 export function headline(rollout: RolloutResource): string {
   if (rollout.serial <= rollout.applied) return rollout.message
-  return `Waiting for the voters to apply the request${hasTarget(rollout) ? ` for ${targetText(rollout)}` : ''}.`
+  if (!hasTarget(rollout)) return 'Abort requested: waiting for the voters to apply it.'
+  return `Waiting for the voters to apply the request for ${targetText(rollout)}.`
 }
 
 /** `rollout status` for people: the headline, the strategy, and the status of every node. */
@@ -30,7 +31,7 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
     : nodeColumns
   const summary = [headline(rollout), ...(hint === '' || serial > applied ? [] : [hint])]
   const strategy = [
-    `Strategy: ${strategyText(pace)}.`,
+    `Strategy: one server at a time, then ${strategyText(pace)}.`,
     ...(pace.check === '' ? [] : [`Check before each reboot: ${pace.check}`]),
   ]
   return [

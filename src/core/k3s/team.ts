@@ -148,7 +148,7 @@ function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps
   const voters = (observation.members ?? []).filter((member) => !member.learner).length
   const note = describe(input, voters, addresses.length)
   if (ready) {
-    const message = 'the initial servers are ready: waiting for the voters to confirm it'
+    const message = 'the initial servers are ready'
     return wait(after, 'k3s-joining', message, { say, steps })
   }
   const phase = observation.hasEtcdData && observation.apiAnswers ? 'k3s-joining' : 'k3s-starting'

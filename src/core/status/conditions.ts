@@ -294,7 +294,7 @@ function votersQuorum(input: StatusInput): ConditionDraft {
         'VotersQuorum',
         'false',
         'NoMajority',
-        `Only ${alive.size} of ${voters.length} voters are reachable, ${need} needed; unreachable: ${listed(absent)}. k3s keeps running, but muster cannot add, remove or replace nodes.`,
+        `Only ${alive.size} of ${voters.length} voters are reachable, ${need} needed; unreachable: ${listed(absent)}. muster cannot add, remove or replace nodes.`,
         lostMajorityHint(input),
       )
 }
@@ -445,7 +445,7 @@ function k3sReady(input: StatusInput): ConditionDraft {
         'K3sReady',
         'false',
         k3s.unit === 'running' || k3s.unit === 'starting' ? 'Starting' : 'NotStarted',
-        `k3s is ${k3s.unit} as ${role}${k3s.detail === '' ? '' : `: ${k3s.detail}`}.`,
+        `k3s is ${k3s.unit} as ${role}${k3s.unit === 'running' ? ', but is not ready' : ''}${k3s.detail === '' ? '' : `: ${k3s.detail}`}.`,
         `See ${journal}.`,
       )
 }

@@ -8,7 +8,16 @@ import { serversOf, voterOf } from '../planner/evidence.ts'
 import { isSpare } from '../planner/spares.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { lockoutOf } from './lockout.ts'
-import { aliveAmong, canDecide, counted, listed, lostMajorityHint, namesOf, spanText } from './phrases.ts'
+import {
+  aliveAmong,
+  canDecide,
+  counted,
+  listed,
+  lostMajorityHint,
+  namesOf,
+  rebootHint,
+  spanText,
+} from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 /** The servers that count for etcd's quorum: one that is being added does not, before a list shows it as a voter. */
@@ -47,7 +56,7 @@ export function isChangeMade(
 export function etcdQuorum(input: StatusInput): ConditionDraft {
   const { plan, k3s } = input
   if (plan === undefined || plan.plan.header.phase !== 'active') {
-    return draft('EtcdQuorum', 'unknown', 'NotActive', 'etcd has no members before the cluster is active.')
+    return draft('EtcdQuorum', 'unknown', 'NotActive', 'Not checked until the cluster is active.')
   }
   const servers = votingServers(input, plan.plan)
   if (servers.some((one) => one.nodeId === input.self) && k3s !== undefined && k3s.members !== undefined) {
@@ -91,7 +100,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
       'EtcdRedundant',
       'unknown',
       quorum.status === 'false' ? 'NoQuorum' : 'NotActive',
-      'Not checked while etcd has no quorum.',
+      `Not checked ${quorum.status === 'false' ? 'while etcd has no quorum' : 'until the cluster is active'}.`,
     )
   const { header, body } = plan.plan
   const members = membersById(view)
@@ -148,6 +157,6 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
       ? whyUnready
       : !canDecide(input) || lockoutOf(input) !== undefined
         ? lostMajorityHint(input)
-        : `${promotion}${when}.${more}`,
+        : (rebootHint(input, away) ?? `${promotion}${when}.${more}`),
   )
 }

@@ -1,7 +1,9 @@
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
+import { membersById } from '../model/member.ts'
 import type { NodeAssignment } from '../model/plan.ts'
+import { rolloutOf } from '../model/rollout.ts'
 import { lockoutOf } from './lockout.ts'
 import type { StatusInput } from './types.ts'
 
@@ -33,11 +35,11 @@ export function lostMajorityHint(input: StatusInput): string {
 
 /** Where to read on if a majority never comes back. */
 export const recoveryHint: string =
-  'If a majority is permanently lost, muster does not replace it: see docs/recovery.md to recover from a surviving server.'
+  'If a majority is permanently lost, muster does not replace it: see "Two of three servers are dead" in muster\'s manual (docs/recovery.md).'
 
 const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`
 
-const cutOffHint = `This node cannot reach any other, so check it first: cable, switch port, IP address (\`ip address\`), firewall. The other nodes may be running fine, or be powered off. ${recoveryHint}`
+const cutOffHint = `This node cannot reach any other, so check it first: cable, switch port, IP address (\`ip address\`), firewall. The other nodes may be running fine, or be powered off. Do not remove or reset any node: the cluster recovers automatically when they are back. ${recoveryHint}`
 
 const lostHint = `Check that they are powered on, then check cables, switches and firewalls. Do not remove or reset any node: the cluster recovers automatically when they are back. ${recoveryHint}`
 
@@ -143,4 +145,19 @@ const waitingLabels: ReadonlyMap<string, string> = new Map([
 /** What a node waits for, in a word or two. */
 export function waitingLabel(waiting: { readonly for: string }): string {
   return waitingLabels.get(waiting.for) ?? waiting.for
+}
+
+/** The hint for nodes that are down, if the rollout has just rebooted all of them; otherwise undefined. */
+export function rebootHint(
+  { plan, view, now }: StatusInput,
+  down: readonly NodeAssignment[],
+): string | undefined {
+  if (plan === undefined) return undefined
+  const { body } = plan.plan
+  const members = membersById(view)
+  const isRebooting = ({ nodeId }: NodeAssignment): boolean =>
+    rolloutOf(body).turns.some((lease) => lease.nodeId === nodeId) &&
+    now - (members.get(nodeId)?.since ?? Number.NEGATIVE_INFINITY) < body.spec.timers.deadAfterMs
+  if (down.length === 0 || !down.every(isRebooting)) return undefined
+  return `${listed(down.map(({ name }) => name))} ${are(down.length)} rebooting for a rollout. No action is needed.`
 }

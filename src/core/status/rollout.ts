@@ -150,8 +150,9 @@ function underWay(context: RolloutContext, next: readonly NodeId[], wait: Rollou
       lacking.includes(nodeId) && !['off', 'unable', 'refused', 'restarting', 'trial'].includes(progress),
   )
   const until = reasonOf(context, wait)
+  // Whichever node has the release first reboots first.
   const message =
-    first === undefined
+    first === undefined || until.reason === 'Getting'
       ? `Rolling out ${what}. Waiting ${until.text}.`
       : `Rolling out ${what}. Next to reboot: ${name(first.nodeId)}. Waiting ${until.text}.`
   return { state: until.isCalm ? 'going' : 'waiting', reason: until.reason, message, hint: until.hint ?? '' }
@@ -223,7 +224,8 @@ function gettingReason(context: RolloutContext, nodes: readonly NodeId[]): Until
   const active = own.filter(({ progress }) => !['off', 'unable', 'refused'].includes(progress))
   const getting = active.filter(({ progress }) => progress !== 'resting')
   if (getting.length > 0) {
-    const text = `until ${listed(getting.map(({ nodeId }) => name(nodeId)))} ${getting.length === 1 ? 'has' : 'have'} downloaded it`
+    const names = listed(getting.map(({ nodeId }) => name(nodeId)))
+    const text = `until ${getting.length === 1 ? names : `one of ${names}`} has downloaded it`
     return { reason: 'Getting', text, isCalm: true }
   }
   if (active.length > 0) {

@@ -4,7 +4,16 @@ import type { NodeAssignment } from '../model/plan.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { etcdQuorum } from './etcd.ts'
 import { lockoutOf } from './lockout.ts'
-import { are, canDecide, isIsolated, listed, lostMajorityHint, namesOf, otherNodes } from './phrases.ts'
+import {
+  are,
+  canDecide,
+  isIsolated,
+  listed,
+  lostMajorityHint,
+  namesOf,
+  otherNodes,
+  rebootHint,
+} from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 // Nodes of the plan that are unreachable. A node that is off looks the same as one that is cut off, so the hints never
@@ -31,7 +40,7 @@ export function membersHeard(input: StatusInput): ConditionDraft {
         'false',
         'Silent',
         `${listed(silent.map(({ name }) => name))} ${are(silent.length)} unreachable.`,
-        silentHint(input, silent),
+        rebootHint(input, silent) ?? silentHint(input, silent),
       )
 }
 

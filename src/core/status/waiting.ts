@@ -157,7 +157,7 @@ function localWaits(input: StatusInput): readonly WaitingDraft[] {
   return [
     waitFor(
       'k3s',
-      `Waiting for k3s to be ready as ${assignment.role}: it is ${k3s.unit}${k3s.detail === '' ? '' : `, ${k3s.detail}`}.`,
+      `Waiting for k3s to be ready as ${assignment.role}: it is ${k3s.unit}${k3s.detail === '' ? (k3s.unit === 'running' ? ', but not ready yet' : '') : `, ${k3s.detail}`}.`,
     ),
   ]
 }

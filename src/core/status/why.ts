@@ -16,8 +16,8 @@ const blockers: readonly string[] = [
   'BootstrapAgreed',
   // The cause comes before what follows from it.
   'MembersHeard',
-  'VotersQuorum',
   'EtcdQuorum',
+  'VotersQuorum',
   'EtcdWritable',
 ]
 

@@ -105,7 +105,8 @@ describe('a majority that is missing', () => {
     expect(lines[0]).toMatch(
       /^MembersHeard: host-\S+, host-\S+ are unreachable\. Check that they are powered on/,
     )
-    expect(lines[1]).toMatch(/^VotersQuorum: Only 1 of 3 voters/)
+    expect(lines[1]).toMatch(/^EtcdQuorum: etcd has no quorum/)
+    expect(lines[2]).toMatch(/^VotersQuorum: Only 1 of 3 voters/)
     // The same advice is given once.
     expect(lines.filter((line) => line.includes('are powered on'))).toHaveLength(1)
   })

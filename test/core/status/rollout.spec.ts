@@ -7,6 +7,7 @@ import type { ShownRelease, RolloutSettings } from '../../../src/core/model/roll
 import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollout.ts'
 import type { RolloutSummary } from '../../../src/core/status/rollout.ts'
 import { ownRollout } from '../../../src/core/status/rollout-machine.ts'
+import { rebootHint } from '../../../src/core/status/phrases.ts'
 import { rolloutSummary } from '../../../src/core/status/rollout.ts'
 import { why } from '../../../src/core/status/why.ts'
 import { Site, node, nodes, operatorKey } from '../planner/site.ts'
@@ -124,7 +125,7 @@ describe('what a roll-out waits for', () => {
       (site) => {
         for (const id of nodes(5)) site.show(id, 'getting', '40 %')
       },
-      'Waiting until $1, $2, $0 have downloaded it.',
+      'Rolling out image 0.3.0. Waiting until one of $1, $2, $0 has downloaded it.',
     ],
   ])('is %s', (_, change, edit, expected) => {
     const site = new Rolling(change)
@@ -204,4 +205,16 @@ it('does not say of a machine that gave its turn back that it lacks the image', 
     reason: 'TurnUnused',
     message: `Rolling out image 0.3.0. Next to reboot: ${name}. Waiting to retry: ${name} could not reboot at the last attempt.`,
   })
+})
+
+it('asks for no action while a node is down for its reboot', () => {
+  const site = new Rolling()
+  site.settle()
+  const down = site.plan.body.assignments.filter(({ nodeId }) => nodeId === site.turn)
+  const other = site.plan.body.assignments.filter(({ nodeId }) => nodeId !== site.turn)
+  const input = inputOf(site)
+  const { since } = input.view.members.find(({ record }) => record.nodeId === site.turn)!
+  expect(rebootHint({ ...input, now: since + 1_000 }, down)).toContain('is rebooting for a rollout')
+  expect(rebootHint({ ...input, now: since + 3_600_000 }, down)).toBeUndefined()
+  expect(rebootHint({ ...input, now: since + 1_000 }, other)).toBeUndefined()
 })
