@@ -1,6 +1,6 @@
-// Proves that fifty real machines find each other without multicast, from one known address: that of the first host.
-// Prints the time to the first peer and to full membership; only that they come is asserted. Does not test the
-// founding, for which all fifty must be heard at the same time: 25 agents per core starve each other for longer.
+// Proves that more real machines than one DHT lookup returns (20) find each other without multicast, from one known address:
+// that of the first host. Prints the time to the first peer and to full membership; only that they come is asserted. Does not
+// test the bootstrap, for which all must be reachable at the same time: so many agents on two cores starve each other.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { callAgent } from '../../src/api/call.ts'
@@ -22,10 +22,10 @@ const multicastRules = `table inet no_multicast {
 
 describe.skipIf(isSkipped)(`discovery without multicast${skipNote}`, () => {
   it(
-    'fifty hosts, one static peer: everybody knows everybody',
+    '24 hosts, one static peer: everybody knows everybody',
     async () => {
-      const count = 50
-      const options = { name: 'fifty', nodes: count, k3s: '', mdns: false, startAgents: false }
+      const count = 24
+      const options = { name: 'many', nodes: count, k3s: '', mdns: false, startAgents: false }
       await withLab(options, async (lab) => {
         await Promise.all(lab.hosts.map(({ name }) => prepare(lab, name)))
         const times = await Promise.all(lab.hosts.map(async ({ name }) => watch(lab, name, count)))

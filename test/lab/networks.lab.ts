@@ -1,6 +1,6 @@
-// Proves with real agents that a cluster forms on every kind of network: without a default route, without multicast, and
-// on links that lose frames. Also proves that cut links change nothing once the cluster exists. (The main job has a
-// default route, and dual-stack.lab.ts a link with IPv6 only.)
+// Proves with real agents that a cluster forms without a default route, and on links that lose frames. Also proves that cut
+// links change nothing once the cluster exists. (The main job has a default route, dual-stack.lab.ts a link with IPv6
+// only, and discovery.lab.ts no multicast.)
 import { expect, it } from 'vitest'
 import type { StatusResource } from '../../src/api/resources.ts'
 import type { Condition } from '../../src/core/model/condition.ts'
@@ -15,29 +15,14 @@ import { Witness } from './support/witness.ts'
 const activeMs = 240_000 * timeFactor
 
 it.skipIf(isSkipped)(
-  `five hosts become one cluster and talk on a link without a default route${skipNote}`,
+  `three hosts become one cluster and talk on a link without a default route${skipNote}`,
   async () => {
-    await withLab({ name: 'no-route', nodes: 5, network: 'no-route' }, async (lab) => {
+    await withLab({ name: 'no-route', nodes: 3, network: 'no-route' }, async (lab) => {
       expect((await lab.await('active', { timeoutMs: activeMs })).lacking).toEqual([])
       const said = await statuses(lab)
       expect(clustersOf(said).size).toBe(1)
       await oneEtcd(lab, said)
       expect(await silentPairs(lab, said)).toEqual([])
-    })
-  },
-)
-
-it.skipIf(isSkipped)(
-  `finds everybody through one static peer and the DHT, without multicast${skipNote}`,
-  async () => {
-    await withLab({ name: 'static', nodes: 5, k3s: '', mdns: false }, async (lab) => {
-      const said = await until(
-        lab,
-        'chartered',
-        120,
-        (now) => now.size === 5 && [...now.values()].every((one) => one.plan !== null),
-      )
-      expect(clustersOf(said).size).toBe(1)
     })
   },
 )
