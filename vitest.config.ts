@@ -8,6 +8,13 @@ const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 // The tests start Node thousands of times. With the cache, each start takes half the time.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
 
+/** Tests that play whole clusters in virtual time, or read many files. */
+const slow = [
+  'test/core/node/**/*.spec.ts',
+  'test/core/membership/convergence.spec.ts',
+  'test/config/read.spec.ts',
+]
+
 /** Tests of functions without any state: these files can share a process, which saves its start for each of them. */
 const pure = ['test/core/**/*.spec.ts', 'test/config/**/*.spec.ts']
 
@@ -20,7 +27,8 @@ export default defineConfig({
     // One more than there are processors: tests with real processes often wait.
     maxWorkers: availableParallelism() + 1,
     projects: [
-      { extends: true, test: { name: 'pure', include: pure, isolate: false } },
+      { extends: true, test: { name: 'unit', include: pure, exclude: slow, isolate: false } },
+      { extends: true, test: { name: 'clusters', include: slow, isolate: false } },
       {
         extends: true,
         test: {

@@ -36,8 +36,7 @@ let reports = 0
 process.env['MUSTER_VM_DIRECTORY'] = join(directory, 'vm')
 try {
   await runCheck('check', ['npm', 'run', 'check'])
-  await runTests('test', ['npm', 'test', '--'])
-  await Promise.all([runTests('test:lab', ['npm', 'run', 'test:lab', '--']), runMachine(), runSearches()])
+  await Promise.all([runSuites(), runMachine(), runSearches()])
 } finally {
   // A test that was ended may leave its machine running.
   await run('vm down', ['npm', 'run', '-s', 'vm', '--', 'down', '--all'])
@@ -48,9 +47,15 @@ if (failed.length > 0) process.stdout.write(`\nFailed:\n${failed.map((text) => `
 process.stdout.write(`\n${passed} passed, ${failed.length} failed\n`)
 process.exitCode = failed.length === 0 && passed > 0 ? 0 : 1
 
+/** The lab's many agents would starve the emulated machine, so they come last, when it is nearly done. */
+async function runSuites(): Promise<void> {
+  await runTests('test', ['npm', 'test', '--'])
+  await runTests('test:lab', ['npm', 'run', 'test:lab', '--'])
+}
+
 /** One emulated machine, from the install through an upgrade to the fallback from a bad image. */
 async function runMachine(): Promise<void> {
-  await runCheck('images', ['nice', '-n', '10', 'node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
+  await runCheck('images', ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
   await runTests('test:vm', ['npm', 'run', 'test:vm', '--', 'test/vm/life.vm.ts'])
 }
 

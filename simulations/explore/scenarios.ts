@@ -77,6 +77,7 @@ const abc = 'abc'
 
 /** Each takes several seconds. */
 const slow: ReadonlySet<string> = new Set([
+  'k3s: a server loses its data, says so, leaves the plan and comes back',
   'expect: 3 machines, 3 votes, 2 emptied registers',
   'auto: 5 machines, two groups that share one',
   'auto: 6 machines, one of one half heard of one of the other',

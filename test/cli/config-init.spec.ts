@@ -72,7 +72,7 @@ it.each([
   [
     'what is missing without a terminal',
     ['--with', 'iso'],
-    'there is no terminal to ask at: give --machines',
+    'cannot prompt without a terminal: pass --machines',
   ],
   [
     'an SSH key that is none',

@@ -99,7 +99,7 @@ async function watch(lab: Lab, host: string, count: number): Promise<Times> {
 
 /**
  * No multicast by UDP leaves the host, whatever the agent does. And it knows the others' MAC addresses: the kernel
- * keeps 1024 that it asked for, over all namespaces together, and fifty hosts that talk to fifty need 2450.
+ * keeps 1024 that it asked for, over all namespaces together, which a full mesh of hosts would nearly use up.
  */
 async function prepare(lab: Lab, host: string): Promise<void> {
   const neighbours = lab.hosts

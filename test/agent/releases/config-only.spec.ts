@@ -105,6 +105,6 @@ it('refuses one that would give the agent another identity', async () => {
   const { site } = await start()
   const other = configRelease(textOf('info, state_directory: /other'), 'today')
   await expect(site.prepare(other.release, other.pieces.get(other.release.id)!)).rejects.toMatchObject({
-    details: { detail: expect.stringContaining('lose its identity') as string },
+    details: { detail: expect.stringContaining('lose the identity') as string },
   })
 })
