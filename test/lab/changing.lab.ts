@@ -1,6 +1,6 @@
-// Proves with real agents that one order changes the configuration of a whole site, by the commands of docs/changing.md. One
-// that a machine cannot work with stops there, and the machine goes back by itself: where the agent runs alone, and where
-// an image does.
+// Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/changing.md.
+// A configuration that breaks a machine stops there, and the machine rolls back. (test/agent/changing.lab.ts does the same
+// for an agent that runs without an image.)
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -72,45 +72,6 @@ async function refused(lab: Lab): Promise<string> {
   await until(lab, 'all are well', 180, isWell)
   return items.find(({ progress }) => progress === 'refused')!.detail
 }
-
-describe('a site without images', () => {
-  const scenario = oneLab({ name: 'changing', nodes: 3 })
-  const textsOf = ({ hosts }: Lab): readonly string[] =>
-    hosts.map(({ root }) => readFileSync(join(root, 'etc/muster/config.yaml'), 'utf8'))
-  const pidsOf = async (lab: Lab): Promise<string> => {
-    const found = await Promise.all(nodes.map((host) => lab.exec(host, ['pgrep', '-f', 'etcd|k3s'])))
-    return found.map(({ stdout }) => stdout).join()
-  }
-
-  scenario('gets another configuration by one order, and k3s runs on', async (lab) => {
-    await until(lab, 'a cluster', 180, isWell)
-    const before = await pidsOf(lab)
-    await change(lab, 'log_level: debug')
-    const shown = await follow(lab, preview)
-    expect(shown.stdout).toMatch(/muster\.log_level +\S+ +debug/)
-    expect(shown.stdout.match(/Restart the agent/g)).toHaveLength(3)
-    await applied(lab)
-    expect(textsOf(lab)).toEqual(nodes.map(() => wantedIn(lab)))
-    expect(await pidsOf(lab)).toBe(before)
-  })
-
-  scenario('stops at the first machine whose agent does not start', async (lab) => {
-    const before = textsOf(lab)
-    await change(lab, 'socket: /etc/muster/config.yaml/agent.sock')
-    expect(await refused(lab)).toContain('config.yaml')
-    expect(textsOf(lab)).toEqual(before)
-  })
-
-  scenario('gets the corrected one, and a machine that was off follows', async (lab) => {
-    await lab.cutPower('h3')
-    await change(lab, 'discovery: {dht: false}')
-    const given = await follow(lab, [...apply, '--no-wait'])
-    expect(given.code, given.stderr).toBe(0)
-    await lab.start('h3')
-    await applied(lab, 'h2')
-    expect(textsOf(lab)).toEqual(nodes.map(() => wantedIn(lab)))
-  })
-})
 
 describe('a site whose machines run an image', () => {
   const image = mkdtempSync(join(tmpdir(), 'muster-changing-'))

@@ -2,6 +2,7 @@
 // there is one formation: one cluster, the same identities, one etcd.
 import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { agentState } from '../../src/lab/hosts.ts'
@@ -25,9 +26,10 @@ it.skipIf(isSkipped)(
       mkdirSync(deaths)
       const witness = new Witness(lab)
       await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
-      // A formation with a hundred deaths takes five minutes on a quiet machine.
+      // A bootstrap with some fifty deaths takes minutes.
       const end = performance.now() + 1_200_000 * timeFactor
       for (;;) {
+        await sleep(250)
         await raiseTheDead(lab)
         const said = await witness.look()
         const formed = said.size === 5 && [...said.values()].every((one) => one.plan?.phase === 'active')

@@ -75,7 +75,7 @@ it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${no
     await expect.poll(left, { timeout: 10_000 * timeFactor, interval: 500 }).toBe('')
 
     const { stdout: kubeconfig, stderr: advice } = await laptop.muster('--host', 'far', 'kubeconfig')
-    const tunnel = /this runs: (ssh .*)$/m.exec(advice)?.[1] ?? ''
+    const tunnel = /keep it running: (ssh .*)$/m.exec(advice)?.[1] ?? ''
     // It ends with the lab.
     void laptop.run('timeout', '300', ...tunnel.split(' '))
     await expect.poll(() => apiAnswers(lab, 'h2', kubeconfig), { timeout: 15_000 * timeFactor }).toBe(true)

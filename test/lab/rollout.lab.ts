@@ -47,121 +47,113 @@ async function withSite(
 const refusedBy = ({ items }: RolloutResource): readonly string[] =>
   items.filter(({ progress }) => progress === 'refused').map(({ name }) => name)
 
-it.skipIf(isSkipped)(
-  `stops at each machine on which the image is bad${skipNote}`,
-  { concurrent: true },
-  async () => {
-    await withSite({ name: 'bad', nodes: 5, healthSeconds: 25 * timeFactor }, async (lab, said) => {
-      const [worker = ''] = hostsOf(said, 'worker')
-      const image = imageIn(join(images, 'bad'), '2', {
-        faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'no-network' },
-      })
-      const before = startsOf(lab)
-      const first = await upgrade(lab, worker, '--site', image, '--max-unavailable', '2')
-      expect(first, `${first.stdout}${first.stderr}`).toMatchObject({ code: 1 })
-
-      // One machine has the image, one tried it three times and went back, and no other one restarts.
-      const halted = await rolloutUntil(lab, 'it is halted', 5, ({ state }) => state === 'halted')
-      const [second = ''] = refusedBy(halted)
-      const good = lab.hosts.map(({ name }) => name).filter((name) => versionOn(lab, name) === '2')
-      expect(good).toHaveLength(1)
-      expect(refusedBy(halted)).toHaveLength(1)
-      const restarts = (): readonly number[] =>
-        [...startsOf(lab)].map(([name, count]) => count - before.get(name)!).toSorted((a, b) => a - b)
-      expect(restarts()).toEqual([0, 0, 0, 1, 4])
-
-      const third = await upgrade(lab, worker, 'resume', '--without', second)
-      expect(third.code).toBe(0)
-      const next = await rolloutUntil(
-        lab,
-        'the third one fails',
-        120,
-        (now) => now.state === 'halted' && refusedBy(now).length === 1 && refusedBy(now)[0] !== second,
-      )
-      expect(restarts()).toEqual([0, 0, 1, 4, 4])
-      await upgraded(lab, worker, 'resume', '--without', refusedBy(next)[0]!)
-      await rolloutUntil(lab, 'both workers fail', 180, (now) => refusedBy(now).length === 2)
-      expect(restarts()).toEqual([1, 4, 4, 4, 4])
+it.skipIf(isSkipped)(`stops at each machine on which the image is bad${skipNote}`, async () => {
+  await withSite({ name: 'bad', nodes: 5, healthSeconds: 25 * timeFactor }, async (lab, said) => {
+    const [worker = ''] = hostsOf(said, 'worker')
+    const image = imageIn(join(images, 'bad'), '2', {
+      faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'no-network' },
     })
-  },
-)
+    const before = startsOf(lab)
+    const first = await upgrade(lab, worker, '--site', image, '--max-unavailable', '2')
+    expect(first, `${first.stdout}${first.stderr}`).toMatchObject({ code: 1 })
 
-it.skipIf(isSkipped)(
-  `goes on whatever is switched off, full or ordered meanwhile${skipNote}`,
-  { concurrent: true },
-  async () => {
-    const seed = Number(process.env['MUSTER_TEST_SEED'] ?? Date.now() % 1_000_000)
-    process.stdout.write(`rollout: MUSTER_TEST_SEED=${seed}\n`)
-    await withSite({ name: 'luck', nodes: 6 }, async (lab, said, observer) => {
-      const [server = ''] = hostsOf(said, 'control-plane')
-      const [busy = '', off = '', full = ''] = hostsOf(said, 'worker')
-      const others = lab.hosts.map(({ name }) => name).filter((name) => name !== off)
-      await guardPod(lab, busy)
-      await fillBootPartition(lab, full)
-      await lab.cutPower(off)
+    // One machine has the image, one tried it three times and went back, and no other one restarts.
+    const halted = await rolloutUntil(lab, 'it is halted', 5, ({ state }) => state === 'halted')
+    const [second = ''] = refusedBy(halted)
+    const good = lab.hosts.map(({ name }) => name).filter((name) => versionOn(lab, name) === '2')
+    expect(good).toHaveLength(1)
+    expect(refusedBy(halted)).toHaveLength(1)
+    const restarts = (): readonly number[] =>
+      [...startsOf(lab)].map(([name, count]) => count - before.get(name)!).toSorted((a, b) => a - b)
+    expect(restarts()).toEqual([0, 0, 0, 1, 4])
 
-      // Two orders at once: one of them counts, and whoever gave the other one hears of it.
-      const bytes = 16 * 1_024 * 1_024
-      const paths = ['2', '3'].map((version) => imageIn(join(images, 'luck'), version, { bytes }))
-      const hosts = [server, busy]
-      const orders = hosts.map((host, at) => upgrade(lab, host, '--site', paths[at]!))
-      const { at: lost, result } = await Promise.race(
-        orders.map(async (one, at) => ({ at, result: await one })),
-      )
-      expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('ERR_ROLLOUT_REPLACED') })
-      const [wanted, entry] = [paths[1 - lost]!, hosts[1 - lost]!]
+    const third = await upgrade(lab, worker, 'resume', '--without', second)
+    expect(third.code).toBe(0)
+    const next = await rolloutUntil(
+      lab,
+      'the third one fails',
+      120,
+      (now) => now.state === 'halted' && refusedBy(now).length === 1 && refusedBy(now)[0] !== second,
+    )
+    expect(restarts()).toEqual([0, 0, 1, 4, 4])
+    await upgraded(lab, worker, 'resume', '--without', refusedBy(next)[0]!)
+    await rolloutUntil(lab, 'both workers fail', 180, (now) => refusedBy(now).length === 2)
+    expect(restarts()).toEqual([1, 4, 4, 4, 4])
+  })
+})
 
-      // The only machine that has the image is gone before the others have it.
-      const isGetting = ({ items }: RolloutResource): boolean =>
-        items.some(({ name, progress }) => name !== entry && progress === 'getting')
-      await rolloutUntil(lab, 'somebody gets it', 60, isGetting)
-      await lab.cutPower(entry)
-      await sleep(3_000)
-      expect(isGetting(await rolloutUntil(lab, 'somebody answers', 10, () => true))).toBe(true)
-      await lab.start(entry)
+it.skipIf(isSkipped)(`goes on whatever is switched off, full or ordered meanwhile${skipNote}`, async () => {
+  const seed = Number(process.env['MUSTER_TEST_SEED'] ?? Date.now() % 1_000_000)
+  process.stdout.write(`rollout: MUSTER_TEST_SEED=${seed}\n`)
+  await withSite({ name: 'luck', nodes: 6 }, async (lab, said, observer) => {
+    const [server = ''] = hostsOf(said, 'control-plane')
+    const [busy = '', off = '', full = ''] = hostsOf(said, 'worker')
+    const others = lab.hosts.map(({ name }) => name).filter((name) => name !== off)
+    await guardPod(lab, busy)
+    await fillBootPartition(lab, full)
+    await lab.cutPower(off)
 
-      // The power of the site fails at any moment of the first restarts.
-      await rolloutUntil(lab, 'the first one restarts', 90, ({ items }) =>
-        items.some(({ progress }) => progress === 'restarting'),
-      )
-      await sleep(seed % 20_000)
-      await Promise.all(others.map((name) => lab.cutPower(name)))
-      await Promise.all(others.map((name) => lab.start(name)))
-      await until(lab, 'the site is back', 120, (now) => now.size === 5 && [...now.values()].every(isReady))
-      observer.startAgain()
+    // Two orders at once: one of them counts, and whoever gave the other one hears of it.
+    const bytes = 16 * 1_024 * 1_024
+    const paths = ['2', '3'].map((version) => imageIn(join(images, 'luck'), version, { bytes }))
+    const hosts = [server, busy]
+    const orders = hosts.map((host, at) => upgrade(lab, host, '--site', paths[at]!))
+    const { at: lost, result } = await Promise.race(
+      orders.map(async (one, at) => ({ at, result: await one })),
+    )
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('ERR_ROLLOUT_REPLACED') })
+    const [wanted, entry] = [paths[1 - lost]!, hosts[1 - lost]!]
 
-      // Ended in the middle: nobody restarts any more, until it is ordered again.
-      await rolloutUntil(lab, 'a server has it', 120, ({ items }) =>
-        items.some(({ role, progress }) => role === 'control-plane' && progress === 'done'),
-      )
-      await upgraded(lab, busy, 'abort')
-      await rolloutUntil(lab, 'nobody restarts', 60, ({ items }) =>
-        items.every(({ progress }) => progress !== 'restarting' && progress !== 'trial'),
-      )
-      const starts = startsOf(lab)
-      await sleep(5_000)
-      expect(startsOf(lab)).toEqual(starts)
-      await upgraded(lab, busy, '--site', wanted, '--no-wait')
+    // The only machine that has the image is gone before the others have it.
+    const isGetting = ({ items }: RolloutResource): boolean =>
+      items.some(({ name, progress }) => name !== entry && progress === 'getting')
+    await rolloutUntil(lab, 'somebody gets it', 60, isGetting)
+    await lab.cutPower(entry)
+    await sleep(3_000)
+    expect(isGetting(await rolloutUntil(lab, 'somebody answers', 10, () => true))).toBe(true)
+    await lab.start(entry)
 
-      // A machine whose pods cannot move holds nobody up but itself, and says why.
-      await until(
-        lab,
-        'the drain waits',
-        180,
-        (now) => now.get(busy)?.waiting.some((one) => one.for === 'drain') === true,
-      )
-      await kube(lab, 'DELETE', `${budgets}/guarded`)
-      await rolloutUntil(lab, 'all that are on have it', 120, ({ state }) => state === 'done')
-      expect(others.map((name) => versionOn(lab, name))).toEqual(others.map(() => basename(wanted)))
+    // The power of the site fails at any moment of the first restarts.
+    await rolloutUntil(lab, 'the first one restarts', 90, ({ items }) =>
+      items.some(({ progress }) => progress === 'restarting'),
+    )
+    await sleep(seed % 20_000)
+    await Promise.all(others.map((name) => lab.cutPower(name)))
+    await Promise.all(others.map((name) => lab.start(name)))
+    await until(lab, 'the site is back', 120, (now) => now.size === 5 && [...now.values()].every(isReady))
+    observer.startAgain()
 
-      await lab.start(off)
-      await rolloutUntil(lab, 'the last one has it', 120, ({ items }) =>
-        items.every(({ progress }) => progress === 'done'),
-      )
-      expect(versionOn(lab, off)).toBe(basename(wanted))
-    })
-  },
-)
+    // Ended in the middle: nobody restarts any more, until it is ordered again.
+    await rolloutUntil(lab, 'a server has it', 120, ({ items }) =>
+      items.some(({ role, progress }) => role === 'control-plane' && progress === 'done'),
+    )
+    await upgraded(lab, busy, 'abort')
+    await rolloutUntil(lab, 'nobody restarts', 60, ({ items }) =>
+      items.every(({ progress }) => progress !== 'restarting' && progress !== 'trial'),
+    )
+    const starts = startsOf(lab)
+    await sleep(5_000)
+    expect(startsOf(lab)).toEqual(starts)
+    await upgraded(lab, busy, '--site', wanted, '--no-wait')
+
+    // A machine whose pods cannot move holds nobody up but itself, and says why.
+    await until(
+      lab,
+      'the drain waits',
+      180,
+      (now) => now.get(busy)?.waiting.some((one) => one.for === 'drain') === true,
+    )
+    await kube(lab, 'DELETE', `${budgets}/guarded`)
+    await rolloutUntil(lab, 'all that are on have it', 120, ({ state }) => state === 'done')
+    expect(others.map((name) => versionOn(lab, name))).toEqual(others.map(() => basename(wanted)))
+
+    await lab.start(off)
+    await rolloutUntil(lab, 'the last one has it', 120, ({ items }) =>
+      items.every(({ progress }) => progress === 'done'),
+    )
+    expect(versionOn(lab, off)).toBe(basename(wanted))
+  })
+})
 
 const budgets = '/apis/policy/v1/namespaces/default/poddisruptionbudgets'
 

@@ -61,7 +61,7 @@ export async function until(
     const said = await statuses(lab)
     if (done(said)) return said
     if (performance.now() > end) throw new Error(`${what}: not after ${seconds} s\n${whatTheySay(lab, said)}`)
-    await new Promise((resolve) => setTimeout(resolve, 250))
+    await new Promise((resolve) => setTimeout(resolve, 500))
   }
 }
 
