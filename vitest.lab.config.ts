@@ -49,7 +49,10 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-/** Tests on real processes in network namespaces. Most of their time they wait for timers: three files run side by side. */
+/**
+ * Tests on real processes in network namespaces. They often wait for timers, so two files run side by side. More would be
+ * slower on two cores: even an idle server takes some 5 % of one.
+ */
 export default defineConfig({
   test: {
     // Longer than all waits of one test together: it is the wait that fails which says what was lacking.
@@ -68,7 +71,7 @@ export default defineConfig({
               name: 'beside',
               include: ['test/**/*.lab.ts'],
               exclude: alone,
-              maxWorkers: 3,
+              maxWorkers: 2,
               sequence: { groupOrder: 0 },
             },
           },
