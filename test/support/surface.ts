@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command, Flag } from '../../src/cli/command.ts'
 import type { JsonSchema } from '../../src/config/json-schema.ts'
+import type * as Library from '../../src/index.ts'
 
 /** Commands with their flags, configuration keys, API routes, error codes and library exports, sorted. */
 export async function surfaceOf(top: string): Promise<readonly string[]> {
@@ -11,7 +12,7 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
   const { flagsOf } = (await import(join(top, 'src/cli/arguments.ts'))) as {
     flagsOf: (command: Command) => Readonly<Record<string, Flag>>
   }
-  const library = (await import(join(top, 'src/index.ts'))) as typeof import('../../src/index.ts')
+  const library = (await import(join(top, 'src/index.ts'))) as typeof Library
   const read = (path: string): string => readFileSync(join(top, path), 'utf8')
   const server = readdirSync(join(top, 'src/agent/api')).map((name) => read(`src/agent/api/${name}`))
   const exported = [...read('src/index.ts').matchAll(/^export (?:type )?\{([^}]*)\}/gm)]

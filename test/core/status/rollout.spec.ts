@@ -210,8 +210,8 @@ it('does not say of a machine that gave its turn back that it lacks the image', 
 it('asks for no action while a node is down for its reboot', () => {
   const site = new Rolling()
   site.settle()
-  const down = site.plan.body.assignments.filter(({ nodeId }) => nodeId === site.turn)
-  const other = site.plan.body.assignments.filter(({ nodeId }) => nodeId !== site.turn)
+  const down = site.plan!.body.assignments.filter(({ nodeId }) => nodeId === site.turn)
+  const other = site.plan!.body.assignments.filter(({ nodeId }) => nodeId !== site.turn)
   const input = inputOf(site)
   const { since } = input.view.members.find(({ record }) => record.nodeId === site.turn)!
   expect(rebootHint({ ...input, now: since + 1_000 }, down)).toContain('is rebooting for a rollout')
