@@ -179,7 +179,7 @@ describe('waits', () => {
     site.set(node(3), { liveness: 'dead' })
     const status = statusOf(inputOf(site))
     expect(status.waiting).toMatchObject([{ for: 'voters', have: 1, need: 2 }])
-    expect(why(status, 0)[0]).toMatch(/^VotersQuorum: .*cannot reach any other, so check it first/)
+    expect(why(status, 0)[0]).toMatch(/^EtcdQuorum: .*cannot reach any other, so check it first/)
   })
 
   it('name the journal where k3s takes long: a refusal by a server is told nowhere else', () => {
