@@ -158,7 +158,7 @@ describe('asking for help', () => {
       expect(await muster(words)).toMatchObject({
         code: 2,
         stdout: '',
-        stderr: expect.stringContaining('Usage: muster COMMAND'),
+        stderr: expect.stringContaining(`Usage: ${['muster', ...words].join(' ')} COMMAND`),
       })
   })
 })

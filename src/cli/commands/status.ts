@@ -71,9 +71,6 @@ async function watch(invocation: Invocation): Promise<void> {
         redrawing = setInterval(draw, 1_000)
       } else stdout.write(`${textOf(status)}---\n`)
     }
-  } catch (error) {
-    // ^C is the normal way to end it.
-    if (!invocation.signal.aborted) throw error
   } finally {
     clearInterval(redrawing)
   }
