@@ -23,7 +23,7 @@ interface Report {
 }
 
 /** Whatever still runs this many seconds after the start is ended and fails, so that a hang still gives a report. */
-const deadlineSeconds = 5_200
+const deadlineSeconds = 5_300
 
 /** `.ci/run` passes the number of seconds that it took to install the packages. */
 const startedAt = performance.now() - Number(process.argv[2] ?? 0) * 1_000
