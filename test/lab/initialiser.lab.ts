@@ -45,6 +45,11 @@ async function dieWhileInitialising(lab: Lab, witness: Witness): Promise<void> {
   expect(after.grant!.number).toBeGreaterThan(before.grant!.number)
   expect(after.grant!.team[0]).not.toBe(before.grant!.team[0])
   expect(after.grant!.team.toSorted()).not.toEqual(before.grant!.team.toSorted())
+  // On a slow machine, a server that takes longer than `init_timeout` to join is replaced: wait for the final ones.
+  await until(lab, 'all survivors are ready', 240, (said) => {
+    const servers = survivors.filter((host) => said.get(host)?.assignment?.role === 'control-plane')
+    return servers.length === 3 && survivors.every((host) => isReady(said.get(host)))
+  })
   const newEtcd = await oneEtcd(lab, await witness.look())
   expect(newEtcd).not.toBe(oldEtcd)
 
