@@ -57,7 +57,7 @@ export default defineConfig({
   test: {
     // Longer than all waits of one test together: it is the wait that fails which says what was lacking.
     testTimeout: 1_500_000 * factor,
-    hookTimeout: 300_000 * factor,
+    hookTimeout: 1_000_000 * factor,
     pool: 'forks',
     sequence: { sequencer: LongestFirst },
     globalSetup: 'test/lab/support/bundle.ts',

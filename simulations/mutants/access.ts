@@ -314,6 +314,13 @@ export const accessMutants: readonly Mutant[] = [
     file: 'src/core/node/statements.ts',
     find: "if (kind !== 'ban' && kind !== 'admit' &&",
     replace: "if (kind !== 'admit' &&",
+    also: [
+      {
+        file: 'src/core/node/statements.ts',
+        find: 'for (const peer of others)',
+        replace: 'for (const peer of others.slice(0, 0))',
+      },
+    ],
     breaks: ['L7'],
     exposure: { ...thenBears('ban', { core: [0, 1, 2, 3, 4, 5] }), nodes: 6 },
     seedsMax: 40,

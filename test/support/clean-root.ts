@@ -63,7 +63,7 @@ export async function provideCleanRoot(): Promise<string> {
       ...['--dpkgopt=path-exclude=/usr/share/doc/*', '--dpkgopt=path-exclude=/usr/share/locale/*'],
       ...[`--include=${packages.join(',')}`, release, part, mirror.replace(` ${suite} `, ` ${release} `)],
     ],
-    { timeoutMs: 300_000 * timeFactor },
+    { timeoutMs: 900_000 * timeFactor },
   )
   if (made.code !== 0) throw new Error(`the clean root could not be made: ${made.stderr.slice(-2_000)}`)
   renameSync(part, directory)
