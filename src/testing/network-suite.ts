@@ -239,7 +239,7 @@ export const networkSuite: readonly NetworkCase[] = [
       }),
   },
   {
-    name: 'cuts off who is banned and keeps it out, whoever dials, until the access list changes',
+    name: 'disconnects a banned peer and refuses it, whichever side dials, until the access list changes',
     run: (harness) =>
       withPair(harness, async (a, b) => {
         const door: AccessList = { banned: [b.network.self], members: [a.network.self] }
