@@ -31,6 +31,10 @@ export interface EtcdInit {
 /** How many backups of removed members k3s keeps beside a new one. */
 const backupsMax = 5
 
+/** What etcd logs when its member was removed. The last is its panic if it is asked for its status before it has ended. */
+const removalMark =
+  /permanently removed|has been removed from the cluster|member removed|failed to find local ID/
+
 /** How etcd starts: as it was or as the first member, as one that joins, or with all other members removed. */
 export interface Start {
   /** The members of the cluster that this one joins, as `--initial-cluster` wants them. */
@@ -140,7 +144,7 @@ export class Etcd {
     let tail = ''
     child.stderr.setEncoding('utf8')
     child.stderr.on('data', (chunk: string) => {
-      isRemoved ||= /permanently removed|has been removed from the cluster|member removed/.test(tail + chunk)
+      isRemoved ||= removalMark.test(tail + chunk)
       tail = chunk.slice(-100)
       process.stderr.write(chunk)
     })
