@@ -49,13 +49,12 @@ export function sign(tls: string, ca: string, subject: string, hosts: readonly s
     const names = [...new Set(hosts)].map((host) => (isIP(host) === 0 ? `DNS:${host}` : `IP:${host}`))
     const extensions = ['extendedKeyUsage=serverAuth,clientAuth']
     if (names.length > 0) extensions.push(`subjectAltName=${names.join(',')}`)
-    write(join(work, 'extensions'), extensions.join('\n'))
-    write(join(work, 'request'), openssl(['req', '-new', '-key', join(work, 'key'), '-subj', subject]))
     const authority = join(tls, ca)
+    // Without openssl's own configuration, which would make it the certificate of a CA.
     const certificate = openssl([
-      ...['x509', '-req', '-in', join(work, 'request'), '-days', '365'],
-      ...['-CA', `${authority}.crt`, '-CAkey', `${authority}.key`, '-set_serial', `${Date.now()}`],
-      ...['-extfile', join(work, 'extensions')],
+      ...['req', '-new', '-x509', '-config', '/dev/null', '-key', join(work, 'key'), '-subj', subject],
+      ...['-CA', `${authority}.crt`, '-CAkey', `${authority}.key`, '-days', '365'],
+      ...['-set_serial', `${Date.now()}`, ...extensions.flatMap((extension) => ['-addext', extension])],
     ])
     return { key, certificate }
   } finally {

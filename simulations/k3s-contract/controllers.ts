@@ -6,7 +6,7 @@ import { NodeMonitor } from './node-monitor.ts'
 import type { Objects } from './objects.ts'
 import { carePasswords } from './passwords.ts'
 import { movePods } from './pods.ts'
-import { interruptible, log } from './process.ts'
+import { log, pollInterval, scaled, sleep } from './process.ts'
 
 export interface ControllersInit {
   readonly objects: Objects
@@ -26,10 +26,10 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
   const manager = new Lease(objects, 'kube-controller-manager', nodeName, 15_000)
   const members = new Lease(objects, 'k3s-etcd', nodeName, 45_000)
   const learners = new Learners(etcd)
-  const promotions = every(learnersMs, signal, async () => {
+  const promotions = every(scaled(learnersMs, 250), signal, async () => {
     if (await learners.manage()) await reportVoters(objects, etcd)
   })
-  const management = every(retryMs, signal, async () => {
+  const management = every(pollInterval(retryMs, 400), signal, async () => {
     if (!(await manager.hold())) {
       monitor.forget()
       return
@@ -39,7 +39,7 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
     await carePasswords(objects, nodes)
     await movePods(objects, nodes)
   })
-  const removals = every(retryMs, signal, async () => {
+  const removals = every(pollInterval(retryMs, 400), signal, async () => {
     if (members.isLost) {
       log('fatal', 'leaderelection lost for k3s-etcd')
       process.exit(1)
@@ -56,6 +56,6 @@ async function every(intervalMs: number, signal: AbortSignal, action: () => Prom
     await action().catch((error: unknown) => {
       if (!signal.aborted) log('warning', error instanceof Error ? error.message : String(error))
     })
-    await interruptible(intervalMs, signal, 250)
+    await sleep(intervalMs, signal)
   }
 }

@@ -6,7 +6,7 @@ import { Agent } from 'node:https'
 import { dirname, join } from 'node:path'
 import type { Answer } from './http.ts'
 import { ask } from './http.ts'
-import { Fatal, log, read, scaled, write } from './process.ts'
+import { Fatal, log, pollInterval, read, scaled, write } from './process.ts'
 
 /** One member as the JSON gateway lists it. */
 export interface Member {
@@ -118,7 +118,7 @@ export class Etcd {
       'initial-cluster': joins === '' ? `${this.name}=${this.peerUrl}` : joins,
       'initial-cluster-state': joins === '' ? 'new' : 'existing',
       'force-new-cluster': String(reset),
-      'heartbeat-interval': String(scaled(500)),
+      'heartbeat-interval': String(pollInterval(500)),
       'election-timeout': String(scaled(5_000, 500)),
       'client-cert-auth': 'true',
       'trusted-ca-file': join(certificates, 'server-ca.crt'),

@@ -75,6 +75,7 @@ export class Host {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: {
         PATH: process.env['PATH'],
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
         K3S_CONFIG_FILE: join(this.root, 'etc/config.yaml'),
         K3S_CONTRACT_LOOPBACK: this.address,
         K3S_CONTRACT_TIME_SCALE: '0.05',

@@ -1,7 +1,5 @@
-import { runAgent } from './agent.ts'
 import { readOptions } from './options.ts'
 import { Fatal, log, Shutdown } from './process.ts'
-import { runServer } from './server.ts'
 import { versionText } from './version.ts'
 
 async function main(argv: readonly string[]): Promise<number> {
@@ -18,7 +16,9 @@ async function main(argv: readonly string[]): Promise<number> {
   for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort())
   try {
     const options = readOptions(command, rest)
-    const run = command === 'server' ? runServer : runAgent
+    // Loaded only now: every agent asks for the version at its start.
+    const run =
+      command === 'server' ? (await import('./server.ts')).runServer : (await import('./agent.ts')).runAgent
     const aborted = new Promise<void>((resolve) => {
       // The process ends at most 8 s after the signal, even if it is still waiting for something.
       stop.signal.addEventListener('abort', () => setTimeout(resolve, 8_000).unref(), { once: true })

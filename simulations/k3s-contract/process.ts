@@ -11,18 +11,27 @@ export function scaled(durationMs: number, floorMs = 50): number {
   return Math.max(floorMs, Math.round(durationMs * timeScale))
 }
 
+/**
+ * An interval of something that a server does all the time. It shrinks only below half of k3s' pace: until then, a shorter
+ * one would cost more processor time than it saves waiting.
+ */
+export function pollInterval(durationMs: number, floorMs?: number): number {
+  return scaled(timeScale < 1 ? durationMs * Math.min(2, 1 / timeScale) : durationMs, floorMs)
+}
+
 /** Sleeps for a duration of k3s. */
 export function pause(durationMs: number): Promise<void> {
   return delay(scaled(durationMs))
 }
 
 /** Sleeps for a duration of k3s, or until `signal` aborts. */
-export async function interruptible(
-  durationMs: number,
-  signal: AbortSignal,
-  floorMs?: number,
-): Promise<void> {
-  await delay(scaled(durationMs, floorMs), undefined, { signal }).catch(() => undefined)
+export function interruptible(durationMs: number, signal: AbortSignal): Promise<void> {
+  return sleep(scaled(durationMs), signal)
+}
+
+/** Sleeps for this real time, or until `signal` aborts. */
+export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  await delay(ms, undefined, { signal }).catch(() => undefined)
 }
 
 /** With the node's own address instead of 127.0.0.1, several nodes can share one network stack in a test. */
