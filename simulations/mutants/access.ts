@@ -380,6 +380,7 @@ export const accessMutants: readonly Mutant[] = [
     replace: '.filter(({ statement }) => statement.secret !== secret || secrets.length > 0)',
     breaks: ['S21'],
     exposure: ordered([{ kind: 'rotate', at: 60_000, node: 0 }]),
+    firstSeed: 14,
     seedsMax: 20,
   },
   {

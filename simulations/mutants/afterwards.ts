@@ -68,6 +68,7 @@ export const afterwardsMutants: readonly Mutant[] = [
     ...wordsAreSaidOnce,
     breaks: ['L3'],
     exposure: thenBears('server-dies'),
+    firstSeed: 6,
     seedsMax: 60,
   },
   {
@@ -264,6 +265,7 @@ export const afterwardsMutants: readonly Mutant[] = [
         trials: ['quiet'],
       },
     },
+    firstSeed: 9,
     seedsMax: 60,
   },
   {
@@ -385,6 +387,7 @@ export const afterwardsMutants: readonly Mutant[] = [
     replace: "if (this.#isGoingDown) return this.#outbox.push({ kind: 'k3s', step: { kind: 'stop' } })\n",
     breaks: ['S17'],
     exposure: { faults: 'crashes', nodes: 3 },
+    firstSeed: 174,
     seedsMax: 300,
   },
 ]

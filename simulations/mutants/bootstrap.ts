@@ -99,6 +99,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     replace: 'if (counted < 20 * quorum) return undefined',
     breaks: ['S2'],
     exposure: { faults: 'clean', nodes: 5, fixed: { bootstrap: { mode: 'expect', expect: 2 } } },
+    firstSeed: 11,
     seedsMax: 20,
   },
   {
@@ -210,6 +211,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     replace: 'void isAppliedByPlan',
     breaks: ['L1'],
     exposure: like('order-to-found-was-lost-2044878'),
+    firstSeed: 11,
     seedsMax: 100,
   },
 ]

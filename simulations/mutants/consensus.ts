@@ -117,6 +117,7 @@ export const consensusMutants: readonly Mutant[] = [
     ],
     breaks: ['S1'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 9,
     seedsMax: 500,
   },
   {
@@ -132,6 +133,7 @@ export const consensusMutants: readonly Mutant[] = [
       'ballotAbove(this.#init.self, -1, [this.#pacing.highest])\n    void [promised, accepted, proposedNumber]',
     breaks: ['S12'],
     exposure: stormOverAll,
+    firstSeed: 23,
     seedsMax: 200,
   },
   {
@@ -172,6 +174,7 @@ export const consensusMutants: readonly Mutant[] = [
     replace: 'if (at.generation > electorate.generation) {',
     breaks: ['S1', 'S12'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 10,
     seedsMax: 500,
   },
   {

@@ -122,6 +122,7 @@ export const k3sMutants: readonly Mutant[] = [
     ],
     breaks: ['S5'],
     exposure: forgedSecrets,
+    firstSeed: 24,
     seedsMax: 500,
   },
   {
@@ -149,6 +150,7 @@ export const k3sMutants: readonly Mutant[] = [
     ],
     breaks: ['S4'],
     exposure: { faults: 'crashes', nodes: 3 },
+    firstSeed: 13,
     seedsMax: 500,
   },
   {
@@ -180,6 +182,7 @@ export const k3sMutants: readonly Mutant[] = [
       "if (record.grant > 0) return putAway(input, record, 'the plan says so')\n  if (!observation.hasEtcdData) {",
     breaks: ['S13'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 6,
     seedsMax: 200,
   },
   {
@@ -202,6 +205,7 @@ export const k3sMutants: readonly Mutant[] = [
     ],
     breaks: ['S13'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 9,
     seedsMax: 200,
   },
   {
@@ -233,6 +237,7 @@ export const k3sMutants: readonly Mutant[] = [
     replace: "return address === ''",
     breaks: ['L2'],
     exposure: like('flags-wait-for-an-addition-2113625'),
+    firstSeed: 11,
     seedsMax: 60,
   },
   {

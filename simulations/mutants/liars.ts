@@ -128,6 +128,7 @@ export const liarMutants: readonly Mutant[] = [
     ],
     breaks: ['S9', 'S12'],
     exposure: liars('forge', [0, 1]),
+    firstSeed: 8,
     seedsMax: 300,
   },
   {

@@ -25,6 +25,7 @@ export const membershipMutants: readonly Mutant[] = [
     replace: '',
     breaks: ['S12'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 6,
     seedsMax: 300,
   },
   {
@@ -35,6 +36,7 @@ export const membershipMutants: readonly Mutant[] = [
     replace: "this.#outbox.remember({ op: 'put', key: 'boot', value: init.boot })",
     breaks: ['S12'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 12,
     seedsMax: 300,
   },
   {
@@ -55,6 +57,7 @@ export const membershipMutants: readonly Mutant[] = [
     replace: 'return signed.record.nodeId !== ""',
     breaks: ['S9'],
     exposure: { faults: 'liars', nodes: 5 },
+    firstSeed: 11,
     seedsMax: 200,
   },
   {

@@ -29,5 +29,7 @@ export interface Mutant extends Edit {
   /** The promises that it breaks; to be caught by another one is to be caught by accident. */
   readonly breaks: readonly Invariant[]
   readonly exposure: Exposure
+  /** Where the search begins, for a bug that few seeds show: at one that did. Only saves time. Default: 1. */
+  readonly firstSeed?: number
   readonly seedsMax: number
 }

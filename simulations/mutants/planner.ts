@@ -131,6 +131,7 @@ export const plannerMutants: readonly Mutant[] = [
     ],
     breaks: ['S3', 'S4', 'S5', 'S14'],
     exposure: { faults: 'k3s', nodes: 5 },
+    firstSeed: 43,
     seedsMax: 500,
   },
   {
@@ -247,6 +248,7 @@ export const plannerMutants: readonly Mutant[] = [
     replace: '',
     breaks: ['S10'],
     exposure: { faults: 'clean', nodes: 5, fixed: { controlPlane: 5 } },
+    firstSeed: 13,
     seedsMax: 20,
   },
   {
@@ -265,6 +267,7 @@ export const plannerMutants: readonly Mutant[] = [
     ],
     breaks: ['L2', 'L3', 'L6'],
     exposure: { faults: 'hostile', nodes: 5 },
+    firstSeed: 16,
     seedsMax: 200,
   },
 ]

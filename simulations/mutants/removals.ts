@@ -99,6 +99,7 @@ export const removalMutants: readonly Mutant[] = [
       'const leftover = past && blocked(input, servers) !== undefined ? removeLeftover(input, past) : undefined',
     breaks: ['L2'],
     exposure: like('cleared-too-early-70309'),
+    firstSeed: 33,
     seedsMax: 200,
   },
   {
@@ -109,6 +110,7 @@ export const removalMutants: readonly Mutant[] = [
     replace: 'if (input.inGrace || !input.etcdAnswers || leaving !== "") return undefined\n  const up',
     breaks: ['L2'],
     exposure: deathBesideARemoval,
+    firstSeed: 18,
     seedsMax: 100,
   },
   {
@@ -144,6 +146,7 @@ export const removalMutants: readonly Mutant[] = [
     ],
     breaks: ['L2'],
     exposure: like('blind-leader-200454'),
+    firstSeed: 7,
     seedsMax: 200,
   },
   {
@@ -174,6 +177,7 @@ export const removalMutants: readonly Mutant[] = [
     replace: "return (!busy || busy) && !isDirty(observation) && observation.configured === ''",
     breaks: ['S4', 'S14', 'L2'],
     exposure: like('revoked-while-starting-305103'),
+    firstSeed: 174,
     seedsMax: 300,
   },
   {

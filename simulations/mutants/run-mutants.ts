@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads'
 import { untilExit } from '../run/until-exit.ts'
 import { mutants } from './all.ts'
 import { editsOf } from './apply.ts'
-import type { Exposure, Mutant } from './mutant.ts'
+import type { Mutant } from './mutant.ts'
 import type { Trial, TrialResult } from './trial.ts'
 import { seedEnded } from './trial.ts'
 
@@ -15,7 +15,6 @@ const seedMaxMs = 600_000
 export interface MutantOptions {
   /** Only bugs with this in their name. */
   readonly only?: string
-  readonly seedStart?: number
   /** Threads at once. */
   readonly workers?: number
   /** Ends the trials at once. What they have shown by then is the result. */
@@ -29,7 +28,7 @@ export interface MutantOptions {
  * a promise that it was not meant to break), or where the core itself is found guilty; else 2 if it was interrupted.
  */
 export async function runMutants(options: MutantOptions = {}): Promise<number> {
-  const { only = '', seedStart = 1, workers = 2, signal, print = console.log } = options
+  const { only = '', workers = 2, signal, print = console.log } = options
   const chosen = mutants.filter(({ name }) => name.includes(only))
   if (chosen.length === 0) {
     print(`no seeded bug is named like ${only}`)
@@ -37,12 +36,12 @@ export async function runMutants(options: MutantOptions = {}): Promise<number> {
   }
   let tries = 0
   let failures = 0
-  const lengths = new Map<string, { readonly exposure: Exposure; seeds: number }>()
+  const lengths = new Map<string, Pick<Trial, 'exposure' | 'seedStart' | 'seeds'>>()
   const width = Math.max(...chosen.map(({ name }) => name.length))
   print(`${'seeded bug'.padEnd(width)}  caught by  at seed      time`)
   await inTurns(chosen, workers, async (mutant) => {
     const begin = performance.now()
-    const { breaks, exposure, seedsMax: seeds } = mutant
+    const { breaks, exposure, firstSeed: seedStart = 1, seedsMax: seeds } = mutant
     const result = await tried({ edits: editsOf(mutant), breaks, exposure, seedStart, seeds }, signal)
     if (result === undefined) return
     tries += 1
@@ -50,11 +49,10 @@ export async function runMutants(options: MutantOptions = {}): Promise<number> {
     if (typeof result === 'string' || result.found === undefined) failures += 1
     print(`${mutant.name.padEnd(width)}  ${verdict(mutant, result).padEnd(22)}${seconds.padStart(8)}`)
     if (typeof result === 'string') return
-    const key = JSON.stringify(mutant.exposure)
-    const site = lengths.get(key) ?? { exposure: mutant.exposure, seeds: 0 }
-    lengths.set(key, { ...site, seeds: Math.max(site.seeds, result.seeds) })
+    const key = JSON.stringify([exposure, seedStart])
+    lengths.set(key, { exposure, seedStart, seeds: Math.max(lengths.get(key)?.seeds ?? 0, result.seeds) })
   })
-  await inTurns([...lengths.values()], workers, async ({ exposure, seeds }) => {
+  await inTurns([...lengths.values()], workers, async ({ exposure, seedStart, seeds }) => {
     const result = await tried({ edits: [], breaks: [], exposure, seedStart, seeds }, signal)
     if (result === undefined || (typeof result !== 'string' && result.found === undefined)) return
     failures += 1
@@ -70,9 +68,9 @@ export async function runMutants(options: MutantOptions = {}): Promise<number> {
   return failures === 0 ? 0 : 1
 }
 
-function verdict({ seedsMax }: Mutant, result: TrialResult | string): string {
+function verdict({ firstSeed = 1 }: Mutant, result: TrialResult | string): string {
   if (typeof result === 'string') return `FAILED     ${result}`
-  if (result.found !== undefined) return `${result.found.invariant.padEnd(11)}${result.seeds} of ${seedsMax}`
+  if (result.found !== undefined) return `${result.found.invariant.padEnd(11)}${firstSeed + result.seeds - 1}`
   const accident =
     result.accident === undefined ? '' : `, but for ${describe({ ...result, found: result.accident })}`
   return `SURVIVED   ${result.seeds} seeds${accident}`

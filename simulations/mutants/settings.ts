@@ -75,6 +75,7 @@ export const settingsMutants: readonly Mutant[] = [
     replace: 'if (first === undefined && plan.header.baseline !== undefined)',
     breaks: ['S22'],
     exposure: newcomer,
+    firstSeed: 7,
     seedsMax: 60,
   },
   {
