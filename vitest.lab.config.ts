@@ -11,7 +11,7 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', i
 /** The contract double hurries: k3s makes a new server wait for up to 15 s, and each cluster has at least two. */
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 
-/** What needs the processors for itself: 24 agents, and a promise of ten seconds. */
+/** What needs the processors for itself: 16 agents, and a promise of ten seconds. */
 const alone = ['test/lab/discovery.lab.ts', 'test/lab/main-job.lab.ts']
 
 /** With a real k3s only these run, one after another: each fills the machine. */

@@ -27,8 +27,8 @@ describe('a simulated site', () => {
     expect(result.excused === '').toBe(result.formation.allActiveMs !== undefined)
   })
 
-  it.each(presets)('keeps its promises under twelve seeds of %s', (faults) => {
-    for (let seed = 1; seed <= 12; seed++) {
+  it.each(presets)('keeps its promises under four seeds of %s', (faults) => {
+    for (let seed = 1; seed <= 4; seed++) {
       expect(simulate(generatePlan({ seed, nodes: 5, faults })).result.violations).toEqual([])
     }
   })

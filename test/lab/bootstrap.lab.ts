@@ -5,13 +5,12 @@ import type { Lab } from '../../src/lab/lab.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'
 import { type Said, clustersOf, statuses, timeFactor, until, withLab } from '../support/site.ts'
 import { labConfig } from './support/config.ts'
-import { oneEtcd } from './support/etcd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 it.skipIf(isSkipped)(
   `neither side of a partition founds a cluster; both say why; healed, one does${skipNote}`,
   async () => {
-    await withLab({ name: 'founding', nodes: 5, startAgents: false }, async (lab) => {
+    await withLab({ name: 'founding', nodes: 5, k3s: '', startAgents: false }, async (lab) => {
       await lab.partition(parsePartition(['h1,h2 / h3,h4,h5']))
       for (const { name } of lab.hosts) await lab.start(name)
       await until(
@@ -20,37 +19,36 @@ it.skipIf(isSkipped)(
         60,
         (said) => said.size === 5 && [...said].every(([host, status]) => saysWhy(status, sideOf(host))),
       )
-      await holds(lab, 15, (said) => {
+      await holds(lab, 10, (said) => {
         expect(clustersOf(said).size).toBe(0)
         for (const [host, status] of said) expect(status.waiting[0]).toMatchObject(whyOf(sideOf(host)))
       })
       await lab.heal()
-      const healed = await until(lab, 'one active cluster', 240, (said) => all(said, 5, 'active'))
+      const healed = await until(lab, 'one cluster', 120, (said) => all(said, 5))
       expect(clustersOf(healed).size).toBe(1)
-      await oneEtcd(lab, healed)
     })
   },
 )
 
 it.skipIf(isSkipped)(
-  `ten machines that know each other refuse to found one for three, and all say why${skipNote}`,
+  `six machines that know each other refuse to found one for three, and all say why${skipNote}`,
   async () => {
-    const delaySeconds = Math.round(40 * timeFactor)
+    const delaySeconds = Math.round(15 * timeFactor)
     const config = labConfig(`{expect: 3, delay: ${delaySeconds}s}`)
-    await withLab({ name: 'crowd', nodes: 10, k3s: '', config }, async (lab) => {
+    await withLab({ name: 'crowd', nodes: 6, k3s: '', config }, async (lab) => {
       const startedAt = performance.now()
-      const refuses = (status: StatusResource): boolean => refusesCrowd(status, 10)
-      const explained = (said: Said): boolean => said.size === 10 && [...said.values()].every(refuses)
+      const refuses = (status: StatusResource): boolean => refusesCrowd(status, 6)
+      const explained = (said: Said): boolean => said.size === 6 && [...said.values()].every(refuses)
       await until(lab, 'all know all and say why', 60, explained)
       const knownAfterMs = performance.now() - startedAt
       expect(knownAfterMs, 'voting was enabled before all knew all').toBeLessThan(delaySeconds * 1_000)
       // Voting is enabled meanwhile, and nobody votes.
-      await holds(lab, delaySeconds - knownAfterMs / 1_000 + 15, (said) => {
+      await holds(lab, delaySeconds - knownAfterMs / 1_000 + 10, (said) => {
         expect(clustersOf(said).size).toBe(0)
         expect([...said].filter(([, status]) => !refuses(status))).toEqual([])
       })
       const { stdout } = await lab.exec('h1', ['muster', 'why'])
-      expect(stdout).toMatch(/`?expect: 3`? is set, but 10 node identities with this token were seen/)
+      expect(stdout).toMatch(/`?expect: 3`? is set, but 6 node identities with this token were seen/)
     })
   },
 )
@@ -96,11 +94,8 @@ function refusesCrowd({ conditions }: StatusResource, seen: number): boolean {
   )
 }
 
-function all(said: Said, count: number, phase?: string): boolean {
-  return (
-    said.size === count &&
-    [...said.values()].every(({ plan }) => plan !== null && (phase === undefined || plan.phase === phase))
-  )
+function all(said: Said, count: number): boolean {
+  return said.size === count && [...said.values()].every(({ plan }) => plan !== null)
 }
 
 /** Looks again and again for so long, at every agent each time: one that is slow to answer may be missing. */

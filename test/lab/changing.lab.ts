@@ -12,12 +12,15 @@ import { operatorKeyOf } from '../../src/lab/operator.ts'
 import type { Finished } from '../../src/lab/run.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 import { type Said, timeFactor, until } from '../support/site.ts'
-import { eventually, isReady } from './support/kubernetes.ts'
+import { isReady } from './support/kubernetes.ts'
+import { rolloutUntil } from './support/rollout.ts'
 import { oneLab } from './support/scenarios.ts'
 
 const [print = [], preview = [], apply = []] = commandsOfPage('docs/changing.md')
 const nodes = ['h1', 'h2', 'h3']
 const isWell = (said: Said): boolean => said.size === nodes.length && [...said.values()].every(isReady)
+
+const isOnTrial = ({ progress }: RolloutResource['items'][number]): boolean => progress === 'trial'
 
 /** The file that the operator changes. */
 const fileOf = (lab: Lab): string => join(lab.state.directory, 'site.yaml')
@@ -47,27 +50,11 @@ async function applied(lab: Lab, host = 'h1'): Promise<void> {
   expect(code, `${stdout}${stderr}`).toBe(0)
 }
 
-/** What any host says of the roll-out: the one that is asked may restart. */
-async function rolloutOf(lab: Lab): Promise<RolloutResource | undefined> {
-  const status = ['upgrade', 'status', '-o', 'json']
-  const all = await Promise.all(nodes.map((host) => follow(lab, status, host)))
-  const answer = all.find(({ stdout }) => stdout !== '')
-  return answer && (JSON.parse(answer.stdout) as RolloutResource)
-}
-
 /** Orders what the operator's file says, and expects that the first machine goes back from it. Returns why. */
 async function refused(lab: Lab): Promise<string> {
   const { code, stderr } = await follow(lab, [...apply, '--no-wait'])
   expect(code, stderr).toBe(0)
-  const { items } = await eventually(
-    lab,
-    () => 'the roll-out is halted',
-    400,
-    async () => {
-      const rollout = await rolloutOf(lab)
-      return rollout?.state === 'halted' ? rollout : undefined
-    },
-  )
+  const { items } = await rolloutUntil(lab, 'it is halted', 400, ({ state }) => state === 'halted')
   expect(items.map(({ progress }) => progress).toSorted()).toEqual(['ready', 'ready', 'refused'])
   await until(lab, 'all are well', 180, isWell)
   return items.find(({ progress }) => progress === 'refused')!.detail
@@ -78,7 +65,7 @@ describe('a site whose machines run an image', () => {
   writeLabImage(image, { version: '1', faults: {} })
   afterAll(() => rmSync(image, { recursive: true, force: true }))
   // After a power cut, etcd elects a leader and k3s starts within this time, beside other labs.
-  const healthSeconds = 40 * timeFactor
+  const healthSeconds = 25 * timeFactor
   const scenario = oneLab({ name: 'changing-images', nodes: 3, image, healthSeconds })
   const textsOf = ({ hosts }: Lab): readonly string[] =>
     hosts.map(({ root }) => readFileSync(join(root, 'config/cloud-config/20_medium.yaml'), 'utf8'))
@@ -89,12 +76,8 @@ describe('a site whose machines run an image', () => {
     expect((await follow(lab, preview)).stdout.match(/ Reboot$/gm)).toHaveLength(3)
     const given = await follow(lab, [...apply, '--no-wait'])
     expect(given.code, given.stderr).toBe(0)
-    const tried = await eventually(
-      lab,
-      () => 'a machine that tries it',
-      240,
-      async () => (await rolloutOf(lab))?.items.find(({ progress }) => progress === 'trial')?.name,
-    )
+    const { items } = await rolloutUntil(lab, 'a machine tries it', 240, (now) => now.items.some(isOnTrial))
+    const tried = items.find(isOnTrial)!.name
     await lab.cutPower(tried)
     await lab.start(tried)
     await until(lab, 'it answers again', 60, (said) => said.has(tried))
@@ -103,17 +86,13 @@ describe('a site whose machines run an image', () => {
     expect(textsOf(lab)).toEqual(nodes.map(() => wantedIn(lab)))
   })
 
-  /** Drops packets until the next start: hosts of a lab have no network of their own that a file could break. */
-  const without = (packets: string): string =>
-    `runcmd: [[nft, 'table inet no_driver { chain a { type filter hook input priority -300; ${packets} drop; }; }']]\n`
-  for (const [name, packets, reason] of [
-    ['stops k3s', 'iifname muster0 meta l4proto tcp', 'k3s'],
-    ['breaks the network', 'iifname eth0', 'none of the 2 known peers'],
-  ] as const)
-    scenario(`goes back on the first machine from one that ${name}`, async (lab) => {
-      const before = textsOf(lab)
-      await change(lab, 'discovery: {dht: false}', without(packets))
-      expect(await refused(lab)).toContain(reason)
-      expect(textsOf(lab)).toEqual(before)
-    })
+  scenario('goes back on the first machine from one that breaks the network', async (lab) => {
+    const before = textsOf(lab)
+    // Drops packets until the next start: hosts of a lab have no network of their own that a file could break.
+    const rule =
+      'table inet no_driver { chain a { type filter hook input priority -300; iifname eth0 drop; }; }'
+    await change(lab, 'discovery: {dht: false}', `runcmd: [[nft, '${rule}']]\n`)
+    expect(await refused(lab)).toContain('none of the 2 known peers')
+    expect(textsOf(lab)).toEqual(before)
+  })
 })

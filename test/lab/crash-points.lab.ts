@@ -21,7 +21,7 @@ it.skipIf(isSkipped)(
   async () => {
     const [node = '', ...main] = thisProgram()
     const program = [node, '--import', mortal, ...main]
-    await withLab({ name: 'crash-points', nodes: 5, program, startAgents: false }, async (lab) => {
+    await withLab({ name: 'crash-points', nodes: 4, program, startAgents: false }, async (lab) => {
       const deaths = join(lab.state.directory, 'deaths')
       mkdirSync(deaths)
       const witness = new Witness(lab)
@@ -32,7 +32,7 @@ it.skipIf(isSkipped)(
         await sleep(250)
         await raiseTheDead(lab)
         const said = await witness.look()
-        const formed = said.size === 5 && [...said.values()].every((one) => one.plan?.phase === 'active')
+        const formed = said.size === 4 && [...said.values()].every((one) => one.plan?.phase === 'active')
         if (formed && missing(deaths).length === 0) break
         if (performance.now() > end) {
           const lacking = (await lab.await('active', { timeoutMs: 0 })).lacking

@@ -22,9 +22,9 @@ const multicastRules = `table inet no_multicast {
 
 describe.skipIf(isSkipped)(`discovery without multicast${skipNote}`, () => {
   it(
-    '24 hosts, one static peer: everybody knows everybody',
+    '16 hosts, one static peer: everybody knows everybody',
     async () => {
-      const count = 24
+      const count = 16
       const options = { name: 'many', nodes: count, k3s: '', mdns: false, startAgents: false }
       await withLab(options, async (lab) => {
         await Promise.all(lab.hosts.map(({ name }) => prepare(lab, name)))

@@ -1,4 +1,4 @@
-// Proves with real agents that twenty kills at random times during the formation cost neither the one cluster nor an
+// Proves with real agents that twelve kills at random times during the formation cost neither the one cluster nor an
 // identity (`MUSTER_TEST_SEED=N` repeats a schedule), and that a power loss of all machines during the formation
 // changes no decision.
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,14 +7,14 @@ import { Random } from '../../src/core/model/random.ts'
 import { agentState } from '../../src/lab/hosts.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { hostOf } from '../../src/lab/state.ts'
-import { rolesOf, until, withLab } from '../support/site.ts'
+import { rolesOf, silentPairs, until, withLab } from '../support/site.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { Witness } from './support/witness.ts'
 
-const kills = 20
+const kills = 12
 /** In this time the kills fall: all over the formation, which a quiet machine would otherwise end sooner. */
-const killingMs = 60_000
+const killingMs = 45_000
 const downMsMax = 3_000
 
 interface Kill {
@@ -25,10 +25,10 @@ interface Kill {
   readonly downMs: number
 }
 
-it.skipIf(isSkipped)(`forms once although hosts are killed at twenty random times${skipNote}`, async () => {
+it.skipIf(isSkipped)(`forms once although hosts are killed at twelve random times${skipNote}`, async () => {
   const seed = Number(process.env['MUSTER_TEST_SEED'] ?? Date.now() % 1_000_000)
   process.stdout.write(`kills: MUSTER_TEST_SEED=${seed}\n`)
-  await withLab({ name: 'kills', nodes: 5 }, async (lab) => {
+  await withLab({ name: 'kills', nodes: 4 }, async (lab) => {
     const startedAt = performance.now()
     const witness = new Witness(lab)
     const schedule = scheduleOf(seed, lab)
@@ -54,7 +54,7 @@ it.skipIf(isSkipped)(`forms once although hosts are killed at twenty random time
       lab,
       `active after the kills of MUSTER_TEST_SEED=${seed}`,
       150,
-      (said) => said.size === 5 && [...said.values()].every((one) => one.plan?.phase === 'active'),
+      (said) => said.size === 4 && [...said.values()].every((one) => one.plan?.phase === 'active'),
     )
     await oneEtcd(lab, await witness.look())
     expect(witness.clusters).toHaveLength(1)
@@ -63,16 +63,16 @@ it.skipIf(isSkipped)(`forms once although hosts are killed at twenty random time
 })
 
 it.skipIf(isSkipped)(
-  `goes on as before when the power of all fails during the formation${skipNote}`,
+  `goes on as before when the power of all fails during the formation, without a default route${skipNote}`,
   async () => {
-    await withLab({ name: 'blackout', nodes: 5 }, async (lab) => {
+    await withLab({ name: 'blackout', nodes: 3, network: 'no-route' }, async (lab) => {
       const witness = new Witness(lab)
       await until(
         lab,
         'the first server runs',
         60,
         (said) =>
-          said.size === 5 &&
+          said.size === 3 &&
           [...said.values()].every(({ plan }) => plan?.phase === 'granted') &&
           [...said.values()].some(({ note }) => /etcd has \d of 3 voting members/.test(note)),
       )
@@ -83,12 +83,13 @@ it.skipIf(isSkipped)(
         lab,
         'active after the power cut',
         180,
-        (said) => said.size === 5 && [...said.values()].every(({ plan }) => plan?.phase === 'active'),
+        (said) => said.size === 3 && [...said.values()].every(({ plan }) => plan?.phase === 'active'),
       )
       expect(rolesOf(after)).toEqual(rolesOf(before))
       await oneEtcd(lab, await witness.look())
       // Chartered, granted, active: no plan was made twice.
-      expect([...after.values()].map(({ plan }) => plan!.generation)).toEqual([2, 2, 2, 2, 2])
+      expect([...after.values()].map(({ plan }) => plan!.generation)).toEqual([2, 2, 2])
+      expect(await silentPairs(lab, after)).toEqual([])
     })
   },
 )

@@ -1,31 +1,17 @@
-// Proves with real agents that a cluster forms without a default route, and on links that lose frames. Also proves that cut
-// links change nothing once the cluster exists. (The main job has a default route, dual-stack.lab.ts a link with IPv6
-// only, and discovery.lab.ts no multicast.)
+// Proves with real agents that a cluster forms on links that lose frames, and that cut links change nothing once it exists.
+// (kills.lab.ts has a link without a default route, dual-stack.lab.ts one with IPv6 only, discovery.lab.ts no multicast.)
 import { expect, it } from 'vitest'
 import type { StatusResource } from '../../src/api/resources.ts'
 import type { Condition } from '../../src/core/model/condition.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'
 import type { Said } from '../support/site.ts'
-import { clustersOf, rolesOf, silentPairs, statuses, timeFactor, until, withLab } from '../support/site.ts'
+import { rolesOf, silentPairs, timeFactor, until, withLab } from '../support/site.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { Witness } from './support/witness.ts'
 
 const activeMs = 240_000 * timeFactor
-
-it.skipIf(isSkipped)(
-  `three hosts become one cluster and talk on a link without a default route${skipNote}`,
-  async () => {
-    await withLab({ name: 'no-route', nodes: 3, network: 'no-route' }, async (lab) => {
-      expect((await lab.await('active', { timeoutMs: activeMs })).lacking).toEqual([])
-      const said = await statuses(lab)
-      expect(clustersOf(said).size).toBe(1)
-      await oneEtcd(lab, said)
-      expect(await silentPairs(lab, said)).toEqual([])
-    })
-  },
-)
 
 it.skipIf(isSkipped)(
   `forms on links that lose every tenth frame; cut links change nothing afterwards and are named${skipNote}`,

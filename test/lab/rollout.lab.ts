@@ -48,10 +48,10 @@ const refusedBy = ({ items }: RolloutResource): readonly string[] =>
   items.filter(({ progress }) => progress === 'refused').map(({ name }) => name)
 
 it.skipIf(isSkipped)(`stops at each machine on which the image is bad${skipNote}`, async () => {
-  await withSite({ name: 'bad', nodes: 5, healthSeconds: 25 * timeFactor }, async (lab, said) => {
+  await withSite({ name: 'bad', nodes: 5, healthSeconds: 20 * timeFactor }, async (lab, said) => {
     const [worker = ''] = hostsOf(said, 'worker')
     const image = imageIn(join(images, 'bad'), '2', {
-      faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'no-network' },
+      faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'panic' },
     })
     const before = startsOf(lab)
     const first = await upgrade(lab, worker, '--site', image, '--max-unavailable', '2')

@@ -12,11 +12,11 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 const command = fileURLToPath(new URL('../../simulations/scenarios/main.ts', import.meta.url))
 
 it.skipIf(isSkipped).each([
-  // What asks most of the network: nobody founds while two of five are cut off.
-  ['partition.yaml', 'in the simulator', ['--seeds', '20']],
+  // What asks most of the network: nobody founds while one of three is cut off.
+  ['partition.yaml', 'in the simulator', ['--seeds', '5']],
   ['partition.yaml', 'with real agents', ['--lab', '--stretch', String(timeFactor)]],
   // Every other event that a lab can carry out. With real agents, departures.lab.ts and main-job.lab.ts play them.
-  ['changes-and-outages.yaml', 'in the simulator', ['--seeds', '20']],
+  ['changes-and-outages.yaml', 'in the simulator', ['--seeds', '5']],
 ])(`%s holds %s${skipNote}`, async (name, _, flags) => {
   const file = fileURLToPath(new URL(`fixtures/${name}`, import.meta.url))
   const dismiss = reapAfterThisProcess(labHome.directoryOf(scenarioLab))

@@ -25,7 +25,7 @@ it.skipIf(isSkipped)(`the commands of the page upgrade a site${skipNote}`, async
     return join(directory, path)
   }
   try {
-    await withLab({ name: 'upgrading', nodes: 4, image: image('old', '0.2.0') }, async (lab) => {
+    await withLab({ name: 'upgrading', nodes: 3, image: image('old', '0.2.0') }, async (lab) => {
       const socket = socketOf(lab.hosts[0]!)
       const environment = { ...process.env, MUSTER_SOCKET: socket, MUSTER_HOST: undefined }
       const muster = (words: readonly string[]): Promise<Finished> =>
@@ -46,7 +46,7 @@ it.skipIf(isSkipped)(`the commands of the page upgrade a site${skipNote}`, async
       await until(lab, 'all machines are ready', 400, (said) => {
         const isReady = ({ conditions }: NonNullable<ReturnType<typeof said.get>>): boolean =>
           conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true')
-        return said.size === 4 && [...said.values()].every(isReady)
+        return said.size === 3 && [...said.values()].every(isReady)
       })
 
       const [preview = [], order = [], watch = [], pause = [], resume = [], abort = [], ...others] = commands

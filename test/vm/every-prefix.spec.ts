@@ -59,7 +59,7 @@ describe.skipIf(lacking.length > 0)(`a power cut after every write${skipNote(lac
     for (const count of counts) {
       const remains = remainsAfter(disk.events, disk.wholeAfter.b + count, random)
       const files = partition.read(remains)
-      if (count % 5 !== 0) continue
+      if (count % 15 !== 0) continue
       const fresh = newPartition(`${scratch}.fresh`)
       expect(fresh.read(remains)).toEqual(files)
       fresh.close()

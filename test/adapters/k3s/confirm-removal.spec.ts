@@ -47,7 +47,11 @@ it.skipIf(!can)(
     expect(existsSync(layout.tombstone)).toBe(false)
 
     await until('it is removed', async () => (await etcd.remove(id)) === undefined)
-    await until('k3s has noticed', async () => existsSync(layout.tombstone))
+    await until(
+      'k3s has noticed',
+      () => existsSync(layout.tombstone),
+      () => other.output,
+    )
     rmSync(layout.tombstone)
     expect(await confirmRemoval(layout, id, [nobody])).toContain(nobody)
     expect(existsSync(layout.tombstone)).toBe(false)

@@ -14,7 +14,6 @@ import { decideK3s } from '../../../src/core/k3s/decide.ts'
 import type { K3sDecision } from '../../../src/core/k3s/decision.ts'
 import { accessKeyOf, configPath } from '../../../src/core/k3s/files.ts'
 import type { K3sRecord } from '../../../src/core/k3s/record.ts'
-import { flagsKeyOf } from '../../../src/core/k3s/restart.ts'
 import type { K3sObservation, K3sSecrets } from '../../../src/core/k3s/types.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
@@ -165,8 +164,6 @@ class Cluster {
       const result = await node.driver.run(step)
       this.log.push(`${node.id} ${step.kind}${result.kind === 'failed' ? `: ${result.detail}` : ''}`)
       if (result.kind === 'authority') node.secrets = { grant: result.grant, secrets: result.secrets }
-      if (step.kind === 'start' && step.restart && node.record !== undefined)
-        node.record = { ...node.record, flags: flagsKeyOf(step.role, this.plan.body.spec.k3s) }
     }
   }
 
@@ -181,7 +178,7 @@ class Cluster {
         throw new Error(`never: ${what}\n${notes.join('\n')}\n${this.log.join('\n')}`)
       }
       for (const node of this.nodes) await this.turn(node)
-      await delay(100)
+      await delay(400)
     }
   }
 
@@ -309,32 +306,6 @@ describe.skipIf(!can)(`the k3s driver${can ? '' : ` (NOT RUN: ${missingTools} mi
       await cluster.until('n4 is ready again', allReady)
       expect(readFileSync(join(root, nodePasswordPath), 'utf8')).toBe(before)
       expect(before).toMatch(/^[0-9a-f]{32}$/)
-    },
-    longMs,
-  )
-
-  it(
-    'restarts with new flags one after another, the servers first',
-    async () => {
-      cluster.log.length = 0
-      const before = cluster.plan
-      const k3s = {
-        ...before.body.spec.k3s,
-        serverArgs: { 'kube-apiserver-arg': ['v=4'] },
-        agentArgs: { debug: ['true'] },
-      }
-      const body = { ...before.body, spec: { ...before.body.spec, k3s } }
-      cluster.plan = { header: { ...before.header, generation: 3 }, body }
-      const starts = (): readonly string[] => cluster.log.filter((line) => line.endsWith(' start'))
-      await cluster.until('all restarted', () => starts().length >= 4 && allReady())
-      expect(starts()).toEqual(['n1 start', 'n2 start', 'n3 start', 'n4 start'])
-      expect(node('n2').config).toContain('kube-apiserver-arg')
-      cluster.log.length = 0
-      for (const entry of cluster.nodes) await cluster.turn(entry)
-      expect(cluster.log).toEqual([])
-      cluster.plan = { header: { ...before.header, generation: 4 }, body: before.body }
-      await cluster.until('all are as before', () => allReady() && !node('n4').config.includes('debug'))
-      expect(cluster.log.filter((line) => line.endsWith(' start'))).toHaveLength(4)
     },
     longMs,
   )

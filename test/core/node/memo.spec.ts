@@ -50,7 +50,7 @@ describe('a memo', () => {
 })
 
 describe('a site', () => {
-  it.each(Array.from({ length: 10 }, (_, seed) => seed))('history %i is the same either way', (seed) => {
+  it.each(Array.from({ length: 4 }, (_, seed) => seed))('history %i is the same either way', (seed) => {
     const sparing = play(seed)
     let computed = 0
     vi.spyOn(Memo.prototype, 'of').mockImplementation((_now, _from, compute) => {

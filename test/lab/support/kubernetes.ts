@@ -93,7 +93,7 @@ export function hostsOf(said: Said, role: string): readonly string[] {
   return [...said].flatMap(([host, { assignment }]) => (assignment?.role === role ? [host] : []))
 }
 
-/** Looks once a second until there is something. If there never is, throws with the logs of all hosts. */
+/** Looks until there is something, and rests at least a second between two looks. If there never is, throws with the logs of all hosts. */
 export async function eventually<T>(
   lab: Lab,
   lacking: () => string,
@@ -102,12 +102,15 @@ export async function eventually<T>(
 ): Promise<T> {
   const end = performance.now() + seconds * 1_000 * timeFactor
   for (;;) {
+    const startedAt = performance.now()
     const found = await look()
     if (found !== undefined) return found
     if (performance.now() > end) {
       const logs = lab.hosts.map(({ name }) => `-- the last of ${name}'s log\n${lab.log(name, 8)}`)
       throw new Error(`not after ${seconds} s: ${lacking()}\n${logs.join('\n')}`)
     }
-    await new Promise((resolve) => setTimeout(resolve, 1_000))
+    // Most looks start programs, which must not take the processors from the lab.
+    const restMs = Math.min(Math.max(1_000, 2 * (performance.now() - startedAt)), 3_000)
+    await new Promise((resolve) => setTimeout(resolve, restMs))
   }
 }
