@@ -53,7 +53,9 @@ export function findCommand(
   const longestFirst = names.toSorted((a, b) => b.path.length - a.path.length)
   const found = longestFirst.find(({ path }) => path.every((word, index) => argv[index] === word))
   if (found !== undefined) return { command: found.command, rest: argv.slice(found.path.length) }
-  const words = argv.filter((word) => !word.startsWith('-'))
+  // What follows a flag may be its value.
+  const flagAt = argv.findIndex((word) => word.startsWith('-') && word !== '--help' && word !== '-h')
+  const words = argv.slice(0, flagAt === -1 ? undefined : flagAt).filter((word) => !word.startsWith('-'))
   if (words.length === 0) return undefined
   const group = names.filter(({ path }) => path[0] === words[0])
   if (group.length > 0 && words.length === 1) return undefined
