@@ -50,8 +50,8 @@ class LongestFirst extends BaseSequencer {
 }
 
 /**
- * Tests on real processes in network namespaces. They often wait for timers, so two files run side by side. More would be
- * slower on two cores: even an idle server takes some 5 % of one.
+ * Tests on real processes in network namespaces. They often wait for timers, so three files run side by side. More would
+ * be slower on two cores: even an idle server takes up to a tenth of one.
  */
 export default defineConfig({
   test: {
@@ -71,7 +71,7 @@ export default defineConfig({
               name: 'beside',
               include: ['test/**/*.lab.ts'],
               exclude: alone,
-              maxWorkers: 2,
+              maxWorkers: 3,
               sequence: { groupOrder: 0 },
             },
           },

@@ -35,8 +35,7 @@ let reports = 0
 // A directory only for the machines of this run, because other machines may run here.
 process.env['MUSTER_VM_DIRECTORY'] = join(directory, 'vm')
 try {
-  await runCheck('check', ['npm', 'run', 'check'])
-  await Promise.all([runSuites(), runMachine(), runSearches()])
+  await Promise.all([runTimed(), runSearches()])
 } finally {
   // A test that was ended may leave its machine running.
   await run('vm down', ['npm', 'run', '-s', 'vm', '--', 'down', '--all'])
@@ -47,21 +46,22 @@ if (failed.length > 0) process.stdout.write(`\nFailed:\n${failed.map((text) => `
 process.stdout.write(`\n${passed} passed, ${failed.length} failed\n`)
 process.exitCode = failed.length === 0 && passed > 0 ? 0 : 1
 
-/** The lab's many agents would starve the emulated machine, so they come last, when it is nearly done. */
-async function runSuites(): Promise<void> {
+/**
+ * What runs against the clock, one part at a time. An emulated machine needs most of a core merely to keep up with its
+ * own timers: beside other tests it never ends.
+ */
+async function runTimed(): Promise<void> {
+  await runCheck('images', ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
+  await runTests('test:vm', ['npm', 'run', 'test:vm', '--', 'test/vm/life.vm.ts'])
   await runTests('test', ['npm', 'test', '--'])
   await runTests('test:lab', ['npm', 'run', 'test:lab', '--'])
 }
 
-/** One emulated machine, from the install through an upgrade to the fallback from a bad image. */
-async function runMachine(): Promise<void> {
-  await runCheck('images', ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
-  await runTests('test:vm', ['npm', 'run', 'test:vm', '--', 'test/vm/life.vm.ts'])
-}
-
-/** These only compute, so they run at low priority: the other tests have time-outs. */
+/** These only compute, so they run at low priority, on the core that the emulated machine leaves free. */
 async function runSearches(): Promise<void> {
-  const node = ['nice', '-n', '19', 'node']
+  const nice = ['nice', '-n', '19']
+  await runCheck('check', [...nice, 'npm', 'run', 'check'])
+  const node = [...nice, 'env', `NODE_COMPILE_CACHE=${join(directory, 'compiled')}`, 'node']
   // Always the same seeds, and enough of them for the coverage rule.
   const seeds = String(requirementOf({ nodes: 5, faults: 'hostile' })?.seeds)
   await runCheck('hostile seeds', [...node, 'simulations/run/main.ts', '--seeds', seeds])
