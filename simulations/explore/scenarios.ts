@@ -79,6 +79,11 @@ const abc = 'abc'
 const slow: ReadonlySet<string> = new Set([
   'k3s: a server loses its data, says so, leaves the plan and comes back',
   'expect: 3 machines, 3 votes, 2 emptied registers',
+  'expect: 3 machines, 3 votes, a whole disk lost under its key',
+  'expect: 3 machines, 3 votes, a clone that votes and proposes',
+  'voters that lose power before and after a sync, twice',
+  '4 ballots: rival teams',
+  '4 ballots: the former team of a revoked grant',
   'auto: 5 machines, two groups that share one',
   'auto: 6 machines, one of one half heard of one of the other',
   'auto: 4 machines, one of them heard of late, gossip',

@@ -191,6 +191,6 @@ export async function until(
       .catch(() => false)
     if (holds) return
     if (performance.now() > end) throw new Error(`never: ${what}\n${context().slice(-3_000)}`)
-    await delay(100)
+    await delay(250)
   }
 }

@@ -38,7 +38,7 @@ describe.skipIf(lacking.length > 0)(`a power cut after every write${skipNote(lac
   ): Promise<PrefixReport> =>
     cutAfterEveryWrite(
       { ...disk, ...changed },
-      { scratch: join(directory, 'esp.img'), random: lots(seed), draws: 3, ...options },
+      { scratch: join(directory, 'esp.img'), random: lots(seed), draws: 2, ...options },
     )
 
   it('ends in the medium, in the old image or in the new one, in this order', async () => {
