@@ -502,10 +502,17 @@ export class Statements {
     }
   }
 
-  /** Who receives statements: the voters, which decide, and the team, which waits for them. */
+  /**
+   * Who receives statements: the voters, which decide, and the team, which waits for them. The plan names its team
+   * forever, also those who have long since left the cluster.
+   */
   #audience(): NodeId[] {
-    const header = this.#history.plan?.header
-    const all = sortedIds([...(header?.voters ?? []), ...(header?.grant?.team ?? [])])
+    const { plan } = this.#history
+    if (plan === undefined) return []
+    const { header, body } = plan
+    const isListed = (id: NodeId): boolean =>
+      assignmentOf(body, id) !== undefined || body.retired.some(({ nodeId }) => nodeId === id)
+    const all = sortedIds([...header.voters, ...(header.grant?.team ?? []).filter(isListed)])
     return all.filter((id) => id !== this.#context.init.self)
   }
 
