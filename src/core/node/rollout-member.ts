@@ -201,18 +201,22 @@ export class RolloutMember {
     }
   }
 
-  /** Connected machines that have the release or get it too, while this one needs them. */
+  /**
+   * Connected machines that have the release or get it too, while this one needs them. Last come those that cannot
+   * install it: one that has no room for the image may be the only one with the configuration.
+   */
   #sourcesOf({ serial }: Rollout, view: MembershipView, connected: readonly NodeId[]): readonly NodeId[] {
     const hasAll = this.#report?.serial === serial && this.#report.state !== 'getting'
     return this.#sources.of(this.#context.moment.now, [view, connected, serial, hasAll], () => {
       if (hasAll) return []
       const members = membersById(view)
-      const sources = connected.filter((id) => {
+      const stateOf = (id: NodeId): string | undefined => {
         const member = members.get(id)
-        const state = member && shownRelease(member.record, serial)?.state
-        return member !== undefined && state !== 'foreign' && state !== 'unable'
-      })
-      return inRow(sources, view.self)
+        return member === undefined ? 'foreign' : shownRelease(member.record, serial)?.state
+      }
+      const sources = connected.filter((id) => stateOf(id) !== 'foreign')
+      const able = sources.filter((id) => stateOf(id) !== 'unable')
+      return [...inRow(able, view.self), ...sources.filter((id) => stateOf(id) === 'unable')]
     })
   }
 }
