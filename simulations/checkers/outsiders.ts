@@ -32,7 +32,7 @@ interface Heard {
 
 /**
  * S19 to S22: what machines do with those that do not belong to the cluster. Strangers learn nothing and count for
- * nothing. Who has heard of a ban, from whomever and in whichever start, says nothing to the banned node, and has no
+ * nothing. Who has heard of a ban, from any member and in whichever start, says nothing to the banned node, and has no
  * route to it. A secret that the operator did not give out is not taken, and the plan gets a new one only from a machine
  * that has it.
  */
@@ -50,6 +50,13 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
   const isStranger = (machine: Machine): boolean => machine.index >= world().machines.length
   const planOf = ({ disk }: Machine): CertifiedPlan['plan'] | undefined =>
     (disk.document?.values.plan as CertifiedPlan | undefined)?.plan
+
+  const isPendingAt = (receiver: Machine, { identity }: Machine): boolean => {
+    const { access, assignments = [] } = planOf(receiver)?.body ?? {}
+    return (
+      (access?.admission ?? 'open') !== 'open' && !assignments.some(({ nodeId }) => nodeId === identity?.id)
+    )
+  }
 
   const isBanned = (machine: Machine, id: NodeId | undefined): boolean =>
     id !== undefined && known.get(diskOf(machine))?.has(id) === true
@@ -107,7 +114,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       overlays.delete(machine.index)
       if (machine.disk.wasPutBack) known.delete(diskOf(machine))
     },
-    delivered: (_serial, _from, to, message) => {
+    delivered: (_serial, from, to, message) => {
       if (message.kind !== 'statement' || message.signed.statement.kind !== 'ban') return
       const { statement, signer } = message.signed
       const { subjects, clusterId } = statement
@@ -115,6 +122,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       if (!subjects.every((id) => world().accessOperator.ordered.has(id))) return
       // A node without a plan cannot verify it, even if the plan is the next message.
       if ((to.core?.generation ?? -1) < 0) return
+      // A pending node changes nothing (S19), not even by forwarding a ban.
+      if (isPendingAt(to, from)) return
       const all = heard.get(to.index) ?? []
       heard.set(to.index, [...all, { subjects, clusterId, signer, turn: to.turns }])
     },

@@ -102,12 +102,10 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
       const holders = rollout.turns.map(({ nodeId }) => nodeId)
       return holders.every(isAway) ? { seen: 'roll-out stopped by order' } : waits(holders, isAway)
     }
-    case 'halted': {
-      const isTrue = world.machines.some(({ index }) => world.systems.diskOf(index).refused.length > 0)
-      return isTrue
+    case 'halted':
+      return world.systems.hasFallenBack
         ? { seen: 'roll-out halted' }
         : { violation: 'a roll-out halts, and no machine went back' }
-    }
     case 'turns':
     case 'lost':
       return waits(wait.nodes, isAway)

@@ -125,9 +125,15 @@ export class Systems {
   readonly #disks = new Map<number, SystemDisk>()
   readonly #processes = new Map<number, Process>()
   readonly #flaws = new Map<string, ImageViolation>()
+  #hasFallenBack = false
 
   constructor(around: SystemSurroundings) {
     this.#around = around
+  }
+
+  /** Whether any machine has fallen back from a release, even if its disk was wiped since. */
+  get hasFallenBack(): boolean {
+    return this.#hasFallenBack
   }
 
   diskOf(machine: number): SystemDisk {
@@ -305,6 +311,7 @@ export class Systems {
   #fallBack(index: number, parts: readonly Part[]): void {
     const { refused } = this.diskOf(index)
     this.#change(index, { trial: undefined, refused: [...refused, ...parts.map(({ id }) => id)] })
+    this.#hasFallenBack = true
     this.#tell(index, 'falls back', parts)
   }
 
