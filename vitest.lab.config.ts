@@ -26,20 +26,23 @@ const scenarios = [
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
-/** What takes longest begins first, so that nothing long is left over at the end. */
-const longest = [
+/** These take longer together than all the others, so CI has no room for them. CONTRIBUTING.md says when to run which. */
+const long = [
   'rollout',
-  'changing',
-  'crash-points',
-  'life',
+  'installation',
   'access',
+  'crash-points',
+  'changing',
+  'losses',
+  'departures',
   'networks',
+  'leavers',
   'scenarios',
   'initialiser',
-  'kills',
-  'bootstrap',
-  'installation',
-]
+].map((name) => `test/lab/${name}.lab.ts`)
+
+/** What takes longest begins first, so that nothing long is left over at the end. */
+const longest = ['test/lab/life', ...long, 'test/lab/releases', 'test/lab/upgrading', 'test/lab/kills']
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -70,10 +73,14 @@ export default defineConfig({
             test: {
               name: 'beside',
               include: ['test/**/*.lab.ts'],
-              exclude: alone,
+              exclude: [...alone, ...long],
               maxWorkers: 3,
               sequence: { groupOrder: 0 },
             },
+          },
+          {
+            extends: true,
+            test: { name: 'long', include: long, maxWorkers: 3, sequence: { groupOrder: 0 } },
           },
           {
             extends: true,

@@ -54,7 +54,7 @@ async function runTimed(): Promise<void> {
   await runCheck('images', ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
   await runTests('test:vm', ['npm', 'run', 'test:vm', '--', 'test/vm/life.vm.ts'])
   await runTests('test', ['npm', 'test', '--'])
-  await runTests('test:lab', ['npm', 'run', 'test:lab', '--'])
+  await runTests('test:lab', ['npm', 'run', 'test:lab', '--', '--project=beside', '--project=alone'])
 }
 
 /** These only compute, so they run at low priority, on the core that the emulated machine leaves free. */
