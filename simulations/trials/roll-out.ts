@@ -83,7 +83,8 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const lacks = (node: NodeId): boolean =>
     parts.some(({ kind, id }) => world.systems.diskOf(placeOf(node) ?? -1).proven[kind] !== id)
   const cannotHave = (node: NodeId): boolean =>
-    isAway(node) || parts.some((part) => !world.systems.canHave(placeOf(node) ?? -1, part))
+    isAway(node) ||
+    parts.some((part) => !world.systems.canHave(placeOf(node) ?? -1, part, body.access?.banned ?? []))
   /** It waits for these, and for good reason. */
   const waits = (nodes: readonly NodeId[], isTrue: (node: NodeId) => boolean): End => {
     const innocent = nodes.filter((node) => !isTrue(node)).map(nameOf)

@@ -158,11 +158,13 @@ export class Systems {
     return true
   }
 
-  /** Whether this image can still come to the machine: it fits, was not refused, and some machine has it. */
-  canHave(machine: number, part: Part): boolean {
+  /** Whether this image can still come to the machine: it fits, was not refused, and a machine has it that is not banned. */
+  canHave(machine: number, part: Part, banned: readonly string[]): boolean {
     const state = this.#stateOf(machine, [part])
     if (state !== 'getting') return state !== 'refused' && state !== 'unable'
-    return this.#around.machines().some(({ index }) => this.#holds(index, part))
+    return this.#around
+      .machines()
+      .some(({ index, id = '' }) => !banned.includes(id) && this.#holds(index, part))
   }
 
   /** Whether the image that runs keeps k3s from working. */
