@@ -48,7 +48,7 @@ process.exitCode = failed.length === 0 && passed > 0 ? 0 : 1
 
 /**
  * What runs against the clock, one part at a time. An emulated machine needs most of a core merely to keep up with its
- * own timers: beside other tests it never ends.
+ * own timers: beside the lab it does not end in time.
  */
 async function runTimed(): Promise<void> {
   await runCheck('images', ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'])
