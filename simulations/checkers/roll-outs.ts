@@ -68,6 +68,19 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
   /** Machines that restart by order: until they prove themselves, or are up again with what they had. */
   const restarting = new Set<number>()
   const offSince = new Map<number, number>()
+  /** Every lease that a plan has issued, as `node number`. */
+  const issued = new Set<string>()
+
+  /** The other machines that have the key of this one. The cluster sees them as one node. */
+  const twinsOf = (index: number): readonly Machine[] => {
+    const { machines } = world()
+    const id = machines[index]?.disk.document?.identity.id
+    return machines.filter(
+      (one) => one.index !== index && id !== undefined && one.disk.document?.identity.id === id,
+    )
+  }
+  const isUpOnTwin = (index: number): boolean =>
+    twinsOf(index).some((twin) => twin.isOn && !restarting.has(twin.index))
 
   const broken = (invariant: 'S23' | 'S24' | 'S25', machine: number, text: string): void =>
     violations.add(invariant, world().timeline.now, machine, text)
@@ -80,11 +93,14 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
     const isGone = !newest.body.assignments.some(({ nodeId }) => nodeId === id)
     const isGivenUp = rollout?.without.includes(id) === true && !isServer(id)
     const hasTurn = rollout?.turns.some(({ nodeId, number }) => nodeId === id && number === turn) === true
-    if (!hasTurn && !isGone && !isGivenUp) broken('S23', machine.index, 'restarts, and it is not its turn')
+    const isReleasedByTwin = issued.has(`${id} ${turn}`) && twinsOf(machine.index).length > 0
+    if (!hasTurn && !isGone && !isGivenUp && !isReleasedByTwin)
+      broken('S23', machine.index, 'restarts, and it is not its turn')
     if (!isServer(id)) return
     for (const { index, disk } of world().machines) {
       const other = disk.document?.identity.id ?? ''
-      if (index === machine.index || !isServer(other) || rollout?.without.includes(other) === true) continue
+      if (other === id || !isServer(other) || rollout?.without.includes(other) === true) continue
+      if (isUpOnTwin(index)) continue
       if (restarting.has(index)) broken('S24', machine.index, `restarts while machine ${index} does`)
       const forMs = world().timeline.now - (offSince.get(index) ?? Number.POSITIVE_INFINITY)
       if (forMs > noticedMs)
@@ -100,7 +116,7 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
       const id = world().machines[index]?.disk.document?.identity.id
       const isWanted =
         body.assignments.some(({ nodeId }) => nodeId === id) && !body.rollout.without.includes(id!)
-      if (!isWanted) continue
+      if (!isWanted || isUpOnTwin(index)) continue
       if (world().timeline.now > (offSince.get(index) ?? Number.POSITIVE_INFINITY) + lateMs)
         broken('S25', index, 'restarted and does not come back, and somebody else gets a turn')
     }
@@ -113,6 +129,7 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
         const { plan } = write.value as CertifiedPlan
         if (plan.header.generation <= (newest?.header.generation ?? -1)) continue
         newest = plan
+        for (const { nodeId, number } of plan.body.rollout?.turns ?? []) issued.add(`${nodeId} ${number}`)
         checkTurns(plan)
       }
     },

@@ -66,6 +66,12 @@ export class TrialSite {
     return most - ((most + 1) % 2)
   }
 
+  /** Whether an even number of servers waits for a node to add. S7 says when it may be even. */
+  get lacksSpare(): boolean {
+    const { length } = this.servers
+    return length % 2 === 0 && length < (this.plan?.body.spec.controlPlane ?? 0) && this.spares.length === 0
+  }
+
   /**
    * Whether the servers are in as many zones as possible. True for a site with faults: if machines died and came back,
    * the planner may have had no choice.

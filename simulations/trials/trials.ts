@@ -40,6 +40,7 @@ export function runTrial(trial: Trial, site: TrialSite, time: TrialTime): TrialO
     const text = `nothing happens any more, and order ${forgottenOrder} of the operator was accepted and not carried out`
     return { kind: 'broken', invariant: 'L3', text }
   }
+  if (site.isWhole && site.lacksSpare) return notMade
   if (site.isWhole && servers.length !== serversWanted) {
     const text = `nothing happens any more, and there are ${servers.length} servers instead of ${serversWanted}`
     return { kind: 'broken', invariant: 'L3', text }

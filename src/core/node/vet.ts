@@ -91,7 +91,8 @@ function vetFirstPlan(
   if (bootstrap.mode === 'voters' && !votes.some(({ voter }) => bootstrap.voters.includes(voter)))
     return violation('BootstrapDiffers', 'none of the nodes under `voters` bootstrapped this cluster')
   if ((init.admission ?? 'open') === 'open') return undefined
-  if (access.admission === 'open')
+  // A signed request overrides the configuration. Only voters with a join ticket can confirm the plan (`Follow`).
+  if (access.admission === 'open' && access.serial === 0)
     return violation(
       'OpenCluster',
       "the cluster admits any machine with the token, but this machine's configuration requires restricted `admission`",

@@ -23,7 +23,7 @@ export function bootstrapWaits(input: StatusInput): readonly WaitingDraft[] {
   const refused = input.clusterObstacle
   if (refused !== undefined)
     return [waitFor(refused.reason === 'NotAVoter' ? 'founders' : 'operator', sentence(refused.message))]
-  if (input.founding?.for === 'plan') return [waitFor('plan', sentence(input.founding.message))]
+  if (input.founding?.for === 'plan') return [existingCluster(input, input.founding.message)]
   if (machinesPresent(input) < machinesNeeded(input)) return [machines(input)]
   return settle(input)
 }
@@ -35,6 +35,16 @@ export function proposalWait(input: StatusInput): WaitingDraft {
     leader === undefined ? 'one of them' : leader === input.self ? 'this node' : namesOf(input)(leader)
   const message = `Enough nodes found (${machinesPresent(input)}, ${machinesNeeded(input)} needed): waiting for ${who} to propose the initial plan.`
   return waitFor('charter', message, { retryAt })
+}
+
+/** A peer has reported a cluster, and this node has no plan of it that it could follow. */
+function existingCluster({ refusedPlan }: StatusInput, reported: string): WaitingDraft {
+  if (refusedPlan === undefined) return waitFor('plan', sentence(reported))
+  const { clusterId, message } = refusedPlan
+  return waitFor(
+    'operator',
+    `Found existing cluster ${clusterId.slice(0, 8)}, but rejected its plan: ${message}.`,
+  )
 }
 
 /** Join beats init: if a cluster exists, its voters have to confirm it. */

@@ -116,6 +116,16 @@ describe('a site with a voucher for four machines', () => {
     expect(strangers.run(120_000, () => isActiveOn(strangers, 0, 1, 2))).toBe(true)
     expect(members(strangers)).toEqual([0, 1, 2])
   })
+
+  it('takes in a machine with the same file after the operator has opened admission', () => {
+    const cluster = site(4, init, 3, [3])
+    expect(cluster.run(120_000, () => isActiveOn(cluster, 0, 1, 2))).toBe(true)
+    const { operators, secret } = accessOf(planOf(cluster)!.body)
+    order(cluster, 0, { kind: 'access', serial: 1, admission: 'open', operators, secret })
+    expect(cluster.run(10_000, () => accessOf(planOf(cluster)!.body).admission === 'open')).toBe(true)
+    cluster.start(3)
+    expect(cluster.run(60_000, () => isActiveOn(cluster, 3))).toBe(true)
+  })
 })
 
 it('a clock that ends a voucher is named, with both dates', () => {
