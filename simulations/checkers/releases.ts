@@ -25,6 +25,8 @@ export function releasesChecker(world: () => World, violations: Violations, cove
       const receiver = machines[to]
       const hasTwisted = world().liars.includes(from) || plan.faults.some(({ kind }) => kind === 'corrupt')
       if (receiver === undefined || receiver.release === 'current' || hasTwisted) return
+      // muster 0.2.0 may raise the level in the plan that retires the last older node.
+      if (machines[from]?.release === '0.2.0' && world().operator.leaving.has(to)) return
       const newest = machines[from]?.core?.glance().chain.newest?.plan
       const isMember = newest !== undefined && assignmentOf(newest.body, receiver.id ?? '') !== undefined
       if (isMember || levelOf(newest?.header) <= released[receiver.release].level)

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Rollout } from '../../src/core/model/rollout.ts'
+import { serversOf } from '../../src/core/planner/evidence.ts'
 import { scheduleOf } from '../../src/core/planner/schedule.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import type { Machine } from '../world/machine.ts'
@@ -119,7 +120,10 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
       return waits(wait.nodes, isAway)
     case 'change-open':
       return site.hasStuckChange ? waits([], isAway) : { seen: 'roll-out waits for a machine' }
-    case 'check':
+    case 'check': {
+      const servers = serversOf(assignments).map(({ nodeId }) => nodeId)
+      return waits(wait.by === undefined ? servers : [], (node) => isAway(node) || isUnwell(node))
+    }
     case 'window':
     case 'not-active':
       return waits([], isAway)

@@ -221,7 +221,8 @@ function raiseLevel(context: PlanningContext, draft: Draft): Draft {
   const level = levelOf(context.plan.header)
   if (level === levelMax) return draft
   // A banned server may stay in the plan until it is replaced, and is never upgraded.
-  const levels = draft.assignments.flatMap(({ nodeId }) =>
+  // A node that this plan retires still has to read it, and may be one of its voters.
+  const levels = [...context.plan.body.assignments, ...draft.assignments].flatMap(({ nodeId }) =>
     draft.access.banned.includes(nodeId) ? [] : (context.levelFor(nodeId) ?? level),
   )
   const common = Math.min(levelMax, ...levels)

@@ -51,6 +51,15 @@ describe('the level of a cluster', () => {
     expect(levelOf(site.chain())).toBe(1)
   })
 
+  it('does not rise in the plan that retires the last old machine, which has to read that plan', () => {
+    const site = settled([today, today, today, today, today, old])
+    site.leave(node(6))
+    site.settle()
+    const retiring = site.history.find(({ body }) => body.retired.length > 0)
+    expect([levelOf(retiring?.header), levelOf(site.chain())]).toEqual([1, levelMax])
+    expect(retiring).toBeDefined()
+  })
+
   it('keeps machines outside that cannot read its plans, and says so', () => {
     const site = settled([today, today, today])
     site.set(node(4), { facts: old })
