@@ -358,8 +358,9 @@ export class AccessOperator {
     const { plan, timeline, isLeaving, restart } = this.#site
     if (id === undefined || machine.release === '0.1.0') return
     const isAssigned = newest !== undefined && assignmentOf(newest.body, id) !== undefined
-    // An older disk may have none of the secrets that still count.
-    const isIn = isAssigned && !(machine.disk.wasPutBack && !machine.secrets.includes(this.token.secret))
+    // An older disk may have none of the secrets that still count, and a node without a plan takes no new one.
+    const mayLackSecret = machine.disk.wasPutBack || planOf(machine) === undefined
+    const isIn = isAssigned && !(mayLackSecret && !machine.secrets.includes(this.token.secret))
     const isExpected = !isIn && !this.banned.has(id) && !isLeaving(machine)
     if (!isExpected) return void this.#outside.delete(id)
     const { now } = timeline
