@@ -28,7 +28,7 @@ export interface Passwords {
  * the value.
  */
 export async function reconcile(store: Store, data: string, passwords: Passwords): Promise<void> {
-  const key = prefix + createHash('sha256').update(passwords.server).digest('hex').slice(0, 12)
+  const key = keyOf(passwords.server)
   const entries = await store.list(prefix)
   const held = entries.find((entry) => entry.key === key)
   if (entries.length > 0 && held === undefined)
@@ -48,6 +48,23 @@ export async function reconcile(store: Store, data: string, passwords: Passwords
     await store.replace(key, held?.revision ?? '0', seal(passwords.server, JSON.stringify(value)))
   }
   writePasswords(data, passwords)
+}
+
+function keyOf(password: string): string {
+  return prefix + createHash('sha256').update(password).digest('hex').slice(0, 12)
+}
+
+/** What etcd keeps for all servers. Throws with another token. */
+export async function loadBootstrap(store: Store, password: string): Promise<Kept> {
+  const held = await store.get(keyOf(password))
+  if (held === undefined) throw new Fatal('bootstrap data already found and encrypted with different token')
+  return JSON.parse(unseal(password, held.value)) as Kept
+}
+
+/** Replaces it, also if it was kept under another token. */
+export async function saveBootstrap(store: Store, password: string, kept: Omit<Kept, 'writtenAt'>): Promise<void> {
+  for (const { key, revision } of await store.list(prefix)) await store.replace(key, revision, undefined)
+  await store.replace(keyOf(password), '0', seal(password, JSON.stringify({ ...kept, writtenAt: Date.now() })))
 }
 
 /** Writes the passwords of servers and agents, as each start of k3s does, also one that only resets the cluster. */

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process'
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { Agent } from 'node:https'
@@ -78,6 +78,19 @@ export class Etcd {
     const name = `${this.#init.nodeName}-${randomBytes(4).toString('hex')}`
     write(join(this.#init.directory, 'name'), name)
     return name
+  }
+
+  /** Replaces the data with a snapshot, of which this is the only member. */
+  restore(snapshot: string): void {
+    const { directory } = this.#init
+    if (!existsSync(snapshot)) throw new Fatal(`etcd: snapshot path does not exist: ${snapshot}`)
+    const { name, peerUrl } = this
+    renameSync(directory, `${directory}-old-${Math.floor(Date.now() / 1_000)}`)
+    const member = [`--name=${name}`, `--initial-cluster=${name}=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`]
+    const argv = ['snapshot', 'restore', snapshot, `--data-dir=${directory}`, ...member]
+    const { status, stderr, error } = spawnSync('etcdctl', argv, { encoding: 'utf8' })
+    if (status !== 0) throw new Fatal(error?.message ?? stderr.trim().split('\n').at(-1) ?? '')
+    write(join(directory, 'name'), name)
   }
 
   /** A removed member moves its data away and joins again if it has a server to join. Otherwise it refuses to start. */

@@ -8,6 +8,10 @@ async function main(argv: readonly string[]): Promise<number> {
     process.stdout.write(`${versionText}\n`)
     return 0
   }
+  if (['token rotate', 'certificate rotate-ca'].includes(argv.slice(0, 2).join(' '))) {
+    await (await import('./rotate.ts')).rotate(argv)
+    return 0
+  }
   if (command !== 'server' && command !== 'agent') {
     process.stderr.write('usage: k3s-contract server|agent|--version [--flag value …]\n')
     return 2

@@ -19,6 +19,7 @@ const serverOnly = [
   'etcd-snapshot-schedule-cron', 'flannel-backend', 'flannel-external-ip', 'flannel-ipv6-masq',
   'https-listen-port', 'kube-apiserver-arg', 'kube-controller-manager-arg', 'kube-scheduler-arg',
   'secrets-encryption', 'service-cidr', 'service-node-port-range', 'supervisor-metrics', 'tls-san',
+  'cluster-reset-restore-path', 'disable-agent', 'disable-controller-manager', 'disable-scheduler', 'etcd-s3',
   'tls-san-security', 'write-kubeconfig', 'write-kubeconfig-mode',
 ] // prettier-ignore
 

@@ -1,34 +1,44 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Passwords } from './bootstrap-data.ts'
-import { writePasswords } from './bootstrap-data.ts'
+import { loadBootstrap, writePasswords } from './bootstrap-data.ts'
 import type { Etcd } from './etcd.ts'
 import { isAlone } from './membership.ts'
 import type { Objects } from './objects.ts'
 import { forgetPassword } from './passwords.ts'
 import { Fatal, interruptible, log, Shutdown, write } from './process.ts'
+import { Store } from './store.ts'
 
-/** `k3s server --cluster-reset`: makes this server the only member of etcd, and ends (k3s pkg/etcd/etcd.go Reset). */
+/**
+ * `k3s server --cluster-reset`: makes this server the only member of etcd, and ends (k3s pkg/etcd/etcd.go Reset). With
+ * a snapshot, the data and the CAs are those in it.
+ */
 export async function resetCluster(
   etcd: Etcd,
   data: string,
   passwords: Passwords,
+  snapshot: string,
   signal: AbortSignal,
 ): Promise<void> {
   const flag = flagPath(data)
-  if (existsSync(flag)) {
+  if (existsSync(flag) && snapshot === '') {
     throw new Fatal(
       `start managed database: Managed etcd cluster membership was previously reset, please remove the cluster-reset flag and start k3s normally. If you need to perform another cluster reset, you must first manually delete the file at ${flag}`,
     )
   }
   writePasswords(data, passwords)
-  etcd.rename()
+  if (snapshot === '') etcd.rename()
+  else etcd.restore(snapshot)
   write(flag, '')
   log('info', 'Starting etcd for new cluster, cluster-reset=true')
   const failed = Promise.withResolvers<never>()
   etcd.start({ reset: true }, failed.reject)
   try {
     await Promise.race([untilAlone(etcd, signal), failed.promise])
+    if (snapshot !== '' && !signal.aborted) {
+      const { files } = await loadBootstrap(new Store(etcd), passwords.server)
+      for (const [name, content] of Object.entries(files)) write(join(data, 'server/tls', name), content)
+    }
   } finally {
     await etcd.stop()
   }

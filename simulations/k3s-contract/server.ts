@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Passwords } from './bootstrap-data.ts'
@@ -49,13 +50,13 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
   const joins = !resumes && joinUrl !== ''
   if (joins) await fetchBootstrap(joinUrl, token, options, tls)
   else if (resumes) log('info', 'Managed etcd cluster found on disk: cluster-init and server are ignored')
-  else if (options.on('cluster-init')) ensureAuthorities(tls)
+  else if (options.on('cluster-init') || resets) ensureAuthorities(tls)
   else
     throw new Fatal(
       'without cluster-init, server or data k3s uses SQLite, which is not part of this contract',
     )
   writeCertificates(data, nodeName, [nodeIp, ...options.all('tls-san')])
-  if (resets) return resetCluster(etcd, data, passwords, signal)
+  if (resets) return resetCluster(etcd, data, passwords, options.one('cluster-reset-restore-path'), signal)
 
   const store = new Store(etcd)
   const objects = new Objects(store)
@@ -90,6 +91,7 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     const clusterCidr = critical['cluster-cidr'] ?? ''
     const flannelBackend = critical['flannel-backend'] ?? ''
     const kubelet = { nodeName, options, directory: join(data, 'agent'), api: `https://${loopback}:6443` }
+    if (options.on('disable-agent')) return await Promise.race([failed.promise, once(signal, 'abort').then(() => undefined)])
     await Promise.race([
       failed.promise,
       runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr }, working),

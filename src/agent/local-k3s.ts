@@ -116,6 +116,10 @@ function describeStep(step: K3sStep): string {
   switch (step.kind) {
     case 'make-authority':
       return `creating the cluster's certificate authority (bootstrap attempt ${step.grant})`
+    case 'restore':
+      return `restoring etcd from ${step.source.kind === 'backup' ? `backup ${step.source.id.slice(0, 12)}` : "this server's database"}`
+    case 'prune-nodes':
+      return 'deleting the Node objects that are not part of this cluster'
     case 'start':
       return `starting k3s as ${step.role}`
     case 'stop':

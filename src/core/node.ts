@@ -1,16 +1,20 @@
 import type { Chain } from './consensus/chain.ts'
+import { commonLength } from './consensus/chain.ts'
 import type { Effect } from './effect.ts'
 import type { Input } from './input.ts'
 import { Membership } from './membership/membership.ts'
 import type { MembershipView } from './model/member.ts'
+import { historyOf } from './model/epoch.ts'
 import { type Instant, type NodeId, shortId } from './model/ids.ts'
 import type { MembershipMessage, Message, StatementMessage } from './model/message.ts'
 import type { CertifiedPlan } from './model/plan.ts'
 import { Random } from './model/random.ts'
+import { isHeaderRequest } from './planner/epoch.ts'
 import type { NetworkEvent } from './ports.ts'
 import { Decisions } from './node/decisions.ts'
 import { AdmissionControl } from './node/admission-control.ts'
 import { PeerGate } from './node/peer-gate.ts'
+import { Epochs } from './node/epochs.ts'
 import { Execution } from './node/execution.ts'
 import { History } from './node/history.ts'
 import type { ForkReport, NodeGlance, NodeInit, NodeView } from './node/node-view.ts'
@@ -63,7 +67,10 @@ export class ClusterNode {
   readonly #requests: Requests
   readonly #refusals = new Refusals()
   readonly #rollout: RolloutMember
+  readonly #epochs: Epochs
   readonly #idle: IdleTracker
+  /** The chain that all parts have been told of. */
+  #chain: Chain
   /** When a part other than membership is next due. */
   #othersDueAt: Instant = Number.NEGATIVE_INFINITY
   #deadline: Instant | undefined
@@ -89,7 +96,9 @@ export class ClusterNode {
       isLetIn: (id) => this.#admission.isInside(id),
       isClosed: () => this.#admission.isClosed,
       isTokenRotated: () => this.#refusals.isTokenRotated,
+      staysOutOf: (offered) => this.#epochs.staysOutOf(offered),
     })
+    this.#chain = this.#history.chain
     this.#statements = new Statements(context, this.#history, (id) => this.#membership.member(id)?.record)
     this.#execution = new Execution(stored.values.k3s, init.boot.nonce, now)
     this.#connectivity = new Connectivity(context, () => this.#execution.observation)
@@ -111,7 +120,8 @@ export class ClusterNode {
       decisions: this.#decisions,
       connectivity: this.#connectivity,
     })
-    this.#requests = new Requests(context, parts)
+    this.#epochs = new Epochs(context, { ...parts, ...local, decisions: this.#decisions })
+    this.#requests = new Requests(context, { ...parts, epochs: this.#epochs })
     this.#rollout = new RolloutMember(context, { ...parts, connectivity: this.#connectivity })
     this.#outbox.persist({ op: 'put', key: 'boot', value: init.boot })
     this.#decisions.hear([self])
@@ -170,6 +180,7 @@ export class ClusterNode {
       planning: this.#decisions.planning,
       following: this.#history.following,
       forks: this.#history.forks,
+      rivals: this.#history.rivals,
       refusedPlan: this.#history.refused,
       door: this.#admission.view(this.#membership.view()),
       secrets: this.#keyring.secrets,
@@ -294,6 +305,7 @@ export class ClusterNode {
         this.#membership.handle(from, message, this.#moment.now)
         return true
       case 'statement':
+        if (isHeaderRequest(message.signed) && this.#epochs.hear(message.signed)) return false
         return !this.#statements.hear(from, message.signed)
       default:
         return this.#takeOther(from, message) && !this.#isGathering
@@ -365,12 +377,14 @@ export class ClusterNode {
       seen = this.#membership.view()
       for (const certified of this.#decisions.drain()) this.#adopted(this.#history.certified(certified))
       this.#adopted(this.#history.followConfirmed())
+      this.#changeHistory()
       this.#history.askAgain()
       this.#gate.settle()
       const view = this.#membership.view()
       this.#statements.testify(view, this.#admission.insiders(this.#connectivity.connected, view))
       this.#reviewIdentity()
       this.#execute()
+      this.#epochs.settle()
       if (!this.#isGoingDown) this.#rollout.settle()
       this.#decisions.want()
       if (!this.#deliverOwn() && !this.#decisions.hurry()) break
@@ -379,8 +393,18 @@ export class ClusterNode {
     const plan = this.#quarantine.isActive ? undefined : this.#history.plan
     const membership = this.#membership
     const contacts = membership.contacts(this.#companions)
-    this.#connectivity.settle(plan, membership.view(), membership.ways(), contacts, this.#admission.banned)
+    const isFenced = plan !== undefined && this.#execution.mayRunOldServer(plan)
+    const { banned } = this.#admission
+    this.#connectivity.settle(plan, membership.view(), membership.ways(), contacts, banned, isFenced)
     this.#markIdle(seen)
+  }
+
+  /** Begins an epoch that this node has certified as the arbiter, or moves to a history that has taken it in. */
+  #changeHistory(): void {
+    const certified = this.#epochs.takeCertified()
+    if (certified !== undefined) this.#adopted(this.#history.certified(certified))
+    const rival = this.#epochs.chooseRival()
+    if (rival !== undefined) this.#adopted(this.#history.moveTo(rival))
   }
 
   /** Peers to which this node needs a connection, however large the network is. */
@@ -400,7 +424,7 @@ export class ClusterNode {
       this.#connectivity.nextDeadline() ?? never,
       this.#execution.nextDeadline(this.#moment.now) ?? never,
       this.#statements.nextDeadline(this.#membership.view()) ?? never,
-      ...[this.#history, this.#admission, this.#keyring, this.#rollout].map((part) => part.nextDeadline()),
+      ...[this.#history, this.#admission, this.#keyring, this.#rollout, this.#epochs].map((part) => part.nextDeadline()),
     )
     const until = Math.min(this.#othersDueAt, this.#decisions.plannedUntil, this.#connectivity.settledUntil)
     this.#idle.begin(seen, this.#quarantine.isActive ? Number.NEGATIVE_INFINITY : until)
@@ -448,13 +472,28 @@ export class ClusterNode {
   #adopted(chain: Chain | undefined): void {
     if (chain === undefined) return
     const newest = chain.newest as CertifiedPlan
-    const { clusterId, generation } = newest.plan.header
+    const { generation } = newest.plan.header
+    const clusterId = historyOf(newest.plan.header)
+    this.#leaveHistory(this.#chain, chain)
+    this.#chain = chain
     this.#decisions.adopted(newest)
     this.#statements.adopted(newest.plan)
     this.#membership.setTimers(newest.plan.body.spec.timers, this.#moment.now)
     // A list from before this plan does not show whether etcd has made its change: servers read a new one.
     const plan = { clusterId, generation, hash: chain.hash }
     this.#membership.update({ plan, etcd: [] }, this.#moment.now)
+  }
+
+  /** Drops what belongs to the previous epoch or cluster, if the new plan is of another one. */
+  #leaveHistory(before: Chain, after: Chain): void {
+    const [was, is] = [before.newest?.plan, after.newest?.plan]
+    if (was === undefined || is === undefined || historyOf(was.header) === historyOf(is.header)) return
+    const common = commonLength(before, after)
+    const write = this.#execution.abandonFrom(common < before.headers.length ? common : undefined)
+    if (write !== undefined) this.#outbox.persist(write)
+    if (write !== undefined || was.header.grant?.number !== is.header.grant?.number) this.#epochs.leftData()
+    this.#statements.changedHistory(is)
+    this.#outbox.event('warn', 'EpochChanged', `now in epoch ${is.header.epoch} of cluster ${is.header.clusterId.slice(0, 8)}`)
   }
 
   /** Asks the agent, once, to end the quarantine when its outcome is clear. */

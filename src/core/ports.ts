@@ -88,7 +88,7 @@ export interface Network {
 /** One change of durable state. Values are plain data; the store encodes them. */
 export type Write =
   | { readonly op: 'put'; readonly key: StateKey; readonly value: object }
-  /** Appends to the chain of certified headers. */
+  /** Appends to the log of certified headers. A header of an earlier generation replaces those from there on. */
   | { readonly op: 'append'; readonly log: 'chain'; readonly value: object }
 
 /** The parts of the durable state of a node. */
@@ -106,6 +106,7 @@ export type StateKey =
   | 'pass'
   | 'barred'
   | 'turn'
+  | 'apart'
 
 /** What a store holds when the node starts. Parts that were never written are undefined. */
 export interface StoredState {

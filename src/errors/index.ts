@@ -341,6 +341,16 @@ const catalogue = {
     hint: 'If you no longer need this data, move the directory aside and restart the agent. Nothing was changed.',
     exitCode: 1,
   },
+  ERR_RESTORE: {
+    message: 'etcd could not be restored: {detail}.',
+    hint: 'The source is unchanged, and the node retries. If the cause cannot be fixed, run `muster recover` or `muster restore` with another source.',
+    exitCode: 1,
+  },
+  ERR_RECOVERY_REFUSED: {
+    message: 'Nothing was changed: {detail}.',
+    hint: '{hint}',
+    exitCode: 1,
+  },
 
   // Images, disks, resets and rollouts.
   ERR_IMAGE_TOOLS: {

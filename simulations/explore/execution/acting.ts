@@ -31,6 +31,9 @@ export function act(world: World, index: number, step: K3sStep): World {
       return change({ ...clean, unit: undefined }, clearViolation(world, machine))
     case 'remove-member':
       return removed(world, machine.dataGrant, step.memberId)
+    case 'restore':
+    case 'prune-nodes':
+      return change({}, `R1: ${machine.id} restores etcd without a request`)
     case 'confirm-removal':
       // A removed member has its tombstone at once here.
       return world

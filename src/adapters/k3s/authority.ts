@@ -16,6 +16,12 @@ const authorities: Readonly<Record<string, string>> = {
   'etcd/peer-ca': 'etcd-peer-ca',
 }
 
+/** The files that `writeAuthorities` writes. */
+export const authorityFiles: readonly string[] = [
+  ...Object.keys(authorities).flatMap((name) => [`${name}.crt`, `${name}.key`]),
+  'service.key',
+]
+
 interface StoredAuthority extends K3sSecrets {
   readonly grant: number
 }
@@ -36,24 +42,13 @@ export async function makeAuthority(layout: K3sLayout, grant: number, now: Date)
   // A crash between the renames below leaves the site's own files here.
   await moveOwnFiles(staging, layout.server)
   await rm(staging, { recursive: true, force: true })
-  await mkdir(join(staging, 'tls/etcd'), { recursive: true, mode: 0o700 })
-  // Imported only here: the library is large, and only one machine of a cluster needs it, once.
-  const { selfSigned } = await import('./self-signed.ts')
-  let serverCa = ''
-  for (const [name, subject] of Object.entries(authorities)) {
-    const { certificate, key } = await selfSigned(subject, now)
-    if (name === 'server-ca') serverCa = certificate
-    await writeDurably(join(staging, 'tls', `${name}.crt`), certificate, 0o644)
-    await writeDurably(join(staging, 'tls', `${name}.key`), key, 0o600)
-  }
-  await writeDurably(join(staging, 'tls/service.key'), await serviceAccountKey(), 0o600)
   const stored: StoredAuthority = {
     grant,
-    caHash: hashOfCa(serverCa),
+    caHash: await writeAuthorities(join(staging, 'tls'), now),
     serverPassword: randomBytes(32).toString('hex'),
     agentPassword: randomBytes(32).toString('hex'),
   }
-  await writeDurably(join(staging, 'muster-authority.json'), `${JSON.stringify(stored)}\n`, 0o600)
+  await writeAuthority(staging, stored)
   await moveOwnFiles(layout.server, staging)
   // What may be left is an empty directory, or what k3s writes before it has a CA.
   await rm(layout.server, { recursive: true, force: true })
@@ -62,11 +57,32 @@ export async function makeAuthority(layout: K3sLayout, grant: number, now: Date)
   return secretsOf(stored)
 }
 
+/** Writes new CAs and a new key for service accounts to a directory. Returns the hash of the server CA. */
+export async function writeAuthorities(tls: string, now: Date): Promise<string> {
+  await mkdir(join(tls, 'etcd'), { recursive: true, mode: 0o700 })
+  // Imported only here: the library is large, and only one machine of a cluster needs it, once.
+  const { selfSigned } = await import('./self-signed.ts')
+  let serverCa = ''
+  for (const [name, subject] of Object.entries(authorities)) {
+    const { certificate, key } = await selfSigned(subject, now)
+    if (name === 'server-ca') serverCa = certificate
+    await writeDurably(join(tls, `${name}.crt`), certificate, 0o644)
+    await writeDurably(join(tls, `${name}.key`), key, 0o600)
+  }
+  await writeDurably(join(tls, 'service.key'), await serviceAccountKey(), 0o600)
+  return hashOfCa(serverCa)
+}
+
+/** Notes in a `server` directory that it is complete for a grant. */
+export function writeAuthority(server: string, stored: StoredAuthority): Promise<void> {
+  return writeDurably(join(server, 'muster-authority.json'), `${JSON.stringify(stored)}\n`, 0o600)
+}
+
 /**
  * Names in `server` of what k3s or muster makes beside the database: keys and passwords of the cluster, and what follows
  * from them (k3s pkg/daemons/control/deps).
  */
-const secrets = /^(agent-token|cred|etc|kine\.sock|muster-authority\.json|node-token|tls(-\d+)?|token)$/
+const secrets = /^(agent-token|cred|etc|kine\.sock|muster-(authority\.json|stale-nodes)|node-token|tls(-\d+)?|token)$/
 /** The directory with etcd's data and its snapshots. */
 export const database = 'db'
 /** Names of what k3s applies to its cluster at each start. It belongs to that cluster. */
@@ -99,7 +115,8 @@ export function hashOfCa(pem: string): string {
   return createHash('sha256').update(pem).digest('hex')
 }
 
-async function readAuthority(layout: K3sLayout): Promise<StoredAuthority | undefined> {
+/** The grant for which this directory was made or restored here; undefined if this node has only joined. */
+export async function readAuthority(layout: K3sLayout): Promise<StoredAuthority | undefined> {
   const content = await readIfThere(layout.authority)
   if (content === undefined) return undefined
   const value: unknown = JSON.parse(content)
@@ -118,7 +135,7 @@ function isStored(value: unknown): value is StoredAuthority {
   )
 }
 
-function secretsOf({ caHash, serverPassword, agentPassword }: StoredAuthority): K3sSecrets {
+export function secretsOf({ caHash, serverPassword, agentPassword }: StoredAuthority): K3sSecrets {
   return { caHash, serverPassword, agentPassword }
 }
 

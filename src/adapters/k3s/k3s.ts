@@ -5,6 +5,7 @@ import type {
   K3sFilesJudgement,
   K3sObservation,
   K3sRole,
+  K3sSecrets,
   K3sStep,
   K3sStepResult,
 } from '../../core/k3s/types.ts'
@@ -17,11 +18,13 @@ import { cleanBackups } from './backups.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 import { confirmRemoval } from './confirm-removal.ts'
 import { readK3sFiles, readOwned, writeKubeletShutdown, writeOwned } from './disk.ts'
+import { describeDatabase } from './etcd-database.ts'
 import { EtcdGateway } from './etcd-gateway.ts'
 import { readMemberId } from './etcd-log.ts'
 import { FirewallWatch } from './firewall-watch.ts'
 import { ApiFirewall } from './firewall.ts'
 import { KubeApi } from './kube-api.ts'
+import { createKubeNodes } from './kube-nodes.ts'
 import type { K3sLayout } from './layout.ts'
 import { layoutUnder, units } from './layout.ts'
 import { askLocal } from './local-https.ts'
@@ -29,7 +32,9 @@ import type { NodeJudgement } from './node-judgement.ts'
 import { nodePasswordPath } from './node-password.ts'
 import { NodeWatch } from './node-watch.ts'
 import { endPods, isAnythingLeft } from './pods.ts'
+import type { Restorer, RestorerInit } from './restore.ts'
 import { dropAgentBalancer, removeRoleData } from './role-data.ts'
+import { pruneNodes } from './stale-nodes.ts'
 import { StorageWatch } from './storage-watch.ts'
 import type { Readiness } from './diagnosis.ts'
 import { Diagnosis } from './diagnosis.ts'
@@ -42,6 +47,8 @@ export interface K3sComponents {
   readonly exec: RunProgram
   /** Wall clock: the dates in certificates and in the names of backups. */
   readonly wallClock: () => Date
+  /** Where a restore finds backups, and keeps the data that it replaces. Omitted: such steps fail. */
+  readonly backups?: RestorerInit['backups']
   /** Checks the config files of k3s for conflicts. Omitted: they are assumed to be fine. */
   readonly judgeFiles?: (files: readonly K3sFile[], hasData: boolean) => K3sFilesJudgement
 }
@@ -146,6 +153,13 @@ class K3sDriver implements Distribution {
         const secrets = await makeAuthority(this.#layout, step.grant, this.#components.wallClock())
         return { kind: 'authority', grant: step.grant, secrets }
       }
+      case 'restore':
+        return { kind: 'authority', grant: step.grant, secrets: await (await this.#restorer()).restore(step) }
+      case 'prune-nodes': {
+        const nodes = createKubeNodes(this.#init.root, this.#loopback)
+        const isDone = await pruneNodes(step, { layout: this.#layout, api: this.#api, nodes })
+        return isDone ? done : { kind: 'failed', step: step.kind, detail: 'the API is not responding yet' }
+      }
       case 'configure':
         await this.#firewall.set(step)
         await writeOwned(this.#init.root, step.files)
@@ -174,6 +188,7 @@ class K3sDriver implements Distribution {
         return done
       case 'clear':
         await this.#stop()
+        if (step.sealAs !== undefined) await (await this.#restorer()).putAside(step.sealAs)
         await removeRoleData(this.#layout, step.byPlan, this.#components.wallClock())
         return done
       case 'remove-member': {
@@ -185,6 +200,22 @@ class K3sDriver implements Distribution {
         return failure === undefined ? done : { kind: 'failed', step: step.kind, detail: failure }
       }
     }
+  }
+
+  /** Loaded on demand: most agents never restore anything. */
+  async #restorer(): Promise<Restorer> {
+    const { Restorer } = await import('./restore.ts')
+    const { services, exec, wallClock, backups = noBackups } = this.#components
+    return new Restorer({
+      ...{ services, exec, wallClock, backups, own: this.#layout, binary: this.#init.binary },
+      environment: this.#unit('server', []).environment,
+      stopK3s: () => this.#stop(),
+      closeFirewall: (address) => this.#firewall.set({ allow: [address], barred: [] }),
+    })
+  }
+
+  async rehearse(snapshotPath: string, secrets: K3sSecrets): Promise<void> {
+    await (await this.#restorer()).rehearse(snapshotPath, secrets)
   }
 
   #unit(role: K3sRole, direct: readonly string[]): ServiceUnit {
@@ -258,6 +289,7 @@ class K3sDriver implements Distribution {
     if (ready || kubeletRuns) this.#unpacked.keep()
     // An unreadable part of the log is not an error: etcd may not need it.
     const etcdMember = hasEtcdData ? await readMemberId(layout.etcd).catch(() => undefined) : undefined
+    const database = hasEtcdData && members === undefined ? await describeDatabase(layout.etcd) : undefined
     return {
       installed: version !== undefined,
       version: version ?? '',
@@ -275,6 +307,8 @@ class K3sDriver implements Distribution {
       ),
       hasEtcdData,
       ...(etcdMember === undefined ? {} : { etcdMember }),
+      ...(database === undefined ? {} : { database }),
+      ...(hasEtcdData && (await exists(layout.staleNodes)) ? { hasStaleNodes: true } : {}),
       tombstone: await exists(layout.tombstone),
       caHash: ca === undefined ? '' : hashOfCa(ca),
       configured: fingerprintOf(await readOwned(this.#init.root)),
@@ -354,6 +388,10 @@ function withoutProxy(
   if (!Object.keys(environment).some((name) => /^https?_proxy$/i.test(name))) return environment
   const named = [environment['NO_PROXY'], environment['no_proxy']].filter(Boolean)
   return { ...environment, NO_PROXY: [...named, ...networks].join(',') }
+}
+
+function noBackups(): never {
+  throw new MusterError('ERR_RESTORE', { detail: 'this node has no backup store' })
 }
 
 function isAlive({ state }: ServiceState): boolean {

@@ -13,6 +13,8 @@ export interface K3sLayout {
   readonly agent: string
   /** What `make-authority` made, beside the CA files. */
   readonly authority: string
+  /** Exists from a restore until the Node objects of its source are pruned. */
+  readonly staleNodes: string
   /** k3s' base configuration; our drop-in lies in the directory of the same name with `.d`. */
   readonly config: string
   readonly kubeconfig: string
@@ -33,6 +35,7 @@ export function layoutUnder(root: string): K3sLayout {
     tombstone: join(server, 'db/etcd/tombstone'),
     agent: join(data, 'agent'),
     authority: join(server, 'muster-authority.json'),
+    staleNodes: join(server, 'muster-stale-nodes'),
     config: join(configuration, 'config.yaml'),
     kubeconfig: join(configuration, 'k3s.yaml'),
   }

@@ -1,4 +1,5 @@
 import type { Crypto } from '../model/crypto.ts'
+import { arbiterOf, epochRequestOf } from '../model/epoch.ts'
 import { compareIds } from '../model/ids.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Ballot, Certificate, CharterTerms, PlanHeader, Vote, VoteClaim } from '../model/plan.ts'
@@ -67,7 +68,8 @@ function violationOf(
 ): string | undefined {
   const { terms, ballot, votes } = certificate
   if (header.networkId !== electorate.networkId) return 'another network'
-  if (header.epoch !== electorate.epoch) return 'another epoch'
+  const request = epochRequestOf(header)
+  if (header.epoch !== electorate.epoch + (request === undefined ? 0 : 1)) return 'another epoch'
   if (header.generation !== electorate.generation) return 'another generation'
   if (header.parentHash !== electorate.parentHash) return 'another parent'
   if ((terms === null) !== header.generation > 0) return 'only the initial plan has bootstrap terms'
@@ -75,6 +77,14 @@ function violationOf(
   if (violation !== undefined) return violation
 
   const claim = voteClaim(electorate, planHash(header, crypto), ballot, terms)
+  const forged = requestViolation(header, crypto)
+  if (forged !== undefined) return forged
+  const arbiter = request && arbiterOf(electorate.voters, request)
+  if (arbiter !== undefined) {
+    const isCertified = votes.length === 1 && votes[0]?.voter === arbiter && voteIsGenuine(claim, votes[0], crypto)
+    // Voters that were declared lost may return in time to certify the same plan.
+    if (isCertified) return undefined
+  }
   const voters = new Set<NodeId>()
   for (const vote of votes) {
     if (voters.has(vote.voter)) return 'a voter counted twice'
@@ -83,4 +93,12 @@ function violationOf(
     if (!voteIsGenuine(claim, vote, crypto)) return 'a forged vote'
   }
   return voters.size < quorumOf(electorate, terms) ? 'fewer votes than a quorum' : undefined
+}
+
+/** Checks the signature of a header's request. Whether its key is an operator's is for the receiver to check (`vet.ts`). */
+function requestViolation({ request, parentHash }: PlanHeader, crypto: Crypto): string | undefined {
+  if (request === undefined) return undefined
+  const { statement, signer, signature } = request
+  if (!('parentHash' in statement) || statement.parentHash !== parentHash) return 'a request for another plan'
+  return crypto.verifyOperator(signer, 'muster/order/1', statement, signature) ? undefined : 'a forged request'
 }

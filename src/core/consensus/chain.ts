@@ -21,6 +21,18 @@ export function generationOf(chain: Chain): number {
   return chain.headers.length - 1
 }
 
+/** The hash of a chain's plan of this generation; undefined if it has none. */
+export function hashAt({ headers, hash }: Chain, generation: number): Hash | '' | undefined {
+  return generation === headers.length - 1 ? hash : headers[generation + 1]?.header.parentHash
+}
+
+/** How many generations two chains have in common. */
+export function commonLength(a: Chain, b: Chain): number {
+  let length = Math.min(a.headers.length, b.headers.length)
+  while (length > 0 && hashAt(a, length - 1) !== hashAt(b, length - 1)) length--
+  return length
+}
+
 /** Who decides the next generation of this chain. */
 export function nextElectorate(chain: Chain, networkId: Hash): Electorate {
   const last = chain.headers.at(-1)?.header
@@ -108,7 +120,7 @@ function forkOrInvalid(chain: Chain, networkId: Hash, link: CertifiedHeader, cry
   const parent = chain.headers[generation - 1]
   const electorate: Electorate = {
     networkId,
-    epoch: link.header.epoch,
+    epoch: parent?.header.epoch ?? link.header.epoch,
     generation,
     parentHash: parent === undefined ? '' : planHash(parent.header, crypto),
     voters: parent?.header.voters ?? [],

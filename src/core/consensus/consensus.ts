@@ -238,6 +238,11 @@ export class Consensus {
     return this.#outputs.splice(0)
   }
 
+  /** The plan that this voter has accepted for the next generation. */
+  get accepted(): ClusterPlan | undefined {
+    return this.#register.accepted?.plan
+  }
+
   /** Other voters remember votes that this disk lacks. */
   get hasOldDisk(): boolean {
     return this.#voteCheck.rolledBack

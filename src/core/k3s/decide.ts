@@ -1,13 +1,16 @@
 import { assignmentOf, newServerOf } from '../model/plan.ts'
+import type { EpochStatement } from '../model/statement.ts'
 import type { K3sDecision, K3sInput } from './decision.ts'
 import { expectedCa, halt, isDirty, isHalt, progress, unitAlive, wait } from './decision.ts'
 import { networksOf } from './networks.ts'
 import type { K3sRecord } from './record.ts'
 import { freshRecord } from './record.ts'
 import { runAssignment } from './run.ts'
-import { bootstrapTeam } from './team.ts'
+import { awaitRestore, putAside, restoreEtcd } from './restore.ts'
+import { askWhetherMade, bootstrapTeam } from './team.ts'
 import type { K3sObservation, OffReason } from './types.ts'
 import { offTexts } from './types.ts'
+import type { SeenInput } from './unit.ts'
 
 /**
  * Decides what k3s on this node does next: a pure function of the certified plan, the record and the observed machine.
@@ -25,8 +28,8 @@ import { offTexts } from './types.ts'
  *      └─────────── etcd has removed the member: by a tombstone or the plans ◀─────────────────┘
  * ```
  *
- * Anything else on the disk (another cluster, another CA, an older grant that was active) halts k3s, and the node says
- * so. Data leaves a disk only by the two arrows that clear (S13).
+ * A new epoch replaces the data of all earlier grants (`restore.ts`). Anything else on the disk (another cluster, another CA, an older grant that was active) halts k3s, and the node says
+ * so. Data leaves a disk only by an epoch or the two arrows that clear (S13).
  */
 export function decideK3s(input: K3sInput): K3sDecision {
   const decision = withNetworks(input, withdraw(input, refuseStart(input, decideIdle(input))))
@@ -97,12 +100,19 @@ function decideIdle(input: K3sInput): K3sDecision {
     }
     return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
   }
+  if (record.isAbandoned === true) {
+    if (!isClean(input, observation)) return putAside(record, 'the operator kept the other side of the cluster')
+    return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
+  }
   if (record.clusterId !== header.clusterId) {
     // The data of the previous cluster is gone from this machine: only the record is left.
     if (isClean(input, observation)) {
       return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
     }
     return halt(record, 'ForeignData', `the k3s data belongs to cluster ${record.clusterId}`)
+  }
+  if (input.restore !== undefined && record.grant < header.grant.number) {
+    return enterEpoch({ ...input, observation }, record, input.restore, header.grant.number)
   }
   if (record.grant !== header.grant.number) {
     return supersede(input, record, observation, header.grant.number)
@@ -127,6 +137,17 @@ function yieldToTwin(record: K3sRecord | undefined, observation: K3sObservation)
 /** Whether this machine has nothing of k3s. False during a step: it may start what the disk does not show yet. */
 function isClean({ busy }: K3sInput, observation: K3sObservation): boolean {
   return !busy && !isDirty(observation) && observation.configured === ''
+}
+
+/** Replaces the data of an earlier epoch: the first server restores etcd, and the others start afresh once that is active. */
+function enterEpoch(input: SeenInput, record: K3sRecord, request: EpochStatement, grant: number): K3sDecision {
+  const { header } = input.plan
+  const fresh = { ...input, record: freshRecord(header, grant) }
+  if (header.phase === 'active')
+    return isClean(input, input.observation) ? decideIdle(fresh) : putAside(record, 'etcd was restored')
+  if (request.first !== input.self) return awaitRestore(input, record)
+  if (input.secrets?.grant === grant) return decideIdle(fresh)
+  return askWhetherMade(input, record) ?? restoreEtcd(input, record, request)
 }
 
 /** Clears the data of an older grant if that grant never became active (S4, S13), and halts otherwise. */
@@ -159,7 +180,7 @@ function acceptSecrets(input: K3sInput): K3sInput & { readonly record: K3sRecord
   const { record, secrets, self } = input
   const { grant, phase } = input.plan.header
   if (record === undefined || secrets === undefined || secrets.grant !== record.grant) return input
-  if (record.grant !== grant?.number) return input
+  if (record.grant !== grant?.number || record.isAbandoned === true) return input
   const role = phase === 'active' ? assignmentOf(input.plan.body, self)?.role : 'control-plane'
   if (role === undefined) return input
   const offered = role === 'worker' ? { ...secrets.secrets, serverPassword: '' } : secrets.secrets

@@ -4,6 +4,7 @@ import type { MemberPhase } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type {
   CannotJoinStatement,
+  EpochStatement,
   EtcdMember,
   InitialisedStatement,
   LostStatement,
@@ -35,6 +36,8 @@ export interface K3sInput {
   readonly activeGrants: readonly number[]
   /** Former etcd members of this node that are gone, as the plans of this chain prove (`removedMembers`). */
   readonly removed: ReadonlySet<string>
+  /** The request that gave the plan's grant; left out if that dates from the bootstrap. */
+  readonly restore?: EpochStatement | undefined
   readonly record: K3sRecord | undefined
   readonly observation: K3sObservation | undefined
   /** The signed statement of the newest initialiser. */
@@ -127,7 +130,7 @@ const hints: Readonly<Record<HaltReason, string>> = {
     "Remove the key from that file: k3s reads it in addition to muster's configuration. muster then starts k3s automatically.",
   CaMismatch:
     'Another cluster is responding or has left files here: run `muster status` on the servers. `k3s certificate rotate-ca` also causes this; muster does not support it.',
-  InitialiserLostData: 'No action is needed: the voters choose another first server automatically.',
+  InitialiserLostData: 'At bootstrap, the voters choose another first server automatically. After `muster restore`, `recover` or `rekey`, run that command again.',
   EtcdDataLost: 'If etcd has quorum, the servers remove the old member automatically, and this node rejoins.',
   Replaced:
     'To join this machine as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',

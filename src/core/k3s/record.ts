@@ -1,5 +1,5 @@
 import type { Codec } from '../model/codec.ts'
-import { boolean, integer, nullable, oneOf, ownState, pattern, struct, text } from '../model/codec.ts'
+import { boolean, byKey, integer, nullable, oneOf, ownState, pattern, struct, text } from '../model/codec.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { ClusterPlan, PlanHeader } from '../model/plan.ts'
 import type { K3sRole, K3sSecrets } from './types.ts'
@@ -28,13 +28,14 @@ export interface K3sRecord {
   readonly flags: string
   /** Own etcd member id as a linearizable list showed it; empty: not a member yet. */
   readonly memberId: string
+  /** The node has left the history that all this belongs to (`muster heal`). Left out: it has not. */
+  readonly isAbandoned?: true
 }
 
 const hash = pattern(/^[0-9a-f]{64}$/, 'a hash')
 const hex = pattern(/^[0-9a-f]{0,128}$/, 'hexadecimal text')
 
-/** The stored form of a `K3sRecord`. */
-export const k3sRecordCodec: Codec<K3sRecord> = ownState({
+const recordKeys = {
   clusterId: hex,
   epoch: integer(),
   grant: integer(),
@@ -46,7 +47,14 @@ export const k3sRecordCodec: Codec<K3sRecord> = ownState({
   server: text(64),
   flags: text(16),
   memberId: hex,
-})
+}
+
+/** The stored form of a `K3sRecord`. */
+export const k3sRecordCodec: Codec<K3sRecord> = byKey<K3sRecord>(
+  'isAbandoned',
+  ownState({ ...recordKeys, isAbandoned: { read: () => true as const } }),
+  ownState(recordKeys),
+)
 
 /** The record of a node that has nothing of this grant yet. */
 export function freshRecord(header: PlanHeader, grant: number): K3sRecord {
@@ -85,6 +93,7 @@ export function secretsFor(
   const { grant, phase, clusterId } = plan.header
   if (record?.secrets === undefined || record.secrets === null || grant === null) return undefined
   if (record.clusterId !== clusterId || record.grant !== grant.number) return undefined
+  if (record.isAbandoned === true) return undefined
   if (record.secrets.serverPassword === '') return undefined
   if (phase === 'granted') return grant.team.includes(asker) ? record.secrets : undefined
   if (phase !== 'active') return undefined

@@ -1,3 +1,4 @@
+import { epochRequestOf } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Change, PlanHeader } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
@@ -9,13 +10,18 @@ import { sameData } from '../model/same-data.ts'
  * its member, and nothing is closed by that.
  */
 export function removedMembers(
-  headers: readonly Pick<PlanHeader, 'openChange'>[],
+  headers: readonly Pick<PlanHeader, 'openChange' | 'request'>[],
   node: NodeId,
 ): ReadonlySet<string> {
   const removed = new Set<string>()
   let leaving: string[] = []
   let before: Change | null = null
   for (const header of headers) {
+    // A restored etcd may give a member the id of one that an earlier etcd has removed.
+    if ((epochRequestOf(header)?.source.kind ?? 'running') !== 'running') {
+      removed.clear()
+      leaving = []
+    }
     const change = changeOf(header)
     const isClosed = change === null && before?.kind === 'remove'
     const isOpened = change?.kind === 'add' && !sameData(change, before)

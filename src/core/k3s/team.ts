@@ -4,6 +4,7 @@ import type { EtcdMember } from '../model/statement.ts'
 import type { K3sDecision, K3sStatements } from './decision.ts'
 import { halt, areStartedVoters, progress, unitAlive, wait } from './decision.ts'
 import type { K3sRecord } from './record.ts'
+import { awaitRestore, restoreEtcd } from './restore.ts'
 import type { SeenInput } from './unit.ts'
 import { noteMembership, teamAddresses, toRole } from './unit.ts'
 
@@ -13,6 +14,7 @@ export function bootstrapTeam(input: SeenInput): K3sDecision {
   const grant = input.plan.header.grant
   invariant(record !== undefined && grant !== null, 'a team has a grant and a record')
   const place = grant.team.indexOf(input.self)
+  if (place === -1 && input.restore !== undefined) return awaitRestore(input, record)
   if (place === -1) {
     return wait(record, 'overlay', 'waiting for the initial servers to create the cluster')
   }
@@ -37,6 +39,7 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
   }
   const unsure = observation.hasEtcdData || unitAlive(observation) ? undefined : askWhetherMade(input, record)
   if (unsure !== undefined) return unsure
+  if (lost && input.restore !== undefined) return restoreEtcd(input, record, input.restore)
   if (record.secrets === null || lost) {
     return progress(record, 'k3s-starting', 'creating the certificate authority', {
       steps: [{ kind: 'make-authority', grant: record.grant }],
@@ -46,12 +49,21 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
     return halt(record, 'CaMismatch', 'the CA on this disk is not the one of this bootstrap attempt')
   }
   if (!input.overlayUp && !unitAlive(observation)) return waitForOverlay(record)
+  if (input.restore !== undefined && !observation.hasEtcdData)
+    return halt(record, 'InitialiserLostData', 'the restored data is gone from this disk')
   const role = observation.hasEtcdData ? 'server' : 'server-init'
   const marked = record.initialised ? record : { ...record, initialised: true }
   const { record: started, step } = toRole(input, marked, role, '')
   const bound = !started.stated && observation.hasEtcdData && observation.apiAnswers
   const persisted = bound ? { ...started, stated: true } : started
-  return conclude(input, persisted, step === undefined ? [] : [step])
+  const next = step ?? pruneNodes(input)
+  return conclude(input, persisted, next === undefined ? [] : [next])
+}
+
+function pruneNodes({ observation, plan, self }: SeenInput): K3sDecision['steps'][number] | undefined {
+  if (observation.hasStaleNodes !== true || !observation.apiAnswers || observation.members === undefined) return undefined
+  const keep = plan.body.assignments.map(({ name, address4 }) => ({ name, address: address4 }))
+  return { kind: 'prune-nodes', keep, own: assignmentOf(plan.body, self)?.name ?? '' }
 }
 
 /**
@@ -59,7 +71,7 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
  * So all others of the team are asked first: without them there is no cluster anyway. If the team is a single server,
  * other voters are asked: they know whether its cluster became active.
  */
-function askWhetherMade({ joined, plan, self }: SeenInput, record: K3sRecord): K3sDecision | undefined {
+export function askWhetherMade({ joined, plan, self }: SeenInput, record: K3sRecord): K3sDecision | undefined {
   const { team = [] } = plan.header.grant ?? {}
   const { voters } = plan.header
   const others = (team.length > 1 ? team : voters).filter((node) => node !== self)
@@ -138,7 +150,7 @@ function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps
   const { observation } = input
   const addresses = teamAddresses(input.plan)
   const exact = areStartedVoters(observation.members, addresses)
-  const ready = exact && observation.ready && observation.apiAnswers
+  const ready = exact && observation.ready && observation.apiAnswers && observation.hasStaleNodes !== true
   const after = ready && !record.ready ? { ...record, ready } : record
   const caHash = record.secrets?.caHash ?? ''
   const say: K3sStatements = {

@@ -1,5 +1,5 @@
 import type { Hash } from '../model/ids.ts'
-import type { EtcdMember } from '../model/statement.ts'
+import type { EtcdMember, EtcdSource } from '../model/statement.ts'
 
 /** A file that must have exactly this mode and content. */
 export interface FileIntent {
@@ -46,10 +46,34 @@ export interface AccessRule {
   readonly networks?: ClusterNetworks
 }
 
+/** The cluster that a server's database belongs to, and the secrets without which it cannot be restored. */
+export interface DataOrigin {
+  readonly clusterId: string
+  readonly epoch: number
+  readonly secrets: K3sSecrets
+}
+
 /** One thing to do, as data. Every step is idempotent. */
 export type K3sStep =
   /** Make the CA files and passwords of a grant, or return those made before. */
   | { readonly kind: 'make-authority'; readonly grant: number }
+  /**
+   * Stop k3s, and replace its data with a one-member etcd that is restored from `source`, or return the secrets of the one
+   * that was restored for this grant before. The source stays untouched until the result is complete.
+   */
+  | {
+      readonly kind: 'restore'
+      readonly grant: number
+      readonly source: EtcdSource
+      readonly newKeys: boolean
+      /** This node's overlay address, and the text of the configuration with which its k3s is going to run. */
+      readonly address: string
+      readonly config: string
+      /** Of the database that is here now, which becomes a backup. Null: this node was no server. */
+      readonly before: DataOrigin | null
+    }
+  /** Delete the Node objects that are not in this list, and all node passwords: they date from the source. */
+  | { readonly kind: 'prune-nodes'; readonly keep: readonly { readonly name: string; readonly address: string }[]; readonly own: string }
   /**
    * Close the API to all but `allow`, and k3s to `barred`, write these files, remove other files of ours, and start the unit of the role. A
    * running unit is restarted if a file changed or `restart` is set.
@@ -78,9 +102,9 @@ export type K3sStep =
   | { readonly kind: 'stop' }
   /**
    * Stop k3s, rename its data to a dated backup, and remove our files and all secrets. `byPlan`: the plans had etcd remove
-   * its member, so that the cluster may have all its data.
+   * its member, so that the cluster may have all its data. `sealAs`: its database becomes an encrypted backup.
    */
-  | { readonly kind: 'clear'; readonly reason: string; readonly byPlan: boolean }
+  | { readonly kind: 'clear'; readonly reason: string; readonly byPlan: boolean; readonly sealAs?: DataOrigin }
   /** Remove a member from etcd by its id. etcd may refuse. */
   | { readonly kind: 'remove-member'; readonly memberId: string }
   /**
@@ -187,6 +211,10 @@ export interface K3sObservation {
   readonly certificatesEnd: 'later' | 'soon' | 'now'
   /** etcd database on disk. */
   readonly hasEtcdData: boolean
+  /** That database's revision, and when it was last written (seconds since 1970). Left out while etcd has a quorum. */
+  readonly database?: { readonly revision: number; readonly writtenAt: number }
+  /** It was restored, and `prune-nodes` has not run since. */
+  readonly hasStaleNodes?: true
   /** Id of the etcd member that the data belongs to, if it can be read. */
   readonly etcdMember?: string
   /** k3s has noted on the disk that etcd removed this member permanently. */

@@ -8,7 +8,7 @@ import { isSettledWorker, unitAlive } from './decision.ts'
 import { accessKeyOf, fingerprintOf, k3sFiles } from './files.ts'
 import { flagsKeyOf, restartWaitsFor } from './restart.ts'
 import type { K3sRecord } from './record.ts'
-import type { AccessRule, ApiAccess, K3sObservation, K3sRole, K3sStep } from './types.ts'
+import type { AccessRule, ApiAccess, FileIntent, K3sObservation, K3sRole, K3sStep } from './types.ts'
 
 /** An input that has an observation: the later stages need one. */
 export type SeenInput = K3sInput & { readonly observation: K3sObservation }
@@ -87,12 +87,12 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
   return round.find((node) => best.includes(node)) ?? ''
 }
 
-/** Brings the unit to `role`: starts it, restarts it if it must, or only rewrites its files. */
-export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, server: NodeId): UnitChange {
-  const { observation, plan } = input
+/** The files of this node in a role. The first one is the configuration. */
+export function filesOf(input: SeenInput, record: K3sRecord, role: K3sRole, server: NodeId): readonly FileIntent[] {
+  const { plan } = input
   const assignment = assignmentOf(plan.body, input.self)
   invariant(assignment !== undefined && record.secrets !== null, 'a role needs an assignment and secrets')
-  const files = k3sFiles({
+  return k3sFiles({
     role,
     assignment,
     spec: plan.body.spec.k3s,
@@ -102,6 +102,12 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
     clusterToken: `${record.clusterId}-${record.epoch}-${record.grant}`,
     serverAddress: server === '' ? '' : (assignmentOf(plan.body, server)?.address4 ?? ''),
   })
+}
+
+/** Brings the unit to `role`: starts it, restarts it if it must, or only rewrites its files. */
+export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, server: NodeId): UnitChange {
+  const { observation, plan } = input
+  const files = filesOf(input, record, role, server)
   const access: AccessRule = { allow: accessUnder(plan), barred: input.barred }
   const { addresses, k3s } = plan.body.spec
   const direct = [addresses.ipv4, plan.body.prefix6, k3s.clusterCidr, k3s.serviceCidr]

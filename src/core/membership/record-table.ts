@@ -1,4 +1,5 @@
 import type { Crypto } from '../model/crypto.ts'
+import { clusterIdDigits } from '../model/epoch.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
 import { membersMax, recordBytesMax } from '../model/limits.ts'
@@ -368,8 +369,14 @@ function sameWays(before: MemberRecord, after: MemberRecord): boolean {
   return (
     before.overlayPort === after.overlayPort &&
     before.overlayKey === after.overlayKey &&
+    (before.plan.clusterId === after.plan.clusterId || isFirstPlan(before, after)) &&
     sameData(before.endpoints, after.endpoints)
   )
+}
+
+/** A node's first plan changes no overlay in the first epoch, which has routes to nodes without a plan too. */
+function isFirstPlan(before: MemberRecord, after: MemberRecord): boolean {
+  return before.plan.clusterId === '' && after.plan.clusterId.length <= clusterIdDigits
 }
 
 function countsAsLiving(liveness: Liveness): number {

@@ -274,6 +274,24 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: [
+          'EpochForged',
+          'FirstServerLost',
+          'LostNotSorted',
+          'NoSource',
+          'NotActive',
+          'NotGenuine',
+          'OlderMachines',
+          'PlanChanged',
+          'RequestExceeded',
+          'RequestKind',
+          'SameHistory',
+        ],
+        cause: 'The plan restores, recovers or heals the cluster without a valid request from the operator.',
+        action: 'Inspect the node that sent it: it is faulty or compromised. Ban it if it is not yours.',
+      },
+      {
+        status: 'false',
+        reasons: [
           'RolloutChanged',
           'RolloutEarly',
           'RolloutMissing',

@@ -64,7 +64,7 @@ export interface MemberRecord {
   readonly specHash: Hash
   /** Digest of each key of that spec, to say which keys differ between machines. */
   readonly specKeys: Readonly<Record<string, string>>
-  /** Newest certified plan this node holds; generation -1 before any. */
+  /** Newest certified plan this node holds; generation -1 before any. `clusterId` is its `historyOf`. */
   readonly plan: { readonly clusterId: string; readonly generation: number; readonly hash: Hash | '' }
   /** What this node's etcd listed under that plan; empty if it is not a server or has not asked yet. */
   readonly etcd: readonly EtcdMember[]

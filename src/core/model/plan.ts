@@ -73,6 +73,10 @@ export interface PlanHeader {
   readonly bodyHash: Hash
   /** Digest of the body's `provenance.baseline`, the same in all headers. From level 3 on. */
   readonly baseline?: Hash
+  /** Identifies the request that began this epoch. Left out in epoch 0. */
+  readonly origin?: string
+  /** The `epoch` or `heal` request that this plan applies. It is here because only the newest body is kept. */
+  readonly request?: SignedStatement
 }
 
 /** The settings with which a cluster reached level 3: those of its charter, or of its last plan below that level. */

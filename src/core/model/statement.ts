@@ -176,7 +176,45 @@ export interface TurnOverStatement extends StatementBase {
   readonly fault: string
 }
 
+/** Where a new epoch gets etcd's data. */
+export type EtcdSource =
+  /** etcd has its quorum and keeps running: only voters were lost. */
+  | { readonly kind: 'running' }
+  /** The database on the first server's disk. */
+  | { readonly kind: 'database' }
+  /** `key`: the backup's file key in hexadecimal, encrypted to the first server. */
+  | { readonly kind: 'backup'; readonly id: Hash; readonly key: string }
+
+/** A request that applies on top of one plan alone, so that it cannot take effect twice or late. From level 3 on. */
+interface HeaderRequestBase extends StatementBase {
+  readonly generation: number
+  readonly parentHash: Hash
+  /** When it was signed, in milliseconds since 1970. */
+  readonly serial: number
+}
+
+/** A signed request to begin a new epoch: a restore, a recovery, or new keys. */
+export interface EpochStatement extends HeaderRequestBase {
+  readonly kind: 'epoch'
+  /** The node that restores etcd, and is its only member at first. */
+  readonly first: NodeId
+  /** The nodes that were unreachable, sorted. */
+  readonly lost: readonly NodeId[]
+  readonly source: EtcdSource
+  /** Whether k3s gets new CAs, passwords, and keys for service accounts and Secrets. */
+  readonly newKeys: boolean
+}
+
+/** A signed request to take in the nodes of another cluster or epoch, which give up their data. */
+export interface HealStatement extends HeaderRequestBase {
+  readonly kind: 'heal'
+  /** `historyOf` that side. */
+  readonly drop: string
+}
+
 export type Statement =
+  | EpochStatement
+  | HealStatement
   | InitialisedStatement
   | ReadyStatement
   | StalledStatement
@@ -205,6 +243,12 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
+  if ('parentHash' in statement) return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
   return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1
+}
+
+/** Whether a statement counts in this epoch. A ban counts in all: one that is still pending must not be lost. */
+export function isOfEpoch(statement: Pick<Statement, 'kind'> & { readonly epoch: number }, epoch: number): boolean {
+  return statement.epoch === epoch || statement.kind === 'ban'
 }

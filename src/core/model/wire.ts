@@ -40,7 +40,7 @@ import type {
 import type { RolloutStrategy, Release, Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec, SpecTimers } from './spec.ts'
 import { shortestTimers } from './spec.ts'
-import type { EtcdMember, SignedStatement, Statement } from './statement.ts'
+import type { EtcdMember, EtcdSource, SignedStatement, Statement } from './statement.ts'
 
 // Codecs for everything that is sent to other nodes or read back from a disk. Larger ones use smaller ones.
 
@@ -135,7 +135,23 @@ const rolloutSettings = {
   without: list(id, limits.membersMax),
 }
 
+const headerRequest = { ...base, generation: count, parentHash: hash, serial: count }
+const etcdSource: Codec<EtcdSource> = tagged<'kind', EtcdSource>('kind', {
+  running: struct({ kind: oneOf('running') }),
+  database: struct({ kind: oneOf('database') }),
+  backup: struct({ kind: oneOf('backup'), id: hash, key: pattern(/^[0-9a-f]{1,512}$/, 'a key in hex') }),
+})
+
 const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
+  epoch: struct({
+    kind: oneOf('epoch'),
+    ...headerRequest,
+    first: id,
+    lost: list(id, limits.assignmentsMax),
+    source: etcdSource,
+    newKeys: boolean,
+  }),
+  heal: struct({ kind: oneOf('heal'), ...headerRequest, drop: hex }),
   initialised: struct({ kind: oneOf('initialised'), ...base, grant: count, caHash: hash }),
   ready: struct({ kind: oneOf('ready'), ...base, grant: count, caHash: hash, members: etcdMembers }),
   stalled: struct({ kind: oneOf('stalled'), ...base, grant: count }),
@@ -262,7 +278,7 @@ const headerKeys = {
 
 const headerCodec: Codec<PlanHeader> = byKey<PlanHeader>(
   'level',
-  structWith({ ...headerKeys, level: integer(2, levelMax) }, { baseline: hash }),
+  structWith({ ...headerKeys, level: integer(2, levelMax) }, { baseline: hash, origin: hex, request: signedStatementCodec }),
   struct(headerKeys),
 )
 

@@ -1,8 +1,10 @@
 import { unitAlive } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'
+import { isOnOtherHistory } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { withId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
+import { membersById } from '../model/member.ts'
 import type { PeerAddress } from '../model/peer.ts'
 import type { ClusterPlan, PlanBody } from '../model/plan.ts'
 import { buildOverlayIntent } from '../overlay/build-intent.ts'
@@ -34,6 +36,7 @@ export class Connectivity {
   #connected: readonly NodeId[] = []
   #dueAt: Instant = 0
   #linkUp = true
+  #isFenced = false
   #localNetworks: readonly string[]
   readonly #k3s: () => K3sObservation | undefined
   #overlayRefused: NodeView['clusterObstacle']
@@ -96,6 +99,7 @@ export class Connectivity {
   /**
    * Asks the network and the overlay for what this node needs now.
    * @param ways another object whenever the overlay would read something else from the view (`Membership.ways`)
+   * @param isFenced a server of an earlier epoch may still run here: it must reach no other node
    */
   settle(
     plan: ClusterPlan | undefined,
@@ -103,11 +107,13 @@ export class Connectivity {
     ways: object,
     contacts: readonly PeerAddress[],
     banned: readonly NodeId[],
+    isFenced = false,
   ): void {
     if (plan !== undefined) {
+      this.#isFenced = isFenced
       const k3s = this.#k3s()
       const isBound = k3s !== undefined && unitAlive(k3s)
-      const from = [plan, ways, this.#linksToShow(plan, view), this.#localNetworks, isBound, banned]
+      const from = [plan, ways, this.#linksToShow(plan, view), this.#localNetworks, isBound, banned, isFenced]
       this.#intended.of(this.#context.moment.now, from, () => this.#applyOverlay(plan, view, isBound, banned))
     }
     this.#setPace(plan === undefined ? 'forming' : 'settled')
@@ -138,7 +144,7 @@ export class Connectivity {
   }
 
   #applyOverlay(
-    { body }: ClusterPlan,
+    { header, body }: ClusterPlan,
     view: MembershipView,
     isBound: boolean,
     banned: readonly NodeId[],
@@ -150,9 +156,12 @@ export class Connectivity {
     const source = { self, body, view, banned, connections: this.#connections, device, mtu }
     // A node that was retired keeps its last overlay, but no route to a node that is banned afterwards.
     const last = this.#intent
-    const intent =
+    const all =
       buildOverlayIntent(source) ??
       (last && { ...last, peers: last.peers.filter(({ id }) => !banned.includes(id)) })
+    const members = membersById(view)
+    const isOurs = (id: NodeId): boolean => !this.#isFenced && !isOnOtherHistory(members.get(id)?.record, header)
+    const intent = all && { ...all, peers: all.peers.filter(({ id }) => isOurs(id)) }
     if (intent === undefined || sameData(intent, this.#intent)) return
     this.#intent = intent
     this.#context.outbox.push({ kind: 'overlay', intent })

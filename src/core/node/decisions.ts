@@ -5,6 +5,7 @@ import { Consensus } from '../consensus/consensus.ts'
 import { registerCodec } from '../consensus/register.ts'
 import type { Membership } from '../membership/membership.ts'
 import { decodeTree } from '../model/codec.ts'
+import { clusterIdDigits } from '../model/epoch.ts'
 import { Memo } from '../model/memo.ts'
 import { Selector } from '../model/selector.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
@@ -127,6 +128,11 @@ export class Decisions {
 
   get consensus(): ConsensusView {
     return this.#consensus.view()
+  }
+
+  /** The plan that this voter has accepted for the next generation. */
+  get accepted(): ClusterPlan | undefined {
+    return this.#consensus.accepted
   }
 
   /** Whether other voters remember votes that this disk lacks. */
@@ -355,7 +361,7 @@ export class Decisions {
   #draftCharter(promisers: readonly NodeId[]): ClusterPlan | undefined {
     const { spec, operatorKey, admission = 'open', prefix6, crypto, entropy } = this.#context.init
     const origin = { entropy, sequence: this.#sources.random.next() }
-    const clusterId = crypto.digest('muster/cluster-id/1', origin).slice(0, 32)
+    const clusterId = crypto.digest('muster/cluster-id/1', origin).slice(0, clusterIdDigits)
     const result = planCharter({
       ...this.#plannerContext(),
       spec,

@@ -1,7 +1,7 @@
 import type { Effect } from '../effect.ts'
 import type { K3sDecision, K3sInput } from '../k3s/decision.ts'
 import { decideK3s } from '../k3s/decide.ts'
-import { isSettledWorker } from '../k3s/decision.ts'
+import { isSettledWorker, unitAlive } from '../k3s/decision.ts'
 import { choicesOfCharter } from '../k3s/charter-choices.ts'
 import type { K3sRecord } from '../k3s/record.ts'
 import { activeGrants, k3sRecordCodec, secretsFor } from '../k3s/record.ts'
@@ -10,6 +10,7 @@ import { flagsKeyOf } from '../k3s/restart.ts'
 import type { K3sObservation, K3sSecrets, K3sStepResult, K3sUnseen } from '../k3s/types.ts'
 import type { Chain } from '../consensus/chain.ts'
 import { decodeTree } from '../model/codec.ts'
+import { restoreRequestOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -23,6 +24,7 @@ import type {
 import { sameData } from '../model/same-data.ts'
 import type { EtcdMember, InitialisedStatement } from '../model/statement.ts'
 import { Memo } from '../model/memo.ts'
+import type { Write } from '../ports.ts'
 import { Newcomer } from './newcomer.ts'
 import { type Noticed, Notices } from './noticed.ts'
 import { StepRetry } from './step-retry.ts'
@@ -147,6 +149,34 @@ export class Execution {
     return this.#decision
   }
 
+  /** The grant under which this node was last a server; undefined if it has no such data of its history. */
+  get dataGrant(): number | undefined {
+    const record = this.#record
+    const isServer = (record?.secrets?.serverPassword ?? '') !== '' && record?.isAbandoned !== true
+    return isServer ? record?.grant : undefined
+  }
+
+  /** Whether etcd may still run here on data that a new epoch has replaced. Its certificates would be accepted. */
+  mayRunOldServer({ header }: ClusterPlan): boolean {
+    const record = this.#record
+    const isOld = record?.isAbandoned === true || (header.epoch > 0 && record?.grant !== header.grant?.number)
+    if (record === undefined || !isOld || record.role === null || record.role === 'agent') return false
+    return this.#starting || this.#observation === undefined || unitAlive(this.#observation)
+  }
+
+  /**
+   * The node has changed its history, and given up its plans from this generation on, if any. Returns the write that
+   * marks k3s data as abandoned if it dates from these. It goes to the disk together with the new plan.
+   */
+  abandonFrom(generation: number | undefined): Write | undefined {
+    this.#secrets = undefined
+    this.#joined = { grant: -1, said: new Map() }
+    if (this.#record === undefined || generation === undefined || this.#record.grant < generation) return undefined
+    this.#record = { ...this.#record, isAbandoned: true }
+    this.#written = this.#record
+    return { op: 'put', key: 'k3s', value: this.#record }
+  }
+
   /** Why the last step failed; empty if it did not. */
   get lastFailure(): string {
     return this.#lastFailure
@@ -205,7 +235,7 @@ export class Execution {
     this.#fresh = false
     if (result.kind !== 'authority' && result.step === 'start')
       this.#startFailed = result.kind === 'failed' && this.#restarting === undefined
-    if (result.kind === 'authority') this.#secrets = { grant: result.grant, secrets: result.secrets }
+    if (result.kind === 'authority' && this.#record?.isAbandoned !== true) this.#secrets = { grant: result.grant, secrets: result.secrets }
     if (result.kind === 'failed') {
       this.#lastFailure = `${result.step}: ${result.detail}`
       this.#retry.failed(now)
@@ -352,6 +382,7 @@ export class Execution {
           around.self,
         ),
       ),
+      restore: restoreRequestOf(around.chain.headers),
       record: this.#record,
       observation: this.#fresh ? this.#observation : undefined,
       initialised: around.initialised,

@@ -1,15 +1,16 @@
 import type { Chain } from '../consensus/chain.ts'
-import { emptyChain, extendChain, generationOf, nextElectorate } from '../consensus/chain.ts'
+import { commonLength, emptyChain, extendChain, generationOf, hashAt, nextElectorate } from '../consensus/chain.ts'
 import type { Electorate } from '../consensus/electorate.ts'
 import { serversOfPlan } from '../k3s/unit.ts'
 import { decodeTree, list } from '../model/codec.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import { shortId, sortedIds } from '../model/ids.ts'
+import { levelOf } from '../model/level.ts'
 import { headersPerMessageMax } from '../model/limits.ts'
 import type { MemberRecord } from '../model/member.ts'
 import type { PlanAnnounceMessage, PlanChainMessage, PlanRequestMessage } from '../model/message.ts'
-import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
+import type { CertifiedHeader, CertifiedPlan, ClusterPlan } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../model/wire.ts'
@@ -19,6 +20,7 @@ import { candidatesMax, Follow } from './follow.ts'
 import type { RefusedPlan } from '../status/types.ts'
 import type { ForkReport } from './node-view.ts'
 import type { NodeContext } from './outbox.ts'
+import { Rivals } from './rivals.ts'
 
 /** How long to wait before peers that hold a missing plan are asked again. */
 const askAgainMs = 3_000
@@ -35,12 +37,19 @@ const askedPeersMax = 3
  */
 const announceFanout = 8
 
+/** What `History` asks the rest of the node. */
+export interface HistorySources extends FollowSources {
+  readonly isTokenRotated?: () => boolean
+  /** Whether this node stays out of a valid chain that continues its own. */
+  readonly staysOutOf?: (offered: Chain) => boolean
+}
+
 /**
  * The chain of certified plans that this node holds, and the talk with peers about it.
  *
  * ```
  *   announced, recorded, ballot ─▶ longer than ours? ─▶ ask ─▶ chain ─▶ descends ──▶ adopted
- *                                  shorter? ─▶ tell               ├───▶ fork ─────▶ reported, nothing else
+ *                                  shorter? ─▶ tell               ├───▶ fork ─────▶ reported, and tracked as a rival
  *                                                                 └───▶ no plan yet ▶ follow (confirm first)
  * ```
  * Methods that may move the node to a newer plan return it, so that the other parts can be told.
@@ -67,16 +76,18 @@ export class History {
   #companions: readonly NodeId[] = []
   #chain: Chain
   readonly #vet: FollowSources['vet']
-  readonly #isTokenRotated: (() => boolean) | undefined
+  readonly #sources: HistorySources
+  readonly #rivals: Rivals
   #refused: RefusedPlan | undefined
 
   /** @throws if the chain on disk does not verify: the agent must not start with a damaged history */
-  constructor(context: NodeContext, sources: FollowSources & { readonly isTokenRotated?: () => boolean }) {
+  constructor(context: NodeContext, sources: HistorySources) {
     const { self, stored, networkId, crypto } = context.init
     this.#context = context
     this.#chain = loadChain(stored, networkId, crypto)
     this.#vet = sources.vet
-    this.#isTokenRotated = sources.isTokenRotated
+    this.#sources = sources
+    this.#rivals = new Rivals(networkId, crypto)
     this.#follow = new Follow(self, networkId, crypto, sources)
   }
 
@@ -102,6 +113,25 @@ export class History {
   /** Certified plans of this network that do not descend from ours. */
   get forks(): readonly ForkReport[] {
     return [...this.#forks.values()]
+  }
+
+  /** The chains of other histories that connected peers follow. */
+  get rivals(): readonly Chain[] {
+    return this.#rivals.chains
+  }
+
+  /** Whether a chain descends from this node's. */
+  continues(chain: Chain): boolean {
+    return hashAt(chain, generationOf(this.#chain)) === this.#chain.hash
+  }
+
+  /** Moves to one of the `rivals`. This is the only way in which a node leaves a plan that it has adopted. */
+  moveTo(rival: Chain): Chain {
+    this.#forks.clear()
+    this.#holds.clear()
+    this.#ahead.clear()
+    for (const peer of this.#connected) this.#rivals.forget(peer)
+    return this.#adopt(rival)
   }
 
   /** The last certified plan that this node does not follow, since it breaks the rules. */
@@ -137,7 +167,7 @@ export class History {
 
   /** Whether a certified plan was heard of, followed or not: join beats init. Only a cluster rotates a token. */
   get heardOfPlan(): boolean {
-    return this.#follow.heardOfPlan || this.#isTokenRotated?.() === true
+    return this.#follow.heardOfPlan || this.#sources.isTokenRotated?.() === true
   }
 
   /** @param record its record, if known: the announcement may get lost, and the record may never change again */
@@ -157,6 +187,7 @@ export class History {
     this.#ahead.delete(peer)
     this.#holds.delete(peer)
     this.#requested.delete(peer)
+    this.#rivals.forget(peer)
     const wasAnnounced = this.#follow.isAnnounced
     this.#follow.peerDown(peer)
     const { init, moment } = this.#context
@@ -182,9 +213,15 @@ export class History {
    */
   recorded({ nodeId, plan }: MemberRecord): boolean {
     const newer = plan.hash !== '' && plan.generation > generationOf(this.#chain)
-    if (!newer || !this.#connected.has(nodeId)) return false
+    if (!this.#connected.has(nodeId) || !(newer || this.#isAside(plan))) return false
     this.#compare(nodeId, plan)
     return true
+  }
+
+  /** Whether a plan that is no newer than ours is not on our chain. Only level 3 can do anything about that. */
+  #isAside({ generation, hash }: Pick<MemberRecord['plan'], 'generation' | 'hash'>): boolean {
+    const own = hash === '' ? undefined : hashAt(this.#chain, generation)
+    return own !== undefined && own !== hash && levelOf(this.plan?.header) > 2
   }
 
   /** Announces our plan to a proposer that is behind us, and asks one that is ahead of us for its plans. */
@@ -203,7 +240,7 @@ export class History {
     const extension = extendChain(this.#chain, networkId, [link], certified, crypto)
     if (extension.kind !== 'extended') return undefined
     const violation = this.#vet(this.#chain, extension.chain)
-    if (violation === undefined) return this.#adopt(extension.chain)
+    if (violation === undefined) return this.#adoptOrTrack(extension.chain, certificate.ballot.proposer)
     this.#refuse({ chain: extension.chain, ...violation }, certificate.ballot.proposer)
     return undefined
   }
@@ -222,7 +259,8 @@ export class History {
       this.#forgetsAt = Number.POSITIVE_INFINITY
     }
     const peers = this.#peersToAsk()
-    if (peers.length === 0) {
+    const rivals = this.#rivals.due
+    if (peers.length + rivals.length === 0) {
       this.#askedAt = undefined
       return
     }
@@ -230,6 +268,7 @@ export class History {
     this.#askedAt = Math.max(this.#askedAt ?? now, this.#partAt)
     if (now < this.#askedAt + askAgainMs) return
     this.#askedAt = now
+    for (const [peer, from] of rivals) this.#request(peer, from)
     for (const peer of peers) {
       this.#request(peer, Math.max(this.#follow.begun(peer), this.#chain.headers.length))
       const generation = this.#ahead.get(peer)
@@ -254,11 +293,18 @@ export class History {
     return sortedIds([...ahead, ...missing.filter((peer) => this.#connected.has(peer))])
   }
 
-  /** Moves to a longer chain: persists it, then announces it. */
+  #adoptOrTrack(chain: Chain, from: NodeId): Chain | undefined {
+    if (this.#sources.staysOutOf?.(chain) !== true) return this.#adopt(chain)
+    this.#ahead.delete(from)
+    this.#rivals.track(from, chain)
+    return undefined
+  }
+
+  /** Moves to a chain: persists it, then announces it. */
   #adopt(chain: Chain): Chain {
     const { outbox } = this.#context
     const { plan, certificate } = chain.newest as CertifiedPlan
-    for (const link of chain.headers.slice(this.#chain.headers.length)) {
+    for (const link of chain.headers.slice(commonLength(this.#chain, chain))) {
       outbox.persist({ op: 'append', log: 'chain', value: link })
     }
     outbox.persist({ op: 'put', key: 'plan', value: { plan, certificate } })
@@ -318,21 +364,33 @@ export class History {
   #compare(from: NodeId, announced: { clusterId: string; generation: number; hash: Hash }): void {
     const mine = this.plan?.header
     if (announced.hash === this.#refused?.hash) return
-    const comparable = mine === undefined || mine.clusterId === announced.clusterId
+    if (hashAt(this.#chain, announced.generation) === announced.hash) this.#rivals.forget(from)
+    if (this.#rivals.claims(from, announced.hash)) return this.#askRivals()
+    // A record adds the epoch to the id of the cluster.
+    const comparable = mine === undefined || announced.clusterId.startsWith(mine.clusterId)
     if (comparable && announced.generation > generationOf(this.#chain) && this.#connected.has(from)) {
       this.#ahead.set(from, announced.generation)
     }
     if (mine === undefined) return this.#ask(from, announced.clusterId, 0)
-    if (mine.clusterId !== announced.clusterId) {
-      if (!this.#forks.has(announced.clusterId) && this.#forks.size < candidatesMax) this.#request(from, 0)
+    if (!comparable) {
+      const isNew = !this.#forks.has(announced.clusterId) && this.#forks.size < candidatesMax
+      if (isNew || (levelOf(mine) > 2 && this.#rivals.hasRoom)) this.#request(from, 0)
     } else if (announced.generation > mine.generation)
       this.#ask(from, announced.clusterId, this.#chain.headers.length)
-    else if (announced.generation < mine.generation) this.#announceTo(from)
+    else if (announced.generation < mine.generation && !this.#isAside(announced)) this.#announceTo(from)
     else if (announced.hash !== this.#chain.hash) this.#request(from, 0)
+  }
+
+  #askRivals(): void {
+    for (const [peer, from] of this.#rivals.due) this.#request(peer, from)
   }
 
   /** Takes the chain of a peer, or a part of it. */
   offered(from: NodeId, message: PlanChainMessage): Chain | undefined {
+    if (this.#rivals.offered(from, message)) {
+      this.#askRivals()
+      return undefined
+    }
     const extension = this.#follow.offered(from, message, this.#chain)
     // A peer that sends a plan holds it, even if its announcement was lost.
     if (this.#follow.isAnnounced) this.#forgetsAt = Number.POSITIVE_INFINITY
@@ -358,10 +416,20 @@ export class History {
         return undefined
       case 'fork':
         this.#reportFork({ clusterId: extension.clusterId, generation: extension.generation, from })
+        this.#trackFork(from, extension.generation, message)
         return undefined
       case 'extended':
-        return this.plan === undefined ? undefined : this.#adopt(extension.chain)
+        return this.plan === undefined ? undefined : this.#adoptOrTrack(extension.chain, from)
     }
+  }
+
+  /** Follows up on a peer whose chain differs from this generation on. */
+  #trackFork(from: NodeId, generation: number, message: PlanChainMessage): void {
+    if (levelOf(this.plan?.header) < 3) return
+    const headers = this.#chain.headers.slice(0, generation)
+    this.#ahead.delete(from)
+    this.#rivals.track(from, { headers, newest: undefined, hash: hashAt(this.#chain, generation - 1) ?? '' })
+    if (this.#rivals.offered(from, message)) this.#askRivals()
   }
 
   /** Does not follow a certified plan that breaks the rules, and does not ask for it again. */
@@ -425,7 +493,12 @@ export class History {
 }
 
 function loadChain(stored: StoredState, networkId: Hash, crypto: Crypto): Chain {
-  const headers = decodeTree(list(certifiedHeaderCodec, Number.MAX_SAFE_INTEGER), stored.chain)
+  const headers: CertifiedHeader[] = []
+  for (const link of decodeTree(list(certifiedHeaderCodec, Number.MAX_SAFE_INTEGER), stored.chain)) {
+    // The log only grows, also when the node moves to another history.
+    headers.length = Math.min(headers.length, link.header.generation)
+    headers.push(link)
+  }
   if (headers.length === 0) return emptyChain
   const newest = decodeTree(certifiedPlanCodec, stored.values.plan)
   const hash = planHash(newest.plan.header, crypto)

@@ -95,6 +95,8 @@ export interface NodeView {
   readonly planning: readonly Wait[]
   readonly following: readonly FollowWaiting[]
   readonly forks: readonly ForkReport[]
+  /** The chains of other clusters or epochs that connected peers follow. */
+  readonly rivals: readonly Chain[]
   readonly refusedPlan: RefusedPlan | undefined
   readonly door: AdmissionView
   /** The network's secrets, in hex, the current one first. */

@@ -2,6 +2,7 @@ import type { Chain } from '../consensus/chain.ts'
 import type { EtcdMemberList } from '../k3s/decision.ts'
 import { serversOfPlan } from '../k3s/unit.ts'
 import { accessOf } from '../model/access.ts'
+import { historyOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView, MemberView } from '../model/member.ts'
 import { Memo } from '../model/memo.ts'
@@ -57,7 +58,7 @@ export class Notices {
           members.length > 0 &&
           from !== self &&
           trusted.has(from) &&
-          record.plan.clusterId === plan?.header.clusterId
+          record.plan.clusterId === historyOf(plan!.header)
         )
           lists.push({ from, generation: record.plan.generation, members, isOld: liveness === 'dead' })
         if (!servers.has(from)) continue

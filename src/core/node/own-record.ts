@@ -3,6 +3,7 @@ import { incarnationAtBoot } from '../membership/own-record.ts'
 import type { Codec } from '../model/codec.ts'
 import { boolean, decodeTree, ownState } from '../model/codec.ts'
 import type { Crypto } from '../model/crypto.ts'
+import { historyOf } from '../model/epoch.ts'
 import type { Hash } from '../model/ids.ts'
 import { announce, announced, levelMax } from '../model/level.ts'
 import type { MemberRecord, NodeFacts } from '../model/member.ts'
@@ -77,7 +78,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...(system === undefined ? {} : { image: system }),
     },
     plan: {
-      clusterId: header?.clusterId ?? '',
+      clusterId: header === undefined ? '' : historyOf(header),
       generation: header?.generation ?? -1,
       hash: chain.hash,
     },

@@ -1,4 +1,5 @@
 import type { Membership } from '../membership/membership.ts'
+import { isOnOtherHistory } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Message } from '../model/message.ts'
 import type { Decisions } from './decisions.ts'
@@ -8,6 +9,8 @@ import type { Keyring } from './keyring.ts'
 import type { NodeContext } from './outbox.ts'
 import type { Connectivity } from './connectivity.ts'
 import type { Statements } from './statements.ts'
+
+const epochMessages: ReadonlySet<Message['kind']> = new Set(['secrets-request', 'secrets', 'team-check', 'team-check-reply'])
 
 /** The parts of the node that deal with members of the cluster only, and those that know who is one. */
 export interface PeerGateParts {
@@ -47,6 +50,7 @@ export class PeerGate {
   hear(from: NodeId, message: Message): Message | undefined {
     const { admission } = this.#parts
     if (admission.banned.includes(from)) return undefined
+    if (this.#isFenced(from, message)) return undefined
     admission.resendRecord(from, message)
     if (!admission.isPending(from)) {
       admission.noteRefusal(message)
@@ -55,6 +59,16 @@ export class PeerGate {
     const filtered = admission.hear(from, message)
     if (admission.isPromoted(from)) this.#welcome(from)
     return filtered
+  }
+
+  /** Whether a message may come only from this node's epoch, and does not. Numbers of epochs and grants are not unique. */
+  #isFenced(from: NodeId, message: Message): boolean {
+    const isBound =
+      message.kind === 'statement'
+        ? !['ban', 'admit'].includes(message.signed.statement.kind)
+        : epochMessages.has(message.kind)
+    const header = isBound ? this.#parts.history.plan?.header : undefined
+    return header !== undefined && isOnOtherHistory(this.#parts.membership.member(from)?.record, header)
   }
 
   /** Admits and bans peers as the plan and signed requests say, and distributes the network secret. */

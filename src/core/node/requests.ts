@@ -2,6 +2,8 @@ import type { LocalAnswer } from '../effect.ts'
 import type { LocalRequest } from '../input.ts'
 import type { Membership } from '../membership/membership.ts'
 import { mayLeave } from './departure.ts'
+import { isHeaderRequest } from '../planner/epoch.ts'
+import type { Epochs } from './epochs.ts'
 import type { History } from './history.ts'
 import type { Keyring } from './keyring.ts'
 import { operatorOnly } from './signed-requests.ts'
@@ -10,6 +12,7 @@ import type { Statements } from './statements.ts'
 
 /** The parts of the node that requests concern. */
 export interface RequestParts {
+  readonly epochs: Epochs
   readonly history: History
   readonly keyring: Keyring
   readonly membership: Membership
@@ -48,6 +51,7 @@ export class Requests {
   }
 
   #submit({ signed, secret, isForced }: Extract<LocalRequest, { kind: 'order' }>): LocalAnswer {
+    if (isHeaderRequest(signed)) return this.#parts.epochs.submit(signed)
     const { plan } = this.#parts.history
     const answer = this.#parts.statements.submit(signed, this.#parts.membership.view(), isForced)
     if (!answer.accepted || secret === undefined) return answer

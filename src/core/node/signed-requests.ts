@@ -74,7 +74,8 @@ export function refuseRequest(
       message: 'the cluster is already bootstrapped and does not wait for these nodes',
     }
   }
-  if (statement.kind === 'keep') return undefined
+  // `Epochs` has checked the last two.
+  if (statement.kind === 'keep' || statement.kind === 'epoch' || statement.kind === 'heal') return undefined
   if (statement.kind === 'rollout') return refuseRollout(statement, plan, view)
   if (statement.kind === 'remove') return refuseRemoval(statement, plan, view)
   if (statement.kind !== 'spec') return { reason: 'NotAnOrder', message: 'this is not an operator request' }

@@ -7,6 +7,7 @@ import type { MemberRecord } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
+import { isOfEpoch } from '../model/statement.ts'
 
 /** What statements must be about, and by whom, to count. */
 export interface StatementScope {
@@ -109,7 +110,7 @@ export class StatementBook {
       return scope.clusterId === '' ? undefined : 'the cluster is already bootstrapped'
     if (statement.kind !== 'admit') {
       if (statement.clusterId !== scope.clusterId) return 'another cluster'
-      if (statement.epoch !== scope.epoch) return 'another epoch'
+      if (!isOfEpoch(statement, scope.epoch)) return 'another epoch'
     }
     if (isSignedRequest(statement) && !scope.operators.includes(signer))
       return 'not an operator key of this cluster'
@@ -130,12 +131,12 @@ export class StatementBook {
 
 /** Whether this is an operator's signed request, as opposed to a node's testimony. */
 export function isSignedRequest(statement: Statement): boolean {
-  return ['spec', 'without', 'keep', 'remove', 'access', 'ban', 'admit', 'rollout'].includes(statement.kind)
+  return isAppliedByPlan(statement) || ['keep', 'remove', 'admit'].includes(statement.kind)
 }
 
 /** Whether this is a request that the next plan applies. */
 export function isAppliedByPlan({ kind }: Statement): boolean {
-  return ['spec', 'without', 'access', 'ban', 'rollout'].includes(kind)
+  return ['spec', 'without', 'access', 'ban', 'rollout', 'epoch', 'heal'].includes(kind)
 }
 
 /** Whether a statement can still matter under this plan. */
@@ -152,6 +153,8 @@ export function isPending(statement: Statement, { header, body }: ClusterPlan): 
     case 'members':
     case 'lost':
     case 'cannot-join':
+    case 'epoch':
+    case 'heal':
       return statement.generation >= header.generation
     case 'spec':
       return statement.serial > body.operatorSerial
@@ -192,6 +195,8 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
     case 'members':
     case 'lost':
     case 'cannot-join':
+    case 'epoch':
+    case 'heal':
       return statement.generation < header.generation
     case 'spec':
       return statement.serial <= body.operatorSerial
@@ -229,6 +234,8 @@ export function isShown(statement: Statement, recordOf: (id: NodeId) => MemberRe
 /** Whether the statement is older than the one that is held: it may arrive late, or be repeated by others. */
 function isOlder(offered: Statement, held: Statement): boolean {
   if (offered.kind === 'admit' && held.kind === 'admit') return offered.serial < held.serial
+  if ('parentHash' in offered && 'parentHash' in held)
+    return (offered.generation - held.generation || offered.serial - held.serial) <= 0
   if (
     (offered.kind === 'without' ||
       offered.kind === 'spec' ||
@@ -276,6 +283,8 @@ function keyOf({ statement, signer }: SignedStatement): string {
     case 'rollout':
     case 'turn-over':
     case 'without':
+    case 'epoch':
+    case 'heal':
       return `${statement.kind} ${signer}`
   }
 }

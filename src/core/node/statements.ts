@@ -1,6 +1,7 @@
 import type { LocalAnswer } from '../effect.ts'
 import type { K3sStatements } from '../k3s/decision.ts'
 import { accessOf, presentedTicket } from '../model/access.ts'
+import { historyOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { compareIds, shortId, sortedIds } from '../model/ids.ts'
 import { announced, levelOf } from '../model/level.ts'
@@ -304,7 +305,8 @@ export class Statements {
    * and retries repeats itself.
    */
   recorded(record: MemberRecord): boolean {
-    const follows = record.plan.clusterId === this.#history.plan?.header.clusterId
+    const header = this.#history.plan?.header
+    const follows = header !== undefined && record.plan.clusterId === historyOf(header)
     if (follows && this.#unsynced.delete(record.nodeId)) this.repeatTo([record.nodeId])
     this.#noteAdmitted(record)
     return this.#noteProgress(record)
@@ -328,6 +330,13 @@ export class Statements {
     if (said.has(content)) return false
     this.#progress = { grant, said: new Set([...said, content]), at: this.#context.moment.now }
     return true
+  }
+
+  /** The node has moved to another epoch or cluster. Only bans and join tickets still count. */
+  changedHistory({ header }: ClusterPlan): void {
+    this.#book.prune((one) => one.kind === 'admit' || (one.kind === 'ban' && one.clusterId === header.clusterId))
+    this.#context.outbox.persist(keepRequests(this.#book.all()))
+    for (const peer of this.#connected) this.#unsynced.add(peer)
   }
 
   /** Drops obsolete statements, sends the others to new voters, and starts the time of a new initialiser. */
@@ -592,5 +601,9 @@ function describeStatement(statement: OwnStatement): string {
       return `signed request: ban ${statement.subjects.map(shortId).join(', ')}`
     case 'spec':
       return `signed request ${statement.serial}: change the spec`
+    case 'epoch':
+      return 'signed request: begin a new epoch'
+    case 'heal':
+      return `signed request: take in the nodes of ${statement.drop}`
   }
 }

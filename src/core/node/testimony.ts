@@ -41,7 +41,7 @@ function stalledAt(
   situation: Pick<TestimonySituation, 'plan' | 'progressAt' | 'revocations'>,
 ): Instant | undefined {
   const { plan, progressAt, revocations } = situation
-  if (plan.header.phase !== 'granted') return undefined
+  if (plan.header.phase !== 'granted' || plan.header.epoch > 0) return undefined
   const patience = plan.body.spec.timers.initTimeoutMs * 2 ** Math.min(revocations, 30)
   return progressAt + Math.min(patience, Math.max(initTimeoutMaxMs, plan.body.spec.timers.initTimeoutMs))
 }

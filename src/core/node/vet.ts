@@ -1,10 +1,12 @@
 import type { Chain } from '../consensus/chain.ts'
+import { commonLength } from '../consensus/chain.ts'
 import { sameSetting } from '../consensus/terms.ts'
 import { accessOf } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
+import { epochRequestOf, healRequestOf, historyOf } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
-import type { CertifiedPlan } from '../model/plan.ts'
+import type { CertifiedPlan, PlanHeader } from '../model/plan.ts'
 import { judge, judgeAlone } from '../planner/judge.ts'
 import type { Violation } from '../planner/judge-rule.ts'
 import { violation } from '../planner/judge-rule.ts'
@@ -45,19 +47,22 @@ export function vetPlan(
 /** Checks what may not have changed in the plans that a node has missed, or only with the operator's signature. */
 function vetGap(
   held: Chain,
-  { headers, newest }: Chain,
+  offered: Chain,
   refused: Pick<RefusedPlan, 'generation' | 'hash'> | undefined,
   crypto: Crypto,
 ): Violation | undefined {
+  const { headers, newest } = offered
   const { plan } = newest as CertifiedPlan
   const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
   if (first !== plan.header.baseline)
     return violation('ProvenanceChanged', "the plan's baseline differs from that of the earlier plans")
-  if (held.newest === undefined) return undefined
+  const unsigned = vetRequests(held, offered, held.headers.length)
+  if (unsigned !== undefined || held.newest === undefined) return unsigned
   const { header, body } = held.newest.plan
   if (levelOf(plan.header) < levelOf(header))
     return violation('LevelLowered', 'the protocol level of a cluster cannot be lowered')
-  if (body.caHash !== '' && plan.body.caHash !== body.caHash)
+  const isRestored = headers.slice(held.headers.length).some((link) => isRestore(link.header))
+  if (!isRestored && body.caHash !== '' && plan.body.caHash !== body.caHash)
     return violation('CaHashChanged', 'the CA of an active cluster cannot change')
   const found = judgeSerials(body, plan.body, crypto)
   if (found !== undefined) return found
@@ -67,6 +72,45 @@ function vetGap(
   if (body.provenance === undefined && !isTainted) return undefined
   const requests = requestsAfter(body, plan.body.provenance?.requests ?? plan.body.evidence)
   return judgeReplay({ baseline: baselineOf(body, crypto), requests }, plan, crypto)
+}
+
+function isRestore(header: PlanHeader): boolean {
+  return (epochRequestOf(header)?.source.kind ?? 'running') !== 'running'
+}
+
+/**
+ * Checks who signed the requests in the headers from a generation on. The key must be an operator's in this node's own
+ * plan, or have become one since: a key that this node knows to be removed cannot branch off an older plan (R1).
+ */
+function vetRequests(held: Chain, { headers, newest }: Chain, from: number): Violation | undefined {
+  const signers = headers.slice(from).flatMap(({ header }) => header.request?.signer ?? [])
+  if (signers.length === 0) return undefined
+  const { baseline, requests = [] } = newest?.plan.body.provenance ?? {}
+  const own = held.newest?.plan.body
+  const keys = new Set(own === undefined ? baseline?.operators : accessOf(own).operators)
+  for (const { statement, signer } of own === undefined ? requests : requestsAfter(own, requests))
+    if (statement.kind === 'access' && keys.has(signer)) for (const key of statement.operators) keys.add(key)
+  return signers.every((signer) => keys.has(signer))
+    ? undefined
+    : violation('EpochForged', 'no operator key of this cluster signed its recovery')
+}
+
+/** Why a node does not move to a chain of another history, although that would take it in; undefined if it does. */
+export function vetRival(held: Chain, rival: Chain, crypto: Crypto): Violation | undefined {
+  const { plan } = rival.newest as CertifiedPlan
+  const { header, body } = (held.newest as CertifiedPlan).plan
+  const verdict = judgeAlone(plan, crypto)
+  if (!verdict.ok) return verdict
+  if (plan.body.operatorKey !== body.operatorKey || plan.body.prefix6 !== body.prefix6)
+    return violation('Frozen', 'the other side has a different operator key or IPv6 prefix')
+  const common = commonLength(held, rival)
+  if (common === held.headers.length) return vetGap(held, rival, undefined, crypto)
+  // The request names its parent, so the operator has vouched for the chain up to there.
+  const healed = rival.headers.findLastIndex((link) => healRequestOf(link.header)?.drop === historyOf(header))
+  const signer = rival.headers[healed]?.header.request?.signer ?? ''
+  return accessOf(body).operators.includes(signer)
+    ? vetRequests(held, rival, healed)
+    : violation('EpochForged', 'no operator key of this cluster signed the request to give it up')
 }
 
 /** Whether a cluster is the one that this machine's token and configuration mean. */

@@ -24,7 +24,7 @@ import { baselineHash, provenanceAfter } from './provenance.ts'
 import { level1Sentence } from './level1-causes.ts'
 
 /** What a step of the planner changes in the parent's header. */
-export interface HeaderChange extends Partial<Pick<PlanHeader, 'phase' | 'voters' | 'grant' | 'level'>> {
+export interface HeaderChange extends Partial<Pick<PlanHeader, 'phase' | 'voters' | 'grant' | 'level' | 'epoch' | 'origin' | 'request'>> {
   readonly openChange?: Change | null
 }
 
@@ -57,9 +57,10 @@ export function childPlan(
   const level = change.level ?? levelOf(parent.header)
   const { openChange = changeOf(parent.header) } = change
   const { body, ...baseline } = withProvenance(level, bodyAt(level, wanted), parent.body, crypto)
+  const { request: _, ...inherited } = parent.header
   return {
     header: {
-      ...parent.header,
+      ...inherited,
       ...change,
       ...baseline,
       openChange: writeChange(openChange, level),

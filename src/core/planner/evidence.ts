@@ -7,6 +7,7 @@ import { majorityOf } from '../model/majority.ts'
 import type { Change, ClusterPlan, NodeAssignment, PlanBody, PlanHeader } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import type { EtcdMember, SignedStatement, Statement } from '../model/statement.ts'
+import { isOfEpoch } from '../model/statement.ts'
 
 // Reads signed statements. The planner and the judge use the same functions, so that they cannot disagree about what
 // proves what.
@@ -31,7 +32,7 @@ export function statementsOf<K extends Exclude<Statement['kind'], 'without' | 'a
       statement.kind === kind &&
       'clusterId' in statement &&
       statement.networkId === chain.networkId &&
-      statement.epoch === chain.epoch &&
+      isOfEpoch(statement, chain.epoch) &&
       statement.clusterId === chain.clusterId
     ) {
       found.push(signed as SignedOf<K>)
@@ -145,6 +146,8 @@ export function stalledProof(
   statements: readonly SignedStatement[],
   parent: PlanHeader,
 ): readonly SignedOf<'stalled'>[] | undefined {
+  // Only the first server has the source of a restore, so only another request moves its grant.
+  if (parent.epoch > 0) return undefined
   const need = majorityOf(parent.voters.length)
   const about = statementsOf(statements, 'stalled', parent).filter(
     (signed) => signed.statement.grant === parent.grant?.number,

@@ -8,7 +8,8 @@ import type { ClusterPlan } from '../model/plan.ts'
 import { bodyHash } from '../model/plan-hash.ts'
 import { sameData } from '../model/same-data.ts'
 import { isStale } from '../model/settings.ts'
-import { levelOfStatement } from '../model/statement.ts'
+import { isOfEpoch, levelOfStatement } from '../model/statement.ts'
+import { judgeRequested } from './epoch.ts'
 import { provenEnds, readyProof, serversOf, sortedEvidence, stalledProof, statementsOf } from './evidence.ts'
 import { judgeAccess } from './judge-access.ts'
 import { judgeControlPlane } from './judge-control-plane.ts'
@@ -70,6 +71,8 @@ function judgeAnew(
   plan: ClusterPlan,
   crypto: Crypto,
 ): PlanVerdict {
+  const { request } = plan.header
+  if (request !== undefined) return verdictOf(judgeShape(plan, crypto) ?? judgeRequested(parent, plan, request, crypto))
   const found =
     judgeShape(plan, crypto) ??
     judgeEvidence(parent, plan, crypto) ??
@@ -129,7 +132,7 @@ function judgeEvidence(
     return violation('EvidenceOrder', 'evidence is not sorted, or has duplicates')
   for (const signed of evidence) {
     const { statement, signer, signature } = signed
-    if (statement.kind === 'without' || statement.kind === 'admit')
+    if (statement.kind === 'without' || statement.kind === 'admit' || 'parentHash' in statement)
       return violation(
         'EvidenceKind',
         `a signed request of kind ${statement.kind} is not valid evidence for a plan`,
@@ -139,7 +142,7 @@ function judgeEvidence(
         'EvidenceKind',
         `a ${statement.kind} statement concerns one machine and is not valid evidence for a plan`,
       )
-    if (statement.networkId !== networkId || statement.epoch !== epoch || statement.clusterId !== clusterId) {
+    if (statement.networkId !== networkId || !isOfEpoch(statement, epoch) || statement.clusterId !== clusterId) {
       return violation('EvidenceForeign', `a ${statement.kind} statement of another cluster or epoch`)
     }
     const genuine = ['spec', 'remove', 'access', 'ban', 'rollout'].includes(statement.kind)
@@ -156,6 +159,7 @@ function judgeEvidence(
 /** The lowest level at which nodes can read a plan. */
 function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
+  if (header.origin !== undefined || header.request !== undefined) return 3
   if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)
     return 3
   return Math.max(
@@ -179,7 +183,7 @@ function hasLaterForms({ header, body }: ClusterPlan): boolean {
 
 function judgeCharter(plan: ClusterPlan): Violation | undefined {
   const { header, body } = plan
-  if (header.generation !== 0 || header.parentHash !== '' || header.epoch !== 0) {
+  if (header.generation !== 0 || header.parentHash !== '' || header.epoch !== 0 || 'origin' in header) {
     return violation('NotACharter', 'the initial plan must be generation 0 of epoch 0, with no parent')
   }
   if (header.phase !== 'chartered')
@@ -201,7 +205,8 @@ function judgeDescent(parent: ClusterPlan, parentHash: Hash | '', plan: ClusterP
   if (
     header.networkId !== from.networkId ||
     header.clusterId !== from.clusterId ||
-    header.epoch !== from.epoch
+    header.epoch !== from.epoch ||
+    header.origin !== from.origin
   ) {
     return violation('Identity', 'network, cluster and epoch cannot change')
   }

@@ -1,3 +1,4 @@
+import { historyOf } from '../model/epoch.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
@@ -7,9 +8,10 @@ import { assignmentOf } from '../model/plan.ts'
  * nodes that are outside, banned or gone do not count: one false record would block the cluster permanently.
  */
 export function isNewestKnown({ header, body }: ClusterPlan, view: MembershipView): boolean {
+  const history = historyOf(header)
   return !view.members.some(
     ({ record: { nodeId, plan }, liveness }) =>
-      plan.clusterId === header.clusterId &&
+      plan.clusterId === history &&
       plan.generation > header.generation &&
       liveness !== 'left' &&
       assignmentOf(body, nodeId) !== undefined,

@@ -19,6 +19,7 @@ import {
   sortedEvidence,
   stalledProof,
 } from './evidence.ts'
+import { planRequested } from './epoch.ts'
 import type { Candidate } from './fitness.ts'
 import type { PlanAction } from './notes.ts'
 import { nextRoles } from './roles.ts'
@@ -36,6 +37,8 @@ import { nextLeases } from './reboot-leases.ts'
 export function planNext(input: NextInput): Planned {
   const context = prepare(input)
   const { plan } = context
+  const requested = planRequested(plan, context.statements, context.crypto)
+  if (requested !== undefined) return requested
   const activation = activate(context)
   if (activation !== undefined) return activation
 

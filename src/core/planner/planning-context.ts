@@ -1,5 +1,6 @@
 import type { NodeId } from '../model/ids.ts'
 import { accessOf } from '../model/access.ts'
+import { historyOf } from '../model/epoch.ts'
 import { announced } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -23,7 +24,7 @@ export interface PlanningContext extends NextInput {
   readonly halted: (id: NodeId) => boolean
   /** Its k3s works, and will probably do so on a server too. */
   readonly ready: (id: NodeId) => boolean
-  /** It follows another cluster with the same token, and will not serve this one. */
+  /** It follows another epoch, or another cluster with the same token, and does not serve this one. */
   readonly foreign: (id: NodeId) => boolean
   /** It is leaving or has left (`muster leave`). */
   readonly left: (id: NodeId) => boolean
@@ -74,7 +75,7 @@ export function prepare(input: NextInput): PlanningContext {
     halted: (id) => hasHalted(members.get(id)),
     ready: (id) => isReady(members.get(id)),
     present: (id) => !banned.has(id) && isPresent(members.get(id)),
-    foreign: (id) => !['', clusterId, undefined].includes(members.get(id)?.record.plan.clusterId),
+    foreign: (id) => !['', historyOf(plan.header), undefined].includes(members.get(id)?.record.plan.clusterId),
     left: (id) => !banned.has(id) && members.get(id)?.record.left === true,
     suspected: (id) => members.get(id)?.liveness === 'suspect',
     stable: (id) => !banned.has(id) && isStable(members.get(id), input.now, promoteAfterMs),

@@ -1,4 +1,5 @@
 import type { Cause } from '../model/cause.ts'
+import { historyOf } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
@@ -166,7 +167,8 @@ function makersOf({ plan, statements, present, canServe }: PlanningContext): {
 
 function replaceVoters(context: PlanningContext, draft: Draft): Draft {
   const { plan, candidateOf } = context
-  const { voters: current, clusterId, generation } = plan.header
+  const { voters: current, generation } = plan.header
+  const history = historyOf(plan.header)
   const banned = new Set(current.filter((id) => context.banned.has(id)))
   const retired = new Set(
     current.filter((id) => !banned.has(id) && !draft.assignments.some((one) => one.nodeId === id)),
@@ -182,7 +184,7 @@ function replaceVoters(context: PlanningContext, draft: Draft): Draft {
     return draft
   const assigned = new Set(draft.assignments.map((one) => one.nodeId))
   const acknowledged = context.view.members
-    .filter(({ record }) => record.plan.clusterId === clusterId && record.plan.generation >= generation)
+    .filter(({ record }) => record.plan.clusterId === history && record.plan.generation >= generation)
     .map(({ record }) => record.nodeId)
   const spares = acknowledged
     .filter((id) => assigned.has(id) && !current.includes(id) && context.stable(id))

@@ -74,6 +74,10 @@ export function actionSentence(action: PlanAction): string {
   switch (action.code) {
     case 'activated':
       return 'All initial servers are ready: the cluster becomes active.'
+    case 'epoch-begun':
+      return `The operator begins epoch ${action.epoch}.`
+    case 'history-dropped':
+      return `The cluster takes in the nodes of ${action.history}.`
     case 'level-raised':
       return `All nodes support protocol level ${action.level}: the cluster switches to it.`
     case 'spec-changed':

@@ -1,3 +1,4 @@
+import { historyOf } from '../model/epoch.ts'
 import { isCause } from '../model/cause.ts'
 import type { MemberView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -11,7 +12,7 @@ export function isSpare(member: MemberView, { header, body }: ClusterPlan): bool
   return (
     isPresent(member) &&
     !hasHalted(member) &&
-    ['', header.clusterId].includes(plan.clusterId) &&
+    ['', historyOf(header)].includes(plan.clusterId) &&
     serverBlocker(facts) === undefined &&
     assignmentOf(body, nodeId)?.role === 'worker'
   )

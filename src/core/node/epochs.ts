@@ -1,0 +1,229 @@
+import { voteClaim } from '../consensus/electorate.ts'
+import type { Chain } from '../consensus/chain.ts'
+import type { LocalAnswer } from '../effect.ts'
+import type { Membership } from '../membership/membership.ts'
+import { arbiterOf, epochRequestOf, healRequestOf, historyOf, isOnOtherHistory, writeDatabase } from '../model/epoch.ts'
+import type { Instant, NodeId } from '../model/ids.ts'
+import { majorityOf } from '../model/majority.ts'
+import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
+import { assignmentOf } from '../model/plan.ts'
+import { planHash } from '../model/plan-hash.ts'
+import type { EpochStatement } from '../model/statement.ts'
+import { isReady } from '../planner/context.ts'
+import type { HeaderRequest } from '../planner/epoch.ts'
+import { judgeRequest, planOfRequest } from '../planner/epoch.ts'
+import { serversOf } from '../planner/evidence.ts'
+import { isNewestKnown } from '../planner/newest.ts'
+import type { Decisions } from './decisions.ts'
+import type { Execution } from './execution.ts'
+import type { History } from './history.ts'
+import type { NodeContext } from './outbox.ts'
+import { ServedApart } from './served-apart.ts'
+import type { Statements } from './statements.ts'
+import { vetRival } from './vet.ts'
+
+/** The parts of the node that epochs concern. */
+export interface EpochParts {
+  readonly history: History
+  readonly membership: Membership
+  readonly statements: Statements
+  readonly decisions: Decisions
+  readonly execution: Execution
+}
+
+type Refusal = Pick<LocalAnswer, 'reason' | 'message'>
+
+/**
+ * This node's part in disasters (docs/protocol.md): it certifies a recovery if it is the arbiter, stays out of an epoch
+ * that would discard what it has served, and moves to another history when that one has taken it in.
+ */
+export class Epochs {
+  readonly #context: NodeContext
+  readonly #parts: EpochParts
+  readonly #apart: ServedApart
+  #certified: CertifiedPlan | undefined
+  #shown = ''
+
+  constructor(context: NodeContext, parts: EpochParts) {
+    this.#context = context
+    this.#parts = parts
+    this.#apart = new ServedApart(context)
+  }
+
+  nextDeadline(): Instant {
+    return this.#apart.nextDeadline()
+  }
+
+  /** Takes a request from the local API. */
+  submit(request: HeaderRequest): LocalAnswer {
+    const { history, membership, statements } = this.#parts
+    const refusal = this.#refuse(request)
+    if (refusal !== undefined) return { accepted: false, ...refusal }
+    const arbiter = this.#arbiterOf(request)
+    if (arbiter === undefined) return statements.submit(request, membership.view())
+    // Not stored and not repeated: it must not take effect days later, when the same nodes are down again.
+    this.#context.outbox.send(arbiter, { kind: 'statement', signed: request })
+    const name = assignmentOf(history.plan!.body, arbiter)?.name ?? arbiter
+    return { accepted: true, reason: 'HandedToArbiter', message: `the request was sent to ${name}` }
+  }
+
+  /** Takes a request from a peer. Returns false if it is for the voters to decide. */
+  hear(request: HeaderRequest): boolean {
+    const { init } = this.#context
+    const { plan, electorate } = this.#parts.history
+    const arbiter = this.#arbiterOf(request)
+    if (arbiter === undefined) return false
+    if (arbiter !== init.self || this.#certified !== undefined || this.#refuse(request) !== undefined)
+      return true
+    const next = planOfRequest(plan!, request, init.crypto)
+    const ballot = { number: 0, proposer: init.self }
+    const claim = voteClaim(electorate, planHash(next.header, init.crypto), ballot, null)
+    const vote = { voter: init.self, signature: init.crypto.sign('muster/vote/1', claim) }
+    this.#certified = { plan: next, certificate: { ballot, terms: null, votes: [vote] } }
+    return true
+  }
+
+  /** The plan that this node has just certified as the arbiter. It is on disk before any other node learns of it. */
+  takeCertified(): CertifiedPlan | undefined {
+    const certified = this.#certified
+    this.#certified = undefined
+    return certified
+  }
+
+  #arbiterOf({ statement }: HeaderRequest): NodeId | undefined {
+    const voters = this.#parts.history.plan?.header.voters
+    return statement.kind === 'epoch' && voters !== undefined ? arbiterOf(voters, statement) : undefined
+  }
+
+  #refuse(request: HeaderRequest): Refusal | undefined {
+    const { init, quarantine } = this.#context
+    const { history, membership } = this.#parts
+    const { plan } = history
+    if (plan === undefined) return { reason: 'NoPlan', message: 'there is no cluster yet' }
+    const found = judgeRequest(plan, request, init.crypto)
+    if (found !== undefined) return found
+    if (!isNewestKnown(plan, membership.view()))
+      return { reason: 'PlanChanged', message: 'another node has a newer plan' }
+    const { statement } = request
+    const back = statement.kind === 'epoch' ? statement.lost.find((id) => this.#isHere(id, plan)) : undefined
+    if (back !== undefined) {
+      const name = assignmentOf(plan.body, back)?.name ?? back
+      return { reason: 'NotLost', message: `${name} is not lost: it is reachable` }
+    }
+    const arbiter = this.#arbiterOf(request)
+    if (arbiter === init.self && quarantine.isActive)
+      return { reason: 'Quarantined', message: 'this node is quarantined: run `muster identity keep` first' }
+    const { voters } = plan.header
+    const canDecide = voters.filter((id) => this.#isHere(id, plan)).length >= majorityOf(voters.length)
+    return arbiter !== undefined || canDecide
+      ? undefined
+      : { reason: 'NoMajority', message: 'the voters have no majority: use `muster recover`' }
+  }
+
+  #isHere(id: NodeId, { header }: ClusterPlan): boolean {
+    const member = this.#parts.membership.member(id)
+    if (id === this.#context.init.self) return true
+    return member?.liveness === 'alive' && !isOnOtherHistory(member.record, header)
+  }
+
+  /**
+   * Whether this node stays out of a chain that continues its own. It was declared lost, but its side kept serving: a
+   * server knows that of itself, and a worker stays with its servers.
+   */
+  staysOutOf(offered: Chain): boolean {
+    const { plan, chain } = this.#parts.history
+    const request = this.#requestAgainst(offered)
+    if (plan === undefined || request === undefined) return false
+    if (this.#hasServedWithout(request, plan)) return true
+    const { self } = this.#context.init
+    const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
+    const isWith = (id: NodeId): boolean => {
+      const generation = this.#parts.membership.member(id)?.record.plan.generation ?? -1
+      return request.lost.includes(id) && this.#isHere(id, plan) && generation < chain.headers.length
+    }
+    return !servers.includes(self) && servers.some(isWith)
+  }
+
+  /** The first request in the new part of a chain that replaces etcd, if it has declared this node lost. */
+  #requestAgainst({ headers }: Chain): EpochStatement | undefined {
+    const request = headers
+      .slice(this.#parts.history.chain.headers.length)
+      .flatMap(({ header }) => epochRequestOf(header) ?? [])
+      .find(({ source }) => source.kind !== 'running')
+    return request?.lost.includes(this.#context.init.self) === true ? request : undefined
+  }
+
+  #hasServedWithout({ first }: EpochStatement, { body }: ClusterPlan): boolean {
+    const { nodes } = this.#apart
+    return assignmentOf(body, first) === undefined ? nodes.length > 0 : nodes.includes(first)
+  }
+
+  /** A chain that this node has to move to now; undefined if there is none. */
+  chooseRival(): Chain | undefined {
+    const { history } = this.#parts
+    return history.rivals.find((rival) => {
+      const isHealed = this.#isTakenInBy(rival)
+      const mayFollow = isHealed || (history.continues(rival) && !this.staysOutOf(rival))
+      return mayFollow && vetRival(history.chain, rival, this.#context.init.crypto) === undefined
+    })
+  }
+
+  /** Whether a chain has taken in this node's history. If each has taken in the other, the later request counts (R9). */
+  #isTakenInBy(rival: Chain): boolean {
+    const { history, decisions } = this.#parts
+    const serialOf = (headers: readonly ClusterPlan['header'][], dropped: Chain): number => {
+      const drop = historyOf(dropped.newest!.plan.header)
+      const requests = headers.flatMap((header) => healRequestOf(header) ?? [])
+      return Math.max(-1, ...requests.flatMap((request) => (request.drop === drop ? request.serial : [])))
+    }
+    const theirs = serialOf(headersOf(rival), history.chain)
+    if (theirs < 0) return false
+    // A plan that this node has voted for may be certified without its knowledge.
+    const voted = decisions.accepted === undefined ? [] : [decisions.accepted.header]
+    const ours = serialOf([...headersOf(history.chain), ...voted], rival)
+    return theirs === ours ? rival.hash > history.chain.hash : theirs > ours
+  }
+
+  /** This node has moved to a plan under which its etcd data is no longer the cluster's. */
+  leftData(): void {
+    this.#apart.reset()
+  }
+
+  /** Tracks whom this server serves without, and shows in the record what an operator needs after a disaster. */
+  settle(): void {
+    const { history, membership, execution } = this.#parts
+    const { plan } = history
+    if (plan === undefined) return
+    const isServing = plan.header.phase === 'active' && execution.observation?.members !== undefined
+    this.#apart.settle(plan, membership.view(), isServing)
+    const isApart = history.rivals.some((rival) => {
+      const request = history.continues(rival) ? this.#requestAgainst(rival) : undefined
+      return request !== undefined && this.#hasServedWithout(request, plan)
+    })
+    const database = this.#database(plan)
+    const shown = `${isApart ? 'apart ' : ''}${database}`
+    if (shown === this.#shown) return
+    this.#shown = shown
+    const { apart: _, database: __, ...others } = membership.own().record.specKeys
+    const own = { ...(isApart ? { apart: 'true' } : {}), ...(database === '' ? {} : { database }) }
+    membership.update({ specKeys: { ...others, ...own } }, this.#context.moment.now)
+  }
+
+  /** What this node's etcd database holds, while it could become the source of a recovery; otherwise empty. */
+  #database(plan: ClusterPlan): string {
+    const { history, execution, membership } = this.#parts
+    const { database } = execution.observation ?? {}
+    const grant = execution.dataGrant
+    if (database === undefined || grant === undefined || plan.header.baseline === undefined) return ''
+    // A server that merely restarts would change its record with every write.
+    const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
+    const isServing = (id: NodeId): boolean => this.#isHere(id, plan) && isReady(membership.member(id))
+    if ((plan.header.phase !== 'active' && plan.header.epoch === 0) || servers.some(isServing)) return ''
+    const last = history.chain.headers.findLast(({ header }) => header.grant?.number === grant)
+    return last === undefined ? '' : writeDatabase({ ...database, epoch: last.header.epoch })
+  }
+}
+
+function headersOf({ headers }: Chain): readonly ClusterPlan['header'][] {
+  return headers.map(({ header }) => header)
+}
