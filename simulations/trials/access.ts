@@ -37,7 +37,8 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
   world.accessOperator.ban([id], asked, absent.length > 0)
   if (!waitUntil(time, cutOffWithinMs, () => world.accessOperator.banned.has(id))) return notMade
-  const others = site.members
+  // A node without a plan cannot verify a ban.
+  const others = site.members.filter(({ core }) => core?.generation !== -1)
   const isCutOff = (): boolean =>
     others.every(
       ({ index, overlay }) =>
