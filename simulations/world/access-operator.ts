@@ -358,9 +358,11 @@ export class AccessOperator {
     const { plan, timeline, isLeaving, restart } = this.#site
     if (id === undefined || machine.release === '0.1.0') return
     const isAssigned = newest !== undefined && assignmentOf(newest.body, id) !== undefined
-    // An older disk may have none of the secrets that still count, and a node without a plan takes no new one.
-    const mayLackSecret = machine.disk.wasPutBack || planOf(machine) === undefined
-    const isIn = isAssigned && !(mayLackSecret && !machine.secrets.includes(this.token.secret))
+    // An older disk may have none of the secrets that still count, and a node without a plan has only its token.
+    const hasNoPlan = planOf(machine) === undefined
+    const lacksSecret = (machine.disk.wasPutBack || hasNoPlan) && !machine.secrets.includes(this.token.secret)
+    const lacksKey = hasNoPlan && machine.token.operatorKey !== this.token.operatorKey
+    const isIn = isAssigned && !lacksSecret && !lacksKey
     const isExpected = !isIn && !this.banned.has(id) && !isLeaving(machine)
     if (!isExpected) return void this.#outside.delete(id)
     const { now } = timeline
