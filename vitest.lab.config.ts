@@ -23,6 +23,7 @@ const scenarios = [
   'dual-stack',
   'api-address',
   'outsiders',
+  'witness',
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
@@ -39,6 +40,7 @@ const long = [
   'leavers',
   'scenarios',
   'initialiser',
+  'witness',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

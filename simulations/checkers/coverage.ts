@@ -72,6 +72,7 @@ export const coverageNames = [
   'leaver out of the plan',
   'two leavers replaced',
   'dead worker removed',
+  'API outlived each server beside a witness',
   'dead server removed',
   'dead server removed without a spare',
   'deleted server joined again',

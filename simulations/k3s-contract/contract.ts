@@ -162,6 +162,12 @@ export const contract: readonly ContractRule[] = [
     test: 'a server registers a Node, as a worker does',
   },
   {
+    id: 'etcd-only',
+    source: 'pkg/cli/server/server.go, pkg/server/server.go writeKubeConfig, pkg/etcd/etcd.go Register',
+    mirrors: 'with `disable-apiserver`, port 6443 has no API, and port 6444 leads to that of another server',
+    test: '',
+  },
+  {
     id: 'registers-once',
     source: 'Kubernetes pkg/kubelet/kubelet_node_status.go registerWithAPIServer',
     mirrors: 'a Node that is deleted stays away until k3s starts again on its machine',

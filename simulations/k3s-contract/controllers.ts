@@ -14,6 +14,8 @@ export interface ControllersInit {
   readonly nodeName: string
   readonly nodeIp: string
   readonly clusterCidr: string
+  /** A server without an API applies for neither lease. */
+  readonly hasApi: boolean
 }
 
 /** How often the leader of etcd looks after the learners (k3s manageLearners). */
@@ -21,7 +23,7 @@ const learnersMs = 15_000
 
 /** Runs what a server does beside answering, until `signal` aborts. Two leases say which server does what for all. */
 export async function runControllers(init: ControllersInit, signal: AbortSignal): Promise<void> {
-  const { objects, etcd, nodeName, nodeIp, clusterCidr } = init
+  const { objects, etcd, nodeName, nodeIp, clusterCidr, hasApi } = init
   const monitor = new NodeMonitor(objects, clusterCidr)
   const manager = new Lease(objects, 'kube-controller-manager', nodeName, 15_000)
   const members = new Lease(objects, 'k3s-etcd', nodeName, 45_000)
@@ -30,7 +32,7 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
     if (await learners.manage()) await reportVoters(objects, etcd)
   })
   const management = every(pollInterval(retryMs, 400), signal, async () => {
-    if (!(await manager.hold())) {
+    if (!hasApi || !(await manager.hold())) {
       monitor.forget()
       return
     }
@@ -45,8 +47,8 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
       process.exit(1)
     }
     // A server that returns describes itself first. So a Node that is deleted names its new member.
-    await describeServer(objects, nodeName, { name: etcd.name, address: nodeIp })
-    if (await members.hold()) await followDeletions(objects, etcd, await objects.list('nodes'))
+    await describeServer(objects, nodeName, { name: etcd.name, address: nodeIp, hasApi })
+    if (hasApi && (await members.hold())) await followDeletions(objects, etcd, await objects.list('nodes'))
   })
   await Promise.all([promotions, management, removals])
 }

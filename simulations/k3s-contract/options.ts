@@ -14,6 +14,7 @@ const shared = [
 const serverOnly = [
   'advertise-address', 'agent-token', 'agent-token-file', 'bind-address', 'cluster-cidr', 'cluster-dns',
   'cluster-domain', 'cluster-init', 'cluster-reset', 'datastore-endpoint', 'disable', 'disable-apiserver',
+  'disable-controller-manager', 'disable-scheduler',
   'disable-cloud-controller', 'disable-helm-controller', 'disable-kube-proxy', 'disable-network-policy',
   'egress-selector-mode', 'embedded-registry', 'etcd-arg', 'etcd-disable-snapshots',
   'etcd-snapshot-schedule-cron', 'flannel-backend', 'flannel-external-ip', 'flannel-ipv6-masq',

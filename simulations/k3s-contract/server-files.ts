@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { balancerPort } from './balancer.ts'
 import { agentCertificates, sign, signForAgent, writeLeaf } from './certificates.ts'
 import type { Options } from './options.ts'
 import { loopback, read, write } from './process.ts'
@@ -52,7 +52,7 @@ export function writeAccess(
     'clusters:',
     '- cluster:',
     `    certificate-authority-data: ${encoded('server-ca.crt')}`,
-    '    server: https://127.0.0.1:6443',
+    `    server: https://127.0.0.1:${options.on('disable-apiserver') ? balancerPort : 6_443}`,
     '  name: default',
     'kind: Config',
     'users:',
@@ -61,5 +61,6 @@ export function writeAccess(
     `    client-certificate-data: ${encoded('client-admin.crt')}`,
     `    client-key-data: ${encoded('client-admin.key')}`,
   ]
-  if (!existsSync(path)) write(path, `${kubeconfig.join('\n')}\n`, mode)
+  // A kubeconfig of an earlier start stays, unless the server has gained or lost its API.
+  if (read(path)?.includes(kubeconfig[4] ?? '') !== true) write(path, `${kubeconfig.join('\n')}\n`, mode)
 }

@@ -15,21 +15,22 @@ const addressAnnotation = 'etcd.k3s.cattle.io/node-address'
 export async function describeServer(
   objects: Objects,
   node: string,
-  member: { readonly name: string; readonly address: string },
+  member: { readonly name: string; readonly address: string; readonly hasApi: boolean },
 ): Promise<void> {
   const place = { resource: 'nodes', name: node } as const
   const found = await objects.find(place)
   if (found === undefined) return
   const wanted = { [nameAnnotation]: member.name, [addressAnnotation]: member.address }
+  const roles = member.hasApi ? [controlPlaneRole, etcdRole] : [etcdRole]
   const change = (old: KubeObject): KubeObject => {
     const { labels = {}, annotations = {} } = old.metadata
     const isDescribed =
-      labels[etcdRole] === 'true' &&
+      roles.every((role) => labels[role] === 'true') &&
       Object.entries(wanted).every(([annotation, value]) => annotations[annotation] === value)
     if (isDescribed) return old
     const metadata = {
       ...old.metadata,
-      labels: { ...labels, [controlPlaneRole]: 'true', [etcdRole]: 'true' },
+      labels: { ...labels, ...Object.fromEntries(roles.map((role) => [role, 'true'])) },
       annotations: { ...annotations, ...wanted },
     }
     return { ...old, metadata }

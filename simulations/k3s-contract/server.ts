@@ -1,10 +1,12 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
+import { balancerPort } from './balancer.ts'
 import type { Passwords } from './bootstrap-data.ts'
 import { reconcile } from './bootstrap-data.ts'
 import { ensureAuthorities } from './certificates.ts'
 import { runControllers } from './controllers.ts'
 import { Etcd } from './etcd.ts'
+import { balanceToApi, noteApi } from './etcd-only.ts'
 import { fetchBootstrap, fetchMembers } from './join.ts'
 import { runKubelet } from './kubelet.ts'
 import { joinMembers } from './membership.ts'
@@ -61,6 +63,7 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
   const objects = new Objects(store)
   const critical = options.critical()
   const api = { serves: false }
+  const hasApi = !options.on('disable-apiserver')
   const supervisor = createSupervisor({ tls, passwords, critical, etcd, store, objects, api })
   const failed = Promise.withResolvers<never>()
   // `failed` is awaited only at the end; until then its rejection must not end the process by itself.
@@ -75,6 +78,7 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     const prepare = async (): Promise<void> => {
       await reconcile(store, data, passwords)
       await finishReset(objects, data, nodeName)
+      await noteApi(store, nodeIp, hasApi)
       if (await passwordFits(objects, nodeName, nodePassword())) return
       log('warning', 'Deferred node password secret validation failed')
     }
@@ -84,15 +88,17 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     // The API server refuses its command line only once etcd is there.
     const refusal = options.refusalOf('kube-apiserver-arg')
     if (refusal !== '') throw new Shutdown(`apiserver exited: ${refusal}`)
-    api.serves = true
+    api.serves = hasApi
     writeAccess(data, options, passwords)
     log('info', 'k3s is up and running')
     const clusterCidr = critical['cluster-cidr'] ?? ''
     const flannelBackend = critical['flannel-backend'] ?? ''
-    const kubelet = { nodeName, options, directory: join(data, 'agent'), api: `https://${loopback}:6443` }
+    const port = hasApi ? 6_443 : balancerPort
+    const kubelet = { nodeName, options, directory: join(data, 'agent'), api: `https://${loopback}:${port}` }
     await Promise.race([
       failed.promise,
-      runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr }, working),
+      runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr, hasApi }, working),
+      ...(hasApi ? [] : [balanceToApi({ etcd, store, data, nodeIp }, working)]),
       runKubelet({ ...kubelet, flannelBackend }, working),
     ])
   } finally {

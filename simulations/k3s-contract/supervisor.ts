@@ -7,6 +7,7 @@ import { serveApi } from './api.ts'
 import type { Passwords } from './bootstrap-data.ts'
 import { agentCertificates, readBootstrap, signForAgent } from './certificates.ts'
 import type { Etcd } from './etcd.ts'
+import { apiServers } from './etcd-only.ts'
 import type { Objects } from './objects.ts'
 import { ApiError } from './objects.ts'
 import { passwordFits } from './passwords.ts'
@@ -21,7 +22,7 @@ export interface SupervisorInit {
   readonly etcd: Etcd
   readonly store: Store
   readonly objects: Objects
-  /** Whether the API server runs: it starts after etcd. */
+  /** Whether the API server runs: it starts after etcd, and never with `disable-apiserver`. */
   readonly api: { readonly serves: boolean }
 }
 
@@ -111,10 +112,7 @@ async function supervise(
   }
   if (!(await init.store.answers())) return notReady
   if (path === 'readyz') return [200, 'ok']
-  if (path === 'apiservers') {
-    const voters = (await init.etcd.members()).filter((member) => member.isLearner !== true)
-    return [200, JSON.stringify(voters.flatMap((member) => apiAddress(member.clientURLs)))]
-  }
+  if (path === 'apiservers') return [200, JSON.stringify(await apiServers(init.etcd, init.store))]
   const certificate = agentCertificates.find((each) => path === `${each}.crt`)
   if (certificate !== undefined) {
     const name = header(request, 'k3s-node-name')
@@ -123,10 +121,6 @@ async function supervise(
     return [200, JSON.stringify(signForAgent(init.tls, certificate, name))]
   }
   return [404, 'not found']
-}
-
-function apiAddress(urls: readonly string[] | undefined): readonly string[] {
-  return urls === undefined || urls[0] === undefined ? [] : [`${new URL(urls[0]).hostname}:6443`]
 }
 
 function header(request: IncomingMessage, name: string): string {

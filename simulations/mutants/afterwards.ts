@@ -39,7 +39,7 @@ export const afterwardsMutants: readonly Mutant[] = [
     name: 'dead-server-stays',
     bug: 'a dead server keeps its place although a spare is there',
     file: 'src/core/planner/roles.ts',
-    find: ' || input.spares().length > 0\n',
+    find: ' || sparesFor(input, servers, gone).length > 0\n',
     replace: '\n',
     breaks: ['L3'],
     exposure: thenBears('server-dies'),

@@ -10,6 +10,7 @@ import { plannerMutants } from './planner.ts'
 import { removalMutants } from './removals.ts'
 import { rollOutMutants } from './roll-outs.ts'
 import { settingsMutants } from './settings.ts'
+import { witnessMutants } from './witnesses.ts'
 
 /**
  * Every seeded bug. Four more are not here, since no site shows them: a server is added beside a halted one; a late
@@ -28,4 +29,5 @@ export const mutants: readonly Mutant[] = [
   ...accessMutants,
   ...rollOutMutants,
   ...settingsMutants,
+  ...witnessMutants,
 ]

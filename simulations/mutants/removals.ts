@@ -60,7 +60,7 @@ const joinsUnheard: Exposure = {
 /** A new server that cannot join waits for ever: it would make up for what keeps it from joining. */
 export const nobodyMakesWay: Edit = {
   file: 'src/core/node/newcomer.ts',
-  find: 'return view.members.some((member) => isUntried(member, plan))',
+  find: 'return sparesIn(view, plan, [self]).some((member) => isUntried(member, plan))',
   replace: 'return view.members.length === 0',
 }
 

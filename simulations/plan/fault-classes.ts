@@ -14,6 +14,7 @@ export const presets = [
   'releases',
   'roll-outs',
   'access',
+  'witness',
   'beyond-premise',
 ] as const
 export type Preset = (typeof presets)[number]
@@ -89,6 +90,12 @@ const classes: Readonly<Record<string, readonly Preset[]>> = {
   conspire: ['access'],
 }
 
+/** The classes of the preset `witness`, in whose sites the last machine is a witness. */
+const besideWitness: readonly string[] = [
+  'loss', 'cut', 'power-cut', 'crash-at-write', 'crash-at-effect', 'stop', 'wipe', 'k3s-hang', 'k3s-failure', 'k3s-wipe',
+  'order', 'late', 'long-death', 'leave', 'grown', 'remove', 'ban',
+] // prettier-ignore
+
 /** What a preset with one purpose is for: all its sites have it. */
 const always: Partial<Record<Preset, string>> = {
   lossy: 'loss',
@@ -106,6 +113,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   crashes: { 'long-death': 0.2 },
   versions: { fewer: 0.5 },
   releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2, hasty: 0.15 },
+  witness: { grown: 0.7, order: 0.4, 'long-death': 0.4, leave: 0.3 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }
@@ -159,7 +167,8 @@ export function drawClasses(preset: Preset, swarm: Random): ReadonlyMap<string, 
   const on = new Map<string, boolean>()
   for (const [name, drawnBy] of Object.entries(classes)) {
     const share = shareIn[preset]?.[name] ?? rareShare[name] ?? 0.5
-    on.set(name, drawnBy.includes(preset) && (swarm.unit() < share || name === always[preset]))
+    const isDrawn = preset === 'witness' ? besideWitness.includes(name) : drawnBy.includes(preset)
+    on.set(name, isDrawn && (swarm.unit() < share || name === always[preset]))
   }
   return on
 }

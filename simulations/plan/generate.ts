@@ -111,6 +111,7 @@ export function generatePlan(options: GenerateOptions): Plan {
     crypto: seed % realEvery === realEvery - 1 ? 'real' : 'tagged',
   }
   if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
+  if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))
   if (plan.admission === 'voucher' && has('short-voucher'))
     plan = withShortVoucher(plan, draw('short-voucher'))
@@ -451,10 +452,21 @@ function unlikeOf(has: (name: string) => boolean, draw: (name: string) => Random
 }
 
 /** The share of seeds with trials: rare, as their minutes of virtual time cost as much as the rest of a run. */
-const trialShare: Partial<Record<Preset, number>> = { hostile: 0.06, crashes: 0.06, k3s: 0.06, access: 0.1 }
+const trialShare: Partial<Record<Preset, number>> = {
+  hostile: 0.06,
+  crashes: 0.06,
+  k3s: 0.06,
+  access: 0.1,
+  witness: 0.3,
+}
 
-const generalTrials: readonly Trial[] = trials.filter((trial) => trial !== 'two-requests')
-const accessTrials: readonly Trial[] = ['ban', 'new-secret', 'two-requests', 'remove-server']
+const generalTrials: readonly Trial[] = trials.filter(
+  (trial) => trial !== 'two-requests' && trial !== 'each-server-dies',
+)
+const trialsOf: Partial<Record<Preset, readonly Trial[]>> = {
+  access: ['ban', 'new-secret', 'two-requests', 'remove-server'],
+  witness: ['each-server-dies', 'server-dies', 'power-cut', 'leave', 'remove-server', 'new-flags', 'ban'],
+}
 
 /** The machines to heal, and in some seeds a trial that the healed cluster must pass. */
 function afterwards(
@@ -466,7 +478,7 @@ function afterwards(
   const all = Array.from({ length: nodes }, (_, index) => index)
   if (preset === 'clean') return { core: all }
   if (trial.unit() >= (trialShare[preset] ?? 0)) return { core: coreOf(core, nodes) }
-  return { core: all, trials: trial.sample(preset === 'access' ? accessTrials : generalTrials, 1) }
+  return { core: all, trials: trial.sample(trialsOf[preset] ?? generalTrials, 1) }
 }
 
 /** All machines in half of the seeds, any other set in the rest. The healing adds the machines that a quorum needs. */

@@ -203,7 +203,8 @@ export type Fault = z.infer<typeof faultSchema>
  * order (L6, L4), of one server or two (L3), of a server whose successor halts (L3), a power loss of the whole site (S15),
  * a machine that leaves, two servers that leave together, the removal of a dead worker or server, new flags of k3s, a
  * server that somebody deletes from Kubernetes, a reset of the cluster (L3), the ban of a living machine, another
- * secret while one machine is off, and a second request about access while the first is pending (L7).
+ * secret while one machine is off, and a second request about access while the first is pending (L7), and the
+ * death of each server in turn beside a witness (L3).
  */
 export const trials = [
   'quiet',
@@ -222,6 +223,7 @@ export const trials = [
   'ban',
   'new-secret',
   'two-requests',
+  'each-server-dies',
 ] as const
 export type Trial = (typeof trials)[number]
 
@@ -238,6 +240,8 @@ const unlike = z.object({
   zone: z.string().optional(),
   /** It never runs the control plane. */
   worker: z.boolean().optional(),
+  /** Its configuration has the role `witness`. */
+  witness: z.boolean().optional(),
 })
 
 /** How one machine differs from the others. */

@@ -1,4 +1,5 @@
 import { clusterChecker } from '../checkers/clusters.ts'
+import { witnessChecker } from '../checkers/witnesses.ts'
 import { bootstrapChecker } from '../checkers/bootstrap.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import { Coverage, coverageWatcher } from '../checkers/coverage.ts'
@@ -74,6 +75,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     durabilityChecker(getWorld, violations),
     executionChecker(getWorld, violations),
     clusterChecker(getWorld, violations, () => isForked(lineages)),
+    witnessChecker(getWorld, violations),
     recordChecker(getWorld, violations),
     plannerChecker(getWorld, violations),
     voteChecker(getWorld, violations),

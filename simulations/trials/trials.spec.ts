@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { generatePlan } from '../plan/generate.ts'
 import type { Plan, Trial } from '../plan/plan.ts'
 import { simulate } from '../run/simulate.ts'
+import type { World } from '../world/world.ts'
 
 function calm(nodes: number, trial: Trial, change: Partial<Plan> = {}): Plan {
   const core = Array.from({ length: nodes }, (_, index) => index)
@@ -59,6 +60,23 @@ describe('a calm cluster', () => {
     const unlike = [...zones, { node: 5, live: true }]
     const bootstrap = { mode: 'expect', expect: 5 } as const
     expect(simulate(calm(6, 'quiet', { bootstrap, unlike })).result.violations).toEqual([])
+  })
+
+  it('of two full machines and a witness bears the loss of each', () => {
+    const unlike = [{ node: 2, witness: true }]
+    const { violations, coverage } = simulate(calm(3, 'each-server-dies', { unlike })).result
+    expect(violations).toEqual([])
+    expect(coverage['API outlived each server beside a witness']).toBe(1)
+  })
+
+  it('keeps its witness on standby beside a node that runs 0.2.0', () => {
+    const site = { unlike: [{ node: 2, witness: true }], previous: [0], trials: [], horizonMs: 60_000 }
+    let roles: readonly unknown[] = []
+    const at = ({ k3s }: World): void => void (roles = [0, 1, 2].map((index) => k3s.placeOf(index).role))
+    const { result } = simulate(calm(3, 'quiet', site), { look: { everyMs: 10_000, at } })
+    expect(result.violations).toEqual([])
+    expect(roles.filter((role) => role === 'agent')).toHaveLength(2)
+    expect(roles[2]).toBe('agent')
   })
 
   it('is not asked to replace a server where there is no other machine', () => {

@@ -8,6 +8,7 @@ import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
 import type { Machine } from '../world/machine.ts'
 import type { TrialSite } from './site.ts'
+import { eachServerDies } from './witness.ts'
 
 /** A cluster is quiet if its plan stays the same for this long: more than a death, a grace and a promotion take. */
 const quietMs = 45_000
@@ -80,6 +81,8 @@ export function runTrial(trial: Trial, site: TrialSite, time: TrialTime): TrialO
       return machineIsBanned(site, time)
     case 'new-secret':
       return secretIsReplaced(site, time)
+    case 'each-server-dies':
+      return eachServerDies(site, time)
     case 'two-requests':
       return requestsFollowEachOther(site, time)
   }

@@ -39,6 +39,7 @@ export function initOf(
         ? announce('0', plan.level ?? levelMax)
         : announce(release, released[release].level),
     ),
+    isWitness: unlikenessOf(plan, index)?.witness === true,
     birth: birthDigest(hardwareOf(index, board), identity.crypto),
     boot: nextBoot(previous, Buffer.from(entropy.slice(0, 16)).toString('hex')),
     entropy,

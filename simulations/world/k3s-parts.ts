@@ -103,6 +103,11 @@ export function readFiles(
   place.pin = /^K10(.*?)::/.exec(files.find((file) => file.path === tokenPath)?.content ?? '')?.[1] ?? ''
 }
 
+/** Whether the server was started with an API. One without still answers as a supervisor, and lets others join. */
+export function runsApi({ readConfig }: Pick<Place, 'readConfig'>): boolean {
+  return !readConfig.includes('\ndisable-apiserver: true\n')
+}
+
 /** What the model needs from the world. */
 export interface K3sSurroundings {
   readonly timeline: Timeline

@@ -1,4 +1,5 @@
 import type { Logger } from '../components/index.ts'
+import { isWitness } from '../core/model/member.ts'
 import { assignmentOf } from '../core/model/plan.ts'
 import type { NodeView } from '../core/node.ts'
 import { multiaddrHost } from '../core/overlay/path.ts'
@@ -19,7 +20,7 @@ const conflicts: readonly string[] = ['AddressInUse', 'VrrpIdInUse']
 
 /**
  * Runs this node's part in holding the API's virtual IP: only once the cluster is active, and only while the newest
- * plan makes this node a server.
+ * plan makes this node a server. A witness has no API, and takes no part.
  */
 export class ApiAddressController {
   readonly #port: ApiAddress
@@ -62,7 +63,8 @@ export class ApiAddressController {
   async #reconcile(): Promise<void> {
     const view = this.#view()
     const { isActive, isServer } = roleIn(view)
-    if (isActive && isServer) this.#blocker = await this.#port.takePart(otherServers(view))
+    if (isActive && isServer && !isWitness(view.own))
+      this.#blocker = await this.#port.takePart(otherServers(view))
     else {
       this.#blocker = undefined
       await this.#port.giveAway()
@@ -164,8 +166,10 @@ function roleIn({ chain, self }: Pick<NodeView, 'chain' | 'self'>): {
 function otherServers(view: NodeView): readonly string[] {
   return view.membership.members
     .filter(
-      ({ record: { nodeId } }) =>
-        nodeId !== view.self && roleIn({ chain: view.chain, self: nodeId }).isServer,
+      ({ record }) =>
+        record.nodeId !== view.self &&
+        !isWitness(record) &&
+        roleIn({ chain: view.chain, self: record.nodeId }).isServer,
     )
     .flatMap(({ record }) => record.endpoints.flatMap((endpoint) => multiaddrHost(endpoint) ?? []))
 }

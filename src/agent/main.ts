@@ -27,6 +27,7 @@ import { ReleaseController } from './releases/release-controller.ts'
 import { realTime } from './releases/time.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
 import { WaitLog } from './wait-log.ts'
+import { runWitness } from './witness.ts'
 
 /** Options of `muster agent`. */
 export interface AgentOptions {
@@ -94,6 +95,7 @@ async function run(
     logger,
   })
   try {
+    const isWitness = config.isWitness === true && config.k3s.enabled
     const node = new ClusterNode({
       self: components.self,
       crypto: components.crypto,
@@ -111,6 +113,7 @@ async function run(
       clock: Date.now() / 1_000,
       spec: specOf(config, token),
       facts: components.facts,
+      isWitness,
       ...(await shownSystemOf(components.installations, logger)),
       birth: components.birth,
       boot: components.boot,
@@ -148,6 +151,7 @@ async function run(
       time: realTime,
     })
     const agent = new Agent({ ...components, system, distribution: demotions.distribution(), node, logger })
+    if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, signal)
     const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
       components.apiAddress &&

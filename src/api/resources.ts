@@ -55,6 +55,8 @@ export interface StatusResource extends Resource<'Status'> {
   /** Role and addresses of this node in the latest plan; null if it has none. */
   readonly assignment: {
     readonly role: NodeRole
+    /** It is a witness: it runs no pods, and as `control-plane` only etcd. */
+    readonly witness?: boolean
     readonly name: string
     readonly address4: string
     readonly address6: string
@@ -103,6 +105,8 @@ export interface MemberItem extends Dated {
   readonly phase: MemberPhase | ''
   readonly note: string
   readonly role: NodeRole | ''
+  /** It is a witness: it runs no pods, and as `control-plane` only etcd. */
+  readonly witness?: boolean
   readonly name: string
   readonly address4: string
   readonly address6: string

@@ -6,6 +6,7 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
+import { roleText } from '../terminal/role-text.ts'
 import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
@@ -27,7 +28,7 @@ export function nodeColumns(now: Instant): readonly Column<MemberItem>[] {
     { title: 'STATE', of: ({ liveness }) => liveness },
     // The last report of a dead node is stale.
     { title: 'PROGRESS', of: ({ liveness, phase }) => (liveness === 'dead' ? '' : phase) },
-    { title: 'ROLE', of: ({ role }) => role },
+    { title: 'ROLE', of: roleText },
     { title: 'ADDRESS', of: ({ address4 }) => address4 },
     { title: 'PLAN', of: ({ generation }) => (generation < 0 ? '' : String(generation)) },
     {
@@ -135,7 +136,7 @@ export function statusText(status: StatusResource, view: TableView): string {
       'Role',
       assignment === null
         ? 'none yet'
-        : `${assignment.role} as ${assignment.name}, ${assignment.address4}, ${assignment.address6}`,
+        : `${roleText(assignment)} as ${assignment.name}, ${assignment.address4}, ${assignment.address6}`,
     ],
     [
       'Plan',

@@ -23,6 +23,8 @@ export interface AgentConfig {
   readonly zone: string
   /** Roles that this machine may have. */
   readonly roles: readonly NodeRole[]
+  /** In either role it runs no pods, and as a server only etcd. */
+  readonly isWitness?: boolean
   /** The spec that this node proposes if it bootstraps a cluster. */
   readonly spec: ClusterSpec
   /** Undefined: the token's setting, or else `auto`. */

@@ -68,7 +68,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     voucher: own.voucher,
     hostname: readHostname(root, statements),
     zone: own.zone ?? '',
-    roles: readRoles(own, kairos, statements),
+    ...readRoles(own, kairos, statements),
     spec,
     bootstrap: bootstrap?.value,
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),
@@ -150,15 +150,21 @@ function readControlPlane(
   return configured
 }
 
-function readRoles(own: MusterBlock, kairos: KairosReading, statements: Statements): readonly NodeRole[] {
-  const ownRoles = own.roles?.map((role): NodeRole => (role === 'worker' ? 'worker' : 'control-plane'))
-  const roles = ownRoles === undefined ? undefined : [...new Set(ownRoles)].toSorted()
-  return (
-    agreed<readonly NodeRole[]>(statements, stated('muster.roles', roles), kairos.roles)?.value ?? [
-      'control-plane',
-      'worker',
-    ]
-  )
+function readRoles(
+  own: MusterBlock,
+  kairos: KairosReading,
+  statements: Statements,
+): Pick<AgentConfig, 'roles' | 'isWitness'> {
+  const ownRoles = own.roles?.map((role) => (role === 'master' ? 'control-plane' : role))
+  const written = ownRoles === undefined ? undefined : [...new Set(ownRoles)].toSorted()
+  const both: readonly NodeRole[] = ['control-plane', 'worker']
+  const roles =
+    agreed<readonly (NodeRole | 'witness')[]>(statements, stated('muster.roles', written), kairos.roles)
+      ?.value ?? both
+  if (roles.every((role) => role !== 'witness')) return { roles }
+  if (roles.length > 1)
+    statements.error('muster.roles', 'a witness cannot have another role', 'Write `roles: [witness]`.')
+  return { roles: both, isWitness: true }
 }
 
 function readBootstrapSetting(

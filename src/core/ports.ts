@@ -141,8 +141,8 @@ export interface Distribution {
   run(step: K3sStep): Promise<K3sStepResult>
   /** Observes the machine, the local API and etcd. Does not throw if one of them is not there yet. */
   observe(): Promise<K3sObservation>
-  /** Before the machine restarts: makes another server the leader of etcd, if this one is. Never throws. */
-  handOver?(): Promise<void>
+  /** Makes another server the leader of etcd, if this one is: one at these addresses, or else any. Never throws. */
+  handOver?(to?: readonly string[]): Promise<void>
   /** The administrator's kubeconfig with this server address; undefined if there is none. */
   kubeconfig(serverUrl: string): Promise<string | undefined>
   /** Undefined: there is no working binary. Empty: it has not said its version yet. */
@@ -164,6 +164,8 @@ export interface KubeNode {
   readonly drainedFor: DrainReason | ''
   /** It has the labels or annotations that k3s gives to servers. */
   readonly hasServerMarks: boolean
+  /** It has the taint of a witness. */
+  readonly hasWitnessTaint?: true
 }
 
 /** Why a node is drained: its machine leaves the cluster or restarts, or its server becomes a worker. */
@@ -196,6 +198,8 @@ export interface KubeNodes {
   evict(pod: KubePod): Promise<string | undefined>
   /** Removes the labels and annotations of a server. */
   removeServerMarks(node: string): Promise<boolean>
+  /** Adds or removes the taint of a witness, and keeps all others. */
+  setWitnessTaint(node: string, isTainted: boolean): Promise<boolean>
   /** Deletes a Node object, but no newer one of the same name. The password of its machine goes with it. */
   delete(node: KubeNode): Promise<boolean>
 }

@@ -74,6 +74,11 @@ afterEach(() => {
   blocker = undefined
 })
 
+it('a witness takes no part', async () => {
+  await keeperOf({ ...server, own: { ...server.own, specKeys: { role: 'witness' } } })
+  expect(calls).toEqual(['give away'])
+})
+
 it('nobody takes part before the cluster is active, then only servers', async () => {
   expect((await keeperOf(before)).report).toBeUndefined()
   expect(calls).toEqual(['give away'])

@@ -38,6 +38,14 @@ describe('what files mean', () => {
     })
   })
 
+  it('a witness has no other role', () => {
+    expect(read('muster: {roles: [witness]}').config?.isWitness).toBe(true)
+    expect(errorsOf('muster: {roles: [witness, worker]}')).toEqual([
+      '1.yaml:1:17 muster.roles: a witness cannot have another role',
+    ])
+    expect(errorsOf('muster: {roles: [witness]}\np2p: {role: worker}').join()).toContain('conflicts with')
+  })
+
   it('no file at all is the defaults', () => {
     expect(readConfig([]).config?.spec).toEqual(defaultSpec)
   })

@@ -83,6 +83,16 @@ export class VirtualNodes implements KubeNodes {
     return this.#change(`remove marks ${node}`, node, { hasServerMarks: false })
   }
 
+  async setWitnessTaint(node: string, isTainted: boolean): Promise<boolean> {
+    const { hasWitnessTaint: _, ...rest } = this.nodes.get(node)!
+    if (this.answers) this.nodes.set(node, rest)
+    return this.#change(
+      `${isTainted ? 'taint' : 'untaint'} ${node}`,
+      node,
+      isTainted ? { hasWitnessTaint: true } : {},
+    )
+  }
+
   async delete({ name, uid }: KubeNode): Promise<boolean> {
     if (!this.answers || this.nodes.get(name)?.uid !== uid) return false
     this.log.push(`delete ${name}`)

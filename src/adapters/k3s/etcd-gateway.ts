@@ -47,16 +47,19 @@ export class EtcdGateway {
   /**
    * If this machine's member leads etcd, makes another voter the leader. Call it before a planned restart: otherwise
    * nothing can be written until etcd elects a new leader. Never throws: a failure costs only that election.
+   * @param to addresses of the members that may become the leader; omitted: any
    */
-  async handOver(): Promise<void> {
-    await this.#handOver().catch(() => undefined)
+  async handOver(to?: readonly string[]): Promise<void> {
+    await this.#handOver(to).catch(() => undefined)
   }
 
-  async #handOver(): Promise<void> {
+  async #handOver(to: readonly string[] | undefined): Promise<void> {
     const { leader, header } = (await this.#status()) ?? {}
     if (leader === undefined || leader !== header?.member_id) return
     const own = BigInt(leader).toString(16)
-    const voters = ((await this.members()) ?? []).filter(({ id, learner }) => id !== own && !learner)
+    const voters = ((await this.members()) ?? []).filter(
+      ({ id, learner, address }) => id !== own && !learner && (to?.includes(address) ?? true),
+    )
     // etcd refuses writes while it waits for its successor, so that one must be up. Rejects if none is.
     const { id } = await Promise.any(voters.map((voter) => acceptsPeers(voter.address).then(() => voter)))
     await this.#post('/maintenance/transfer-leadership', { targetID: BigInt(`0x${id}`).toString() })

@@ -248,7 +248,7 @@ class K3sDriver implements Distribution {
     const { conflicts, runsKubelet } = await this.#judgeFiles(hasEtcdData)
     const [apiAnswers, readiness, members, kubeletRuns] = alive
       ? await Promise.all([
-          this.#ping(await this.#api.addressFor(agent ? 'agent' : 'server')),
+          this.#ping(agent ? await this.#api.addressFor('agent') : this.#api.supervisor),
           agent ? this.#workerReady(state) : this.#serverReady(state, runsKubelet),
           agent ? undefined : this.#etcd.members(),
           agent && this.#kubeletAnswers(state),
@@ -306,9 +306,12 @@ class K3sDriver implements Distribution {
 
   /**
    * A server is ready if its API is, and its kubelet reports there. It may have no network for pods yet. The API server
-   * refuses anonymous clients, so this uses the administrator's certificate.
+   * refuses anonymous clients, so this uses the administrator's certificate. A witness has no API and no pods: it is
+   * ready if its etcd member serves.
    */
   async #serverReady(state: ServiceState, runsKubelet: boolean): Promise<Readiness> {
+    if (await this.#api.isEtcdOnly())
+      return { ready: (await this.#etcd.members()) !== undefined, blocker: '' }
     const answer = await this.#api.ask('server', { path: '/readyz' })
     if (answer?.status !== 200 || !runsKubelet) return { ready: answer?.status === 200, blocker: '' }
     const { isReporting, blocker } = await this.#observeNode('server', state)
@@ -331,8 +334,8 @@ class K3sDriver implements Distribution {
     return answer?.status === 200
   }
 
-  handOver(): Promise<void> {
-    return this.#etcd.handOver()
+  handOver(to?: readonly string[]): Promise<void> {
+    return this.#etcd.handOver(to)
   }
 
   async kubeconfig(serverUrl: string): Promise<string | undefined> {

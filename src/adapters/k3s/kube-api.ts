@@ -4,7 +4,7 @@ import { readIfThere } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
 
-/** Port of the load balancer that every agent runs on the loopback address. */
+/** Port of the load balancer that every agent and every witness runs on the loopback address. */
 const agentProxyPort = 6444
 
 /** An answer of the Kubernetes API. `body` is undefined if it is not JSON. */
@@ -34,12 +34,27 @@ export class KubeApi {
     this.#loopback = loopback
   }
 
+  /** The URL of a server's own port, on which its supervisor answers even if it has no API. */
+  get supervisor(): string {
+    return `https://${this.#loopback}:${apiPort}`
+  }
+
+  /**
+   * Whether the server was last started without an API. k3s then points its kubeconfig at its load balancer. The
+   * configuration would not tell: it changes before k3s restarts.
+   */
+  async isEtcdOnly(): Promise<boolean> {
+    const kubeconfig = await readIfThere(this.#layout.kubeconfig)
+    return /^\s*server:\s*https:\S+:(\d+)$/m.exec(kubeconfig ?? '')?.[1] === String(agentProxyPort)
+  }
+
   /** The API's URL for this role. A worker uses its kubelet's: its load balancer may be off, or on another port. */
   async addressFor(as: keyof typeof certificates): Promise<string> {
-    if (as === 'server') return `https://${this.#loopback}:${apiPort}`
+    const balancer = `https://${this.#loopback}:${agentProxyPort}`
+    if (as === 'server') return (await this.isEtcdOnly()) ? balancer : this.supervisor
     const kubeconfig = await readIfThere(join(this.#layout.agent, 'kubelet.kubeconfig'))
     const named = /^\s*server:\s*(https:\S+)$/m.exec(kubeconfig ?? '')?.[1]
-    return named ?? `https://${this.#loopback}:${agentProxyPort}`
+    return named ?? balancer
   }
 
   /** Resolves with undefined if no API answers, or this machine has no certificate for it yet. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { witnessTaint } from '../../core/k3s/files.ts'
 import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../core/ports.ts'
 import { exists } from '../../system/files.ts'
 import type { KubeAnswer } from './kube-api.ts'
@@ -29,7 +30,7 @@ interface KubeObject {
     readonly deletionTimestamp?: string
     readonly ownerReferences?: readonly { readonly kind: string; readonly controller?: boolean }[]
   }
-  readonly spec?: { readonly unschedulable?: boolean }
+  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly { readonly key: string }[] }
   readonly status?: {
     readonly phase?: string
     readonly conditions?: readonly { readonly type: string; readonly status: string }[]
@@ -118,6 +119,18 @@ class KubeNodesOfK3s implements KubeNodes {
     return this.#patch(node, { metadata: { labels: noneOf(serverLabels), annotations: noneOf(ofEtcd) } })
   }
 
+  async setWitnessTaint(node: string, isTainted: boolean): Promise<boolean> {
+    const answer = await this.#ask(nodePath(node))
+    if (answer?.status !== 200) return false
+    const { metadata, spec } = answer.body as KubeObject
+    const others = (spec?.taints ?? []).filter(({ key }) => key !== witnessTaint.key)
+    // The list is replaced as a whole, so only if no controller has changed it meanwhile.
+    return this.#patch(node, {
+      metadata: { resourceVersion: metadata.resourceVersion },
+      spec: { taints: isTainted ? [...others, witnessTaint] : others },
+    })
+  }
+
   /**
    * k3s' own secret with the password of the machine belongs to the Node, and goes when that is really gone. To delete it
    * here could let a new machine register on an object that a finalizer still holds, and vanish with it.
@@ -190,6 +203,7 @@ function nodeOf({ metadata, spec, status }: KubeObject): KubeNode {
     hasServerMarks:
       serverLabels.some((label) => labels[label] !== undefined) ||
       Object.keys(annotations).some((key) => key.startsWith(etcdAnnotation)),
+    ...(spec?.taints?.some(({ key }) => key === witnessTaint.key) === true ? { hasWitnessTaint: true } : {}),
   }
 }
 

@@ -4,6 +4,7 @@ import type { NodeId } from '../../core/model/ids.ts'
 import { shortId } from '../../core/model/ids.ts'
 import { announced, levelOf } from '../../core/model/level.ts'
 import { majorityOf } from '../../core/model/majority.ts'
+import { isWitness } from '../../core/model/member.ts'
 import { assignmentOf, changeOf } from '../../core/model/plan.ts'
 import type { OverlayPeerState } from '../../core/overlay/intent.ts'
 import type { PeerStatus } from '../../core/ports.ts'
@@ -75,6 +76,7 @@ export function presentStatus(
         ? null
         : {
             role: assignment.role,
+            ...(isWitness(view.own) ? { witness: true } : {}),
             name: assignment.name,
             address4: assignment.address4,
             address6: assignment.address6,
@@ -107,6 +109,7 @@ export function presentMembers(view: NodeView): MemberList {
     phase: record.phase,
     note: record.note,
     ...placeOf(record.nodeId),
+    ...(isWitness(record) ? { witness: true } : {}),
     ...announced(record.facts.version),
     k3sVersion: record.facts.k3sVersion,
     generation: record.plan.generation,

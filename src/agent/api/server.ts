@@ -8,7 +8,7 @@ import { digestOf } from '../../site-config/site-config.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
 import type { LocalRequest } from '../../core/input.ts'
 import { serverUrl } from '../../core/k3s/files.ts'
-import { serversOf } from '../../core/planner/evidence.ts'
+import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
 import { why } from '../../core/status/why.ts'
@@ -249,10 +249,13 @@ export class ApiServer {
     // Clients refuse a server whose certificate does not contain the address.
     const shared = view.spec.k3s.tlsSan.find((name) => name === apiAddress?.address)
     const kubeconfig = await distribution.kubeconfig(serverUrl(shared ?? own))
-    if (kubeconfig === undefined && assignment?.role === 'worker') {
-      const servers = serversOf(view.chain.newest!.plan.body.assignments).map(({ name }) => name)
+    if (isWitness(view.own) || (kubeconfig === undefined && assignment?.role === 'worker')) {
+      const servers = presentMembers(view).items.flatMap((one) =>
+        one.role === 'control-plane' && one.witness !== true ? one.name : [],
+      )
+      const lack = isWitness(view.own) ? 'a witness has no API' : 'a worker has no kubeconfig'
       throw new MusterError('ERR_USAGE', {
-        detail: `a worker has no kubeconfig: run this on a server (${servers.toSorted().join(', ')})`,
+        detail: `${lack}: run this on a server (${servers.toSorted().join(', ')})`,
       })
     }
     if (kubeconfig === undefined) throw notYet('k3s has not written its kubeconfig yet')

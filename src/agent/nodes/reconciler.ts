@@ -4,7 +4,7 @@ import { contains, parsePrefix } from '../../core/addresses/prefix.ts'
 import type { K3sObservation } from '../../core/k3s/types.ts'
 import { majorityOf } from '../../core/model/majority.ts'
 import type { MembershipView } from '../../core/model/member.ts'
-import { membersById } from '../../core/model/member.ts'
+import { isWitness, membersById } from '../../core/model/member.ts'
 import type { ClusterPlan } from '../../core/model/plan.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
@@ -23,6 +23,8 @@ export type NodeFault =
   | 'server-marks'
   /** It was drained for a demotion and is running again. */
   | 'drained'
+  /** Its node has become a witness, or is no longer one. k3s applies taints only when a node first registers. */
+  | 'taint'
 
 /** What a server knows when it reconciles the Node objects. */
 export interface ReconcileInput {
@@ -71,6 +73,7 @@ export function faultsOf(node: KubeNode, { plan, view, etcd }: ReconcileInput): 
   return [
     ...(owner.role === 'worker' && node.hasServerMarks && !isInEtcd ? (['server-marks'] as const) : []),
     ...(node.drainedFor === 'demotion' ? (['drained'] as const) : []),
+    ...(isWitness(member.record) === (node.hasWitnessTaint === true) ? [] : (['taint'] as const)),
   ]
 }
 
@@ -83,7 +86,7 @@ export interface NodeReconcilerInit {
   readonly now: () => number
 }
 
-/** Keeps the Kubernetes Node objects in line with the plan. Every server runs it; all changes are idempotent. */
+/** Keeps the Kubernetes Node objects in line with the plan. Every server with an API runs it; all changes are idempotent. */
 export class NodeReconciler {
   readonly #init: NodeReconcilerInit
   #reconcileAt = 0
@@ -107,9 +110,9 @@ export class NodeReconciler {
 
   /** Undefined unless this node is a ready server with a current plan. */
   #input(): ReconcileInput | undefined {
-    const { self, chain, membership, k3sObservation } = this.#init.view()
+    const { self, chain, membership, k3sObservation, own } = this.#init.view()
     const plan = chain.newest?.plan
-    const isServing = k3sObservation?.ready === true && !k3sObservation.runsAgent
+    const isServing = k3sObservation?.ready === true && !k3sObservation.runsAgent && !isWitness(own)
     if (plan === undefined || !isServing || assignmentOf(plan.body, self)?.role !== 'control-plane')
       return undefined
     return isUpToDate(plan, membership) ? { plan, view: membership, etcd: k3sObservation.members } : undefined
@@ -124,5 +127,8 @@ export class NodeReconciler {
       logger.info({ reason: 'NodeRole' }, `removed the server labels from ${name}, which is now a worker`)
     if (fault === 'drained' && (await nodes.release(name)))
       logger.info({ reason: 'TakesPods' }, `uncordoned ${name}`)
+    const isTainted = node.hasWitnessTaint !== true
+    if (fault === 'taint' && (await nodes.setWitnessTaint(name, isTainted)))
+      logger.info({ reason: 'NodeRole' }, `${isTainted ? 'added' : 'removed'} the witness taint of ${name}`)
   }
 }

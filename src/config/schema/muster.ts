@@ -82,7 +82,7 @@ export interface MusterBlock {
     | undefined
   peers?: string[] | undefined
   zone?: string | undefined
-  roles?: ('control-plane' | 'worker' | 'master')[] | undefined
+  roles?: ('control-plane' | 'worker' | 'master' | 'witness')[] | undefined
   listen?: { port?: number | undefined; overlay_port?: number | undefined } | undefined
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
@@ -290,11 +290,15 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       'rack-1',
     ),
     roles: z
-      .array(z.enum(['control-plane', 'worker', 'master']))
+      .array(z.enum(['control-plane', 'worker', 'master', 'witness']))
       .min(1)
       .max(2)
       .optional()
-      .meta({ description: 'Roles that this node may be assigned.', default: ['control-plane', 'worker'] }),
+      .meta({
+        description:
+          'Roles that this node may be assigned. `[witness]`: an etcd member without an API or pods.',
+        default: ['control-plane', 'worker'],
+      }),
     listen: z
       .strictObject({
         port: whole(0, 65_535, 'TCP port for peer connections. 0 picks a free port.', defaults.port),

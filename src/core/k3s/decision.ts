@@ -68,6 +68,8 @@ export interface K3sInput {
   readonly mayJoinAgain: boolean
   /** Servers of the plan whose own record says that k3s has halted, although they may be alive. */
   readonly haltedServers: readonly NodeId[]
+  /** This node and the servers of the plan, if their records show the role `witness`. Left out: none. */
+  readonly witnesses?: readonly NodeId[]
   /** The phase and the generation in the records of all nodes; empty unless k3s is due for a restart. */
   readonly peers: readonly { readonly id: NodeId; readonly phase: MemberPhase; readonly generation: number }[]
   /**

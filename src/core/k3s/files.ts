@@ -19,6 +19,9 @@ export const apiPort = 6443
 /** The overlay's device on every machine: flannel uses it, and the firewall admits traffic for etcd only on it. */
 export const overlayDeviceName = 'muster0'
 
+/** The taint that keeps pods off a witness. */
+export const witnessTaint = { key: 'muster/witness', value: 'true', effect: 'NoExecute' } as const
+
 /** Everything that the files of one node depend on. */
 export interface K3sFilesInput {
   readonly role: K3sRole
@@ -33,10 +36,12 @@ export interface K3sFilesInput {
   readonly encryptsSecrets: boolean
   /** Overlay address of the server to join; empty: none (the first server, or one with data and no other server). */
   readonly serverAddress: string
+  /** A witness registers with a taint, and as a server runs only etcd. */
+  readonly isWitness?: boolean
 }
 
 /** Flags with several values: arguments of the user are added to ours. Other flags that we set cannot be changed. */
-const listFlags: ReadonlySet<string> = new Set(['etcd-arg', 'tls-san', 'disable'])
+const listFlags: ReadonlySet<string> = new Set(['etcd-arg', 'tls-san', 'disable', 'node-taint'])
 
 type Value = string | boolean | readonly string[]
 type Flags = Readonly<Record<string, Value>>
@@ -54,7 +59,7 @@ export function k3sFiles(input: K3sFilesInput): readonly FileIntent[] {
   let last = made.get(assignment)
   if (last === undefined) made.set(assignment, (last = new Memo()))
   const from = [role, spec, flannelBackend, secrets, clusterToken, serverAddress, encryptsSecrets]
-  return last.of(0, from, () => makeFiles(input))
+  return last.of(0, [...from, input.isWitness], () => makeFiles(input))
 }
 
 function makeFiles(input: K3sFilesInput): readonly FileIntent[] {
@@ -81,13 +86,15 @@ function isDualStack({ clusterCidr }: K3sSpec): boolean {
   return clusterCidr.includes(',')
 }
 
-function commonFlags({ assignment, spec, serverAddress }: K3sFilesInput): Record<string, Value> {
+function commonFlags({ assignment, spec, serverAddress, isWitness }: K3sFilesInput): Record<string, Value> {
   const flags: Record<string, Value> = {
     'node-name': assignment.name,
     'node-ip': isDualStack(spec) ? `${assignment.address4},${assignment.address6}` : assignment.address4,
     'flannel-iface': overlayDeviceName,
   }
   if (serverAddress !== '') flags['server'] = serverUrl(serverAddress)
+  const { key, value, effect } = witnessTaint
+  if (isWitness === true) flags['node-taint'] = [`${key}=${value}:${effect}`]
   return flags
 }
 
@@ -109,6 +116,9 @@ function serverFlags(input: K3sFilesInput): Record<string, Value> {
   // Flannel does this for IPv4 by default: outside of the cluster, nobody can answer the address of a pod.
   if (isDualStack(spec)) flags['flannel-ipv6-masq'] = true
   if (input.role === 'server-init') flags['cluster-init'] = true
+  // The cloud controller stays: k3s demands the same setting for it on all servers.
+  if (input.isWitness === true)
+    for (const part of ['apiserver', 'controller-manager', 'scheduler']) flags[`disable-${part}`] = true
   const encryption = 'secrets-encryption'
   if (input.encryptsSecrets && !Object.hasOwn(spec.serverArgs, encryption)) flags[encryption] = true
   return flags

@@ -28,13 +28,23 @@ export interface K3sRecord {
   readonly flags: string
   /** Own etcd member id as a linearizable list showed it; empty: not a member yet. */
   readonly memberId: string
+  /** The server is configured as a witness, with etcd only. */
+  readonly withoutApi?: true
 }
 
 const hash = pattern(/^[0-9a-f]{64}$/, 'a hash')
 const hex = pattern(/^[0-9a-f]{0,128}$/, 'hexadecimal text')
 
 /** The stored form of a `K3sRecord`. */
-export const k3sRecordCodec: Codec<K3sRecord> = ownState({
+export const k3sRecordCodec: Codec<K3sRecord> = {
+  read: (value, path) => {
+    const record = commonFields.read(value, path)
+    // Only the record of a witness has this key.
+    return (value as Partial<K3sRecord>).withoutApi === true ? { ...record, withoutApi: true } : record
+  },
+}
+
+const commonFields: Codec<K3sRecord> = ownState({
   clusterId: hex,
   epoch: integer(),
   grant: integer(),

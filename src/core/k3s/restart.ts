@@ -10,7 +10,8 @@ import type { K3sRole } from './types.ts'
 const flagsKeys = new WeakMap<K3sSpec, { readonly agent: string; readonly server: string }>()
 
 /** A short key for what k3s reads of the spec in this role when it starts: if it changes, k3s has to restart. */
-export function flagsKeyOf(role: K3sRole, spec: K3sSpec): string {
+export function flagsKeyOf(role: K3sRole, spec: K3sSpec, withoutApi = false): string {
+  if (withoutApi) return shortName({ witness: flagsKeyOf(role, spec) })
   let keys = flagsKeys.get(spec)
   if (keys === undefined) {
     const { agentArgs, ...rest } = spec

@@ -65,12 +65,15 @@ function teamAccess(plan: ClusterPlan): ApiAccess {
  * Otherwise a living server is chosen by the place of this node in the plan, so that nodes spread over the servers.
  * Servers that are ready and connected come first. Halted ones come last, since they may wait for an operator forever.
  * Readiness and connections come and go, so another server is tried only after a long wait (`givesUp`). The same holds
- * if this node cannot join through a ready server, which may lack a path to a third one.
+ * if this node cannot join through a ready server, which may lack a path to a third one. A witness has no API, and
+ * is named only if the plan has no other server.
  */
 export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolean): NodeId {
-  const others = serversOfPlan(input.plan)
+  const all = serversOfPlan(input.plan)
     .map((assignment) => assignment.nodeId)
     .filter((node) => node !== input.self)
+  const full = all.filter((node) => input.witnesses?.includes(node) !== true)
+  const others = full.length > 0 ? full : all
   const present = others.filter((node) => input.aliveNodes.includes(node))
   const standing = present.filter((node) => !input.haltedServers.includes(node))
   const alive = standing.length > 0 ? standing : present
@@ -88,8 +91,10 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
 }
 
 /** Brings the unit to `role`: starts it, restarts it if it must, or only rewrites its files. */
-export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, server: NodeId): UnitChange {
+export function toRole(input: SeenInput, before: K3sRecord, role: K3sRole, server: NodeId): UnitChange {
   const { observation, plan } = input
+  const isWitness = runsAsWitness(input, before, role)
+  const record = withApi(before, role === 'agent' || !isWitness)
   const assignment = assignmentOf(plan.body, input.self)
   invariant(assignment !== undefined && record.secrets !== null, 'a role needs an assignment and secrets')
   const files = k3sFiles({
@@ -101,11 +106,12 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
     encryptsSecrets: input.encryptsSecrets,
     clusterToken: `${record.clusterId}-${record.epoch}-${record.grant}`,
     serverAddress: server === '' ? '' : (assignmentOf(plan.body, server)?.address4 ?? ''),
+    isWitness,
   })
   const access: AccessRule = { allow: accessUnder(plan), barred: input.barred }
   const { addresses, k3s } = plan.body.spec
   const direct = [addresses.ipv4, plan.body.prefix6, k3s.clusterCidr, k3s.serviceCidr]
-  const flags = flagsKeyOf(role, plan.body.spec.k3s)
+  const flags = flagsKeyOf(role, plan.body.spec.k3s, record.withoutApi)
   const start = (restart: boolean): UnitChange => {
     // If the agent ends before the restart, nothing else shows that k3s still runs with the old flags.
     const known = restart ? '' : flags
@@ -138,6 +144,21 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
   // If the restart fails, k3s runs on with the old flags until it is retried.
   if (isOld && outdated.length === 0 && mayRestart) return { ...start(true), ...old }
   return { record: changed, step: undefined, ...old }
+}
+
+/**
+ * Whether k3s gets the flags of a witness. A node may be made a server just before its record shows the role: then an
+ * initial server runs an API all the same, and a server that has run one keeps it.
+ */
+function runsAsWitness(input: SeenInput, record: K3sRecord, role: K3sRole): boolean {
+  if (input.witnesses?.includes(input.self) !== true || input.plan.header.phase !== 'active') return false
+  return role === 'agent' || record.withoutApi === true || !input.observation.hasEtcdData
+}
+
+function withApi(record: K3sRecord, hasApi: boolean): K3sRecord {
+  if (hasApi === (record.withoutApi !== true)) return record
+  const { withoutApi: _, ...rest } = record
+  return hasApi ? rest : { ...rest, withoutApi: true }
 }
 
 function sameRun(record: K3sRecord, role: K3sRole, server: NodeId, flags: string): boolean {

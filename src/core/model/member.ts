@@ -70,6 +70,11 @@ export interface MemberRecord {
   readonly etcd: readonly EtcdMember[]
 }
 
+/** Whether a node is a witness: it runs no pods, and as a server only etcd, without an API. */
+export function isWitness({ specKeys }: Pick<MemberRecord, 'specKeys'>): boolean {
+  return specKeys['role'] === 'witness'
+}
+
 /** A record with its owner's signature. */
 export interface SignedRecord {
   readonly record: MemberRecord

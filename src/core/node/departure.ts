@@ -7,7 +7,7 @@ import type { RemoveStatement } from '../model/statement.ts'
 import { hasHalted, isPresent, isReady } from '../planner/context.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { largestOdd } from '../planner/fitness.ts'
-import { isSpare } from '../planner/spares.ts'
+import { sparesIn } from '../planner/spares.ts'
 
 /**
  * Whether a node may leave now. Everybody counts a leaving node as gone, so this is refused if the cluster could not go
@@ -34,7 +34,7 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
       return no('NotActive', 'this node is creating the cluster: wait until it is active')
     const servers = serversOf(body.assignments).length
     if (servers === 1) return no('OnlyServer', 'this is the only server: its data exists nowhere else')
-    const spares = view.members.filter((member) => isSpare(member, plan)).length
+    const spares = sparesIn(view, plan, [self]).length
     const staying = serversOf(body.assignments).filter(
       ({ nodeId }) => nodeId !== self && present.has(nodeId),
     ).length

@@ -323,7 +323,8 @@ export class Execution {
     const plan = chain.newest?.plan
     if (plan === undefined || this.#record === undefined || this.#record.role === null) return false
     const role = this.#record.role === 'agent' ? 'agent' : 'server'
-    return this.#renewsAt !== undefined || this.#record.flags !== flagsKeyOf(role, plan.body.spec.k3s)
+    const flags = flagsKeyOf(role, plan.body.spec.k3s, this.#record.withoutApi)
+    return this.#renewsAt !== undefined || this.#record.flags !== flags
   }
 
   #decide(
@@ -359,6 +360,7 @@ export class Execution {
       joined: this.#joined.grant === plan.header.grant?.number ? this.#joined.said : new Map(),
       lists: noticed.lists,
       haltedServers: noticed.haltedServers,
+      witnesses: noticed.witnesses,
       serving: noticed.serving,
       givesUp: now >= this.#givesUpAt,
       mayJoinAgain: now >= (this.#joinsAgainAt ?? now),
@@ -390,7 +392,9 @@ export class Execution {
       this.#busy = true
       this.#starting = step.kind === 'start'
       this.#restarting =
-        step.kind === 'start' && step.restart ? flagsKeyOf(step.role, plan.body.spec.k3s) : undefined
+        step.kind === 'start' && step.restart
+          ? flagsKeyOf(step.role, plan.body.spec.k3s, this.#record?.withoutApi)
+          : undefined
       effects.push({ kind: 'k3s', step })
     }
     return { effects, decision }

@@ -2,7 +2,7 @@ import type { Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
 import { newServerOf } from '../model/plan.ts'
 import type { Chain } from '../consensus/chain.ts'
-import { isUntried } from '../planner/spares.ts'
+import { isUntried, sparesIn } from '../planner/spares.ts'
 
 /** Where a node stands: its plan, and the others. */
 interface Place {
@@ -28,10 +28,10 @@ export class Newcomer {
   }
 
   /** Whether it should make way. */
-  isHopeless({ chain, view }: Place, now: Instant): boolean {
+  isHopeless({ self, chain, view }: Place, now: Instant): boolean {
     const plan = chain.newest?.plan
     if (plan === undefined || this.#since === undefined || now < this.#since + this.#patienceMs) return false
-    return view.members.some((member) => isUntried(member, plan))
+    return sparesIn(view, plan, [self]).some((member) => isUntried(member, plan))
   }
 
   /** When that may next change with time alone: another worker may become ready later. */

@@ -44,6 +44,8 @@ export interface NodeInit {
   readonly bootstrapDelayMs: number
   readonly spec: ClusterSpec
   readonly facts: NodeFacts
+  /** The configuration gives this node the role `witness`; `startsAsWitness` says whether that applies yet. */
+  readonly isWitness?: boolean
   /** Digest of the birth record. */
   readonly birth: Hash
   /** This start of the agent, with the counter already raised. */

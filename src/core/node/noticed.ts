@@ -4,6 +4,7 @@ import { serversOfPlan } from '../k3s/unit.ts'
 import { accessOf } from '../model/access.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView, MemberView } from '../model/member.ts'
+import { isWitness } from '../model/member.ts'
 import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
@@ -12,6 +13,8 @@ import { sameData } from '../model/same-data.ts'
 export interface Noticed {
   readonly aliveServers: readonly NodeId[]
   readonly haltedServers: readonly NodeId[]
+  /** This node and the servers, if they are witnesses. */
+  readonly witnesses: readonly NodeId[]
   /** Ready, and connected. */
   readonly serving: readonly NodeId[]
   /** Connected servers and voters: they can be asked. */
@@ -70,7 +73,10 @@ export class Notices {
       }
       if (isListening) aliveServers.push(...[...servers].filter((id) => !heard.includes(id)))
       const known = this.#near.of(now, [connected, needed], () => connected.filter((id) => needed.has(id)))
-      const noticed = { aliveServers, haltedServers, serving, connected: known, lists }
+      const witnesses = view.members
+        .filter(({ record }) => (record.nodeId === self || servers.has(record.nodeId)) && isWitness(record))
+        .map(({ record }) => record.nodeId)
+      const noticed = { aliveServers, haltedServers, witnesses, serving, connected: known, lists }
       return before !== undefined && sameData(before, noticed) ? before : noticed
     })
   }

@@ -11,6 +11,7 @@ import type { K3sObservation, K3sUnseen } from '../k3s/types.ts'
 import { specDigest } from '../planner/spec-change.ts'
 import { firstTicket } from './admission-control.ts'
 import type { NodeInit } from './node-view.ts'
+import { startsAsWitness } from './own-role.ts'
 
 /** The value under the state key `leaving`: a node that is leaving stays so after a restart. */
 const leavingCodec: Codec<{ readonly leaving: boolean }> = ownState({ leaving: boolean })
@@ -52,6 +53,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
   const { self, networkId, boot, birth, facts, bootstrap, spec, crypto, overlay, operatorKey, stored } = init
   const { admission = 'open', system } = init
   const header = chain.newest?.plan.header
+  const isWitness = startsAsWitness(init, chain.newest?.plan)
   return {
     nodeId: self,
     networkId,
@@ -59,7 +61,8 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
     sequence: 0,
     bootNonce: boot.nonce,
     birth,
-    facts,
+    // Older releases decode the roles strictly, and must not make a witness a server.
+    facts: isWitness ? { ...facts, roles: ['worker'] } : facts,
     phase: header === undefined ? 'waiting' : 'chartered',
     note: '',
     left:
@@ -75,6 +78,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...(admission === 'open' ? {} : { admission }),
       ...firstTicket(stored.values.pass, init.pass),
       ...(system === undefined ? {} : { image: system }),
+      ...(isWitness ? { role: 'witness' } : {}),
     },
     plan: {
       clusterId: header?.clusterId ?? '',

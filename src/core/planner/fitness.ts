@@ -15,6 +15,8 @@ export interface Candidate {
   readonly tier: number
   /** Last tie-break: a hash, so that no hostname or key is favoured in every cluster. */
   readonly rank: string
+  /** As a server it runs no API. */
+  readonly isWitness?: boolean
 }
 
 /** Why this machine cannot be a k3s server, or undefined if it can. */

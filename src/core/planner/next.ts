@@ -184,7 +184,10 @@ function controlPlane(context: PlanningContext, draft: Draft): Draft {
     isPresent: context.present,
     hasHalted: context.halted,
     candidateOf,
-    spares: () => (spares ??= sparesOf(context, draft.assignments).map(candidateOf)),
+    spares: () =>
+      (spares ??= [context.canServe, context.canWitness]
+        .flatMap((isAble) => sparesOf(context, draft.assignments, isAble))
+        .map(candidateOf)),
   })
   if (!('openChange' in step)) return { ...draft, waits: [...draft.waits, ...step] }
   return {
@@ -197,14 +200,16 @@ function controlPlane(context: PlanningContext, draft: Draft): Draft {
 }
 
 /** Workers that can become servers: those whose k3s is ready, or all of them if there are none. */
-function sparesOf(context: PlanningContext, assignments: readonly NodeAssignment[]): readonly NodeId[] {
+function sparesOf(
+  context: PlanningContext,
+  assignments: readonly NodeAssignment[],
+  isAble: (id: NodeId) => boolean,
+): readonly NodeId[] {
   // A node with a reboot lease may reboot at any moment.
   const { turns } = rolloutOf(context.plan.body)
   const isBusy = (id: NodeId): boolean => turns.some(({ nodeId }) => nodeId === id)
   const able = assignments.flatMap(({ nodeId: id, role }) =>
-    role === 'worker' && !isBusy(id) && context.stable(id) && context.canServe(id) && !context.foreign(id)
-      ? [id]
-      : [],
+    role === 'worker' && !isBusy(id) && context.stable(id) && isAble(id) && !context.foreign(id) ? [id] : [],
   )
   const ready = able.filter(context.ready)
   return ready.length > 0 ? ready : able

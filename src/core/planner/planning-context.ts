@@ -1,7 +1,7 @@
 import type { NodeId } from '../model/ids.ts'
 import { accessOf } from '../model/access.ts'
 import { announced } from '../model/level.ts'
-import { membersById } from '../model/member.ts'
+import { isWitness, membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { pendingAccess } from './access.ts'
 import type { NextInput } from './context.ts'
@@ -10,6 +10,7 @@ import type { DeathProof, Loss } from './evidence.ts'
 import { lossesUnder, provenDeaths, withBanned } from './evidence.ts'
 import type { Candidate } from './fitness.ts'
 import { candidate, serverBlocker } from './fitness.ts'
+import { canWitness } from './witness.ts'
 
 /** What all planning steps share: the input, and what was derived from it once. */
 export interface PlanningContext extends NextInput {
@@ -30,7 +31,9 @@ export interface PlanningContext extends NextInput {
   /** It is silent, but not considered dead yet. This lasts for only a few probes. */
   readonly suspected: (id: NodeId) => boolean
   readonly stable: (id: NodeId) => boolean
+  /** It can be a server with an API. */
   readonly canServe: (id: NodeId) => boolean
+  readonly canWitness: (id: NodeId) => boolean
   /** The highest level that it supports; undefined if there is no record of it. */
   readonly levelFor: (id: NodeId) => number | undefined
   readonly candidateOf: (id: NodeId) => Candidate
@@ -58,7 +61,11 @@ export function prepare(input: NextInput): PlanningContext {
   const candidateOf = (id: NodeId): Candidate => {
     const known = candidates.get(id)
     if (known !== undefined) return known
-    const made = candidate(id, factsOf(id), plan.body.spec.k3s.version, clusterId, input.crypto)
+    const record = members.get(id)?.record
+    const made = {
+      ...candidate(id, factsOf(id), plan.body.spec.k3s.version, clusterId, input.crypto),
+      isWitness: record !== undefined && isWitness(record),
+    }
     candidates.set(id, made)
     return made
   }
@@ -81,6 +88,10 @@ export function prepare(input: NextInput): PlanningContext {
     canServe: (id) => {
       const facts = factsOf(id)
       return facts !== undefined && !hasHalted(members.get(id)) && serverBlocker(facts) === undefined
+    },
+    canWitness: (id) => {
+      const member = members.get(id)
+      return member !== undefined && !hasHalted(member) && canWitness(member.record, plan.header)
     },
     levelFor: (id) => {
       const facts = factsOf(id)

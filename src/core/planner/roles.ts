@@ -13,6 +13,7 @@ import { isDoneButForLeftovers, isExactly, isMemberOf, sameMembers, serversOf, v
 import type { Candidate } from './fitness.ts'
 import { compareCandidates, largestOdd, pickSpread } from './fitness.ts'
 import type { PlanAction, Wait } from './notes.ts'
+import { preferFull, sparesBeside } from './witness.ts'
 
 // The control plane of an active cluster: one change at a time, always proven by what etcd itself lists.
 //
@@ -65,7 +66,7 @@ export interface RolesInput {
   /** Whether a node is banned. It is removed immediately, even without a replacement. */
   readonly isBanned: (id: NodeId) => boolean
   readonly candidateOf: (id: NodeId) => Candidate
-  /** Workers that have been healthy for long enough and can be servers. */
+  /** Workers that have been healthy for long enough and can be servers, witnesses included. */
   readonly spares: () => readonly Candidate[]
 }
 
@@ -214,6 +215,7 @@ function takeBack(input: RolesInput, servers: readonly NodeAssignment[]): RolesS
     const previous = input.assignments.find(({ nodeId }) => nodeId === list.signer)
     const member = previous && voterOf(members, previous)
     if (previous === undefined || member === undefined || end === undefined) continue
+    if (input.candidateOf(list.signer).isWitness === true) continue
     if (ends.length < servers.length || !hasMajority(seen, members)) continue
     const cause: Cause = {
       code: 'serves-again',
@@ -326,7 +328,8 @@ function removeDead(
   const gone = goneOf(input, servers)
   if (gone.length === 0) return undefined
   const dead = gone.filter((server) => input.deaths.has(server.nodeId))
-  const isDue = surplus || dead.length > 1 || servers.length % 2 === 0 || input.spares().length > 0
+  const isDue =
+    surplus || dead.length > 1 || servers.length % 2 === 0 || sparesFor(input, servers, gone).length > 0
   const next =
     gone.find(({ nodeId }) => input.isBanned(nodeId)) ??
     gone.find((server) => isDue || !dead.includes(server))
@@ -346,12 +349,12 @@ function removeLeaver(
   const leaver = servers.find((server) => input.isLeaver(server.nodeId) && input.deaths.has(server.nodeId))
   if (servers.length % 2 === 0 || servers.length === 1 || leaver === undefined) return undefined
   if (servers.some((server) => !isUp(input, server) || input.hasHalted(server.nodeId))) return undefined
-  return input.spares().length === 0 ? undefined : removalOfDead(input, list, leaver)
+  return sparesFor(input, servers, [leaver]).length === 0 ? undefined : removalOfDead(input, list, leaver)
 }
 
 /**
  * Removes a server if the spec wants fewer: first one that does not answer, because etcd needs the others for its
- * quorum, then one that is leaving anyway, then the least suitable one of the fullest zone.
+ * quorum, then one that is leaving anyway, then a witness, then the least suitable one of the fullest zone.
  */
 function removeSurplus(
   input: RolesInput,
@@ -363,9 +366,12 @@ function removeSurplus(
   const crowd = (one: Candidate): number => candidates.filter((other) => other.zone === one.zone).length
   const use = ({ id }: Candidate): number =>
     input.isLeaver(id) ? 1 : input.isPresent(id) && !input.hasHalted(id) ? 2 : 0
-  const least = candidates.toSorted(
-    (a, b) => use(a) - use(b) || crowd(b) - crowd(a) || compareCandidates(b, a),
-  )[0]
+  const api = ({ isWitness }: Candidate): number => (isWitness === true ? 0 : 1)
+  const least = candidates
+    .filter(({ id }) => keepsApi(input, id))
+    .toSorted(
+      (a, b) => use(a) - use(b) || api(a) - api(b) || crowd(b) - crowd(a) || compareCandidates(b, a),
+    )[0]
   const victim = servers.find((server) => server.nodeId === least?.id)
   const need = largestOdd(input.spec.controlPlane)
   return victim && removal(input, list, victim, { code: 'too-many-servers', need })
@@ -388,13 +394,42 @@ function removal(
   cause: Cause,
 ): RolesStep | undefined {
   const member = list.statement.members.find((one) => isMemberOf(one, victim))
-  if (member === undefined) return undefined
+  if (member === undefined || !keepsApi(input, victim.nodeId)) return undefined
   return {
     assignments: withRole(input.assignments, victim.nodeId, 'worker', cause),
     openChange: { kind: 'remove', node: victim.nodeId, etcdMemberId: member.id },
     evidence: [list],
     done: [{ code: 'role-changed', name: victim.name, cause }],
   }
+}
+
+/** Whether a server with an API is left without this one. */
+function keepsApi(input: RolesInput, victim: NodeId): boolean {
+  return serversOf(input.assignments).some(
+    ({ nodeId }) => nodeId !== victim && input.candidateOf(nodeId).isWitness !== true,
+  )
+}
+
+/** The spares that can join these servers once the outgoing ones are removed. */
+function sparesFor(
+  input: RolesInput,
+  servers: readonly NodeAssignment[],
+  outgoing: readonly NodeAssignment[] = [],
+): readonly Candidate[] {
+  const staying = servers.filter((server) => !outgoing.includes(server))
+  const witnesses = input
+    .spares()
+    .filter(({ isWitness }) => isWitness === true)
+    .toSorted((a, b) => Number(hasFailed(input, a)) - Number(hasFailed(input, b)) || compareCandidates(a, b))
+  return sparesBeside(
+    staying.map(({ nodeId }) => input.candidateOf(nodeId)),
+    [...input.spares().filter(({ isWitness }) => isWitness !== true), ...witnesses],
+  )
+}
+
+/** Whether this spare has failed to join the control plane before. */
+function hasFailed({ assignments }: RolesInput, { id }: Candidate): boolean {
+  return assignments.some(({ nodeId, reason }) => nodeId === id && isCause(reason, 'could-not-join'))
 }
 
 /**
@@ -408,14 +443,12 @@ function addServer(
 ): RolesStep | undefined {
   const { spec } = input
   if (servers.length >= largestOdd(spec.controlPlane)) return undefined
-  const spares = input.spares()
+  const spares = sparesFor(input, servers)
   const target = largestOdd(Math.min(spec.controlPlane, servers.length + spares.length))
   if (servers.length >= target || servers.some(({ nodeId }) => input.hasHalted(nodeId))) return undefined
   const zones = servers.map((server) => input.candidateOf(server.nodeId).zone)
-  const isTried = ({ id }: Candidate): boolean =>
-    input.assignments.some(({ nodeId, reason }) => nodeId === id && isCause(reason, 'could-not-join'))
-  const untried = spares.filter((one) => !isTried(one))
-  const [spare] = pickSpread(untried.length > 0 ? untried : spares, 1, zones)
+  const untried = spares.filter((one) => !hasFailed(input, one))
+  const [spare] = pickSpread(preferFull(untried.length > 0 ? untried : spares), 1, zones)
   if (spare === undefined) return undefined
   const cause: Cause = { code: 'one-more-server', have: servers.length, need: target }
   const name = input.assignments.find(({ nodeId }) => nodeId === spare.id)?.name ?? shortId(spare.id)

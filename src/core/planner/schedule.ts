@@ -1,5 +1,5 @@
 import type { Instant, NodeId } from '../model/ids.ts'
-import { membersById } from '../model/member.ts'
+import { isWitness, membersById } from '../model/member.ts'
 import type { NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { RolloutStrategy, Rollout, ShownCheck, ShownRelease } from '../model/rollout.ts'
 import { hasTarget, shownCheck, shownRelease } from '../model/rollout.ts'
@@ -227,12 +227,12 @@ function checkWait({ rollout, view, assignments }: ScheduleInput): RolloutWait |
   return { code: 'check', by: checkerOf(assignments, view), detail: results[0]?.detail ?? '' }
 }
 
-/** The server that runs the pre-reboot check: the first healthy one. */
+/** The server that runs the pre-reboot check: the first healthy one that has an API. */
 export function checkerOf(assignments: readonly NodeAssignment[], view: PlannedView): NodeId | undefined {
   const members = membersById(view)
   return assignments.find(({ nodeId, role }) => {
     const member = members.get(nodeId)
-    return role === 'control-plane' && isPresent(member) && isReady(member)
+    return role === 'control-plane' && isPresent(member) && isReady(member) && !isWitness(member.record)
   })?.nodeId
 }
 

@@ -1,20 +1,38 @@
 import { isCause } from '../model/cause.ts'
-import type { MemberView } from '../model/member.ts'
+import type { NodeId } from '../model/ids.ts'
+import type { MembershipView, MemberView } from '../model/member.ts'
+import { isWitness } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { hasHalted, isPresent, isReady } from './context.ts'
 import { serverBlocker } from './fitness.ts'
+import { canWitness, sparesBeside } from './witness.ts'
 
 /** Whether a machine is a worker of this plan that could take the place of a server. */
-export function isSpare(member: MemberView, { header, body }: ClusterPlan): boolean {
+function isSpare(member: MemberView, { header, body }: ClusterPlan): boolean {
   const { nodeId, facts, plan } = member.record
   return (
     isPresent(member) &&
     !hasHalted(member) &&
     ['', header.clusterId].includes(plan.clusterId) &&
-    serverBlocker(facts) === undefined &&
+    (serverBlocker(facts) === undefined || canWitness(member.record, header)) &&
     assignmentOf(body, nodeId)?.role === 'worker'
   )
+}
+
+/** The workers that could all become servers once the outgoing servers are removed. */
+export function sparesIn(
+  { members }: MembershipView,
+  plan: ClusterPlan,
+  outgoing: readonly NodeId[] = [],
+): readonly MemberView[] {
+  const marked = members.map((member) => ({ member, isWitness: isWitness(member.record) }))
+  const witnesses = marked.filter(({ member: { record }, ...mark }) => {
+    const stays = mark.isWitness && !outgoing.includes(record.nodeId)
+    return stays && assignmentOf(plan.body, record.nodeId)?.role === 'control-plane'
+  })
+  const spares = marked.filter(({ member }) => isSpare(member, plan))
+  return sparesBeside(witnesses, spares).map(({ member }) => member)
 }
 
 /** Whether this spare works well, and has not failed to join the control plane before. */

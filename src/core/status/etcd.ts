@@ -5,7 +5,7 @@ import type { ClusterPlan, NodeAssignment } from '../model/plan.ts'
 import { changeOf, newServerOf } from '../model/plan.ts'
 import { isReady } from '../planner/context.ts'
 import { serversOf, voterOf } from '../planner/evidence.ts'
-import { isSpare } from '../planner/spares.ts'
+import { sparesIn } from '../planner/spares.ts'
 import { type ConditionDraft, draft } from './condition-log.ts'
 import { lockoutOf } from './lockout.ts'
 import {
@@ -117,9 +117,10 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const isOneShort =
     serversOf(body.assignments).length === 2 && servers.length === 2 && body.spec.controlPlane > 2
   if (away.length === 0 && isOneShort && body.assignments.some(({ nodeId }) => nodeId === self)) {
-    const hint = view.members.some((member) => isSpare(member, plan.plan))
-      ? 'A worker becomes the third server automatically.'
-      : 'Add a node that can be a server: it becomes the third one automatically.'
+    const hint =
+      sparesIn(view, plan.plan).length > 0
+        ? 'A worker becomes the third server automatically.'
+        : 'Add a node that can be a server: it becomes the third one automatically.'
     return draft(
       'EtcdRedundant',
       'false',
@@ -133,9 +134,11 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)
   }
   const isOnlyBanned = away.every(({ nodeId }) => input.door.banned.includes(nodeId))
-  const promotion = view.members.some((member) => isSpare(member, plan.plan))
-    ? 'A worker is promoted automatically'
-    : `${isOnlyBanned ? 'Add' : 'Bring the missing servers back, or add'} a node that can be a server: it is promoted automatically`
+  const outgoing = away.map(({ nodeId }) => nodeId)
+  const promotion =
+    sparesIn(view, plan.plan, outgoing).length > 0
+      ? 'A worker is promoted automatically'
+      : `${isOnlyBanned ? 'Add' : 'Bring the missing servers back, or add'} a node that can be a server: it is promoted automatically`
   const voter = header.voters.includes(self) ? undefined : header.voters.find(isHere)
   const more =
     voter === undefined

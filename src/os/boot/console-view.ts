@@ -1,4 +1,5 @@
 import type { StatusResource } from '../../api/resources.ts'
+import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
 import type { MachineFacts } from './machine.ts'
@@ -116,7 +117,7 @@ function agentLines(agent: StatusResource | undefined): readonly string[] {
   if (agent === undefined) return field('agent', 'not responding; see systemctl status muster')
   const { assignment, plan, members, waiting, rollout } = agent
   const role =
-    assignment === null ? 'none yet' : `${assignment.role} ${assignment.name}, ${assignment.address4}`
+    assignment === null ? 'none yet' : `${roleText(assignment)} ${assignment.name}, ${assignment.address4}`
   const cluster =
     plan === null ? 'none yet' : `${plan.clusterId.slice(0, 12)}, plan ${plan.generation} (${plan.phase})`
   const wait = waiting[0]
@@ -192,7 +193,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
       'role',
       agent?.assignment === null || agent === undefined
         ? ''
-        : `${agent.assignment.role} ${agent.assignment.name} ${agent.assignment.address4}`,
+        : `${roleText(agent.assignment)} ${agent.assignment.name} ${agent.assignment.address4}`,
     ],
     [
       'plan',

@@ -138,6 +138,24 @@ describe('a Node object', () => {
   })
 })
 
+it('the taint follows the role of a witness, and a witness leaves the Nodes to the other servers', async () => {
+  const [worker, former] = assignments('worker')
+  kube.set(former!.name, { hasWitnessTaint: true })
+  const view = cluster.view(indexOf(assignments('control-plane')[0]!))
+  const specKeys = { role: 'witness' }
+  const members = view.membership.members.map((member) =>
+    member.record.nodeId === worker!.nodeId ? { ...member, record: { ...member.record, specKeys } } : member,
+  )
+  const seen = { ...view, membership: { ...view.membership, members } }
+  const tick = (own: NodeView['own']): Promise<void> =>
+    new NodeReconciler({ nodes: kube, view: () => ({ ...seen, own }), logger, now: () => 0 }).tick()
+  await tick({ ...view.own, specKeys })
+  expect(kube.log).toEqual([])
+  await tick(view.own)
+  await tick(view.own)
+  expect(kube.log.toSorted()).toEqual([`taint ${worker!.name}`, `untaint ${former!.name}`])
+})
+
 it('a server does not judge while it hears no majority of the voters, or of a newer plan', () => {
   const view = cluster.view(0)
   const plan = planOf(view)

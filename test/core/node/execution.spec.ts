@@ -181,7 +181,7 @@ it('a server that etcd removed starts anew a minute later, also if its agent res
   const plan = planOf({ phase: 'active', generation: 2 })
   const record = recordOf(plan, { secrets, role: 'server', ready: true, memberId: 'a1' })
   const peer = { nodeId: 'n2', etcd: [member('n2'), member('n3')], phase: 'k3s-ready', plan: plan.header }
-  const view = { self: 'n1', members: [{ record: peer, liveness: 'alive' }] }
+  const view = { self: 'n1', members: [{ record: { ...peer, specKeys: {} }, liveness: 'alive' }] }
   const around = { ...atGeneration(2), view: view as unknown as MembershipView }
   const removed = { ...after(undefined), unit: 'stopped', hasEtcdData: true, tombstone: true } as const
   const stepAt = (execution: Execution, now: number): string | undefined => {

@@ -42,6 +42,30 @@ export async function etcdValue(lab: Lab, host: string, key: string): Promise<st
   return Buffer.from(kvs[0]?.value ?? '', 'base64').toString('latin1')
 }
 
+/** The id of a host's member, in decimal, and whether it leads. Undefined: none there, or no quorum. */
+export async function etcdStatus(
+  lab: Lab,
+  host: string,
+): Promise<{ readonly memberId: string; readonly isLeader: boolean } | undefined> {
+  const { code, stdout } = await post(lab, host, 'maintenance/status', {})
+  if (code !== 0) return undefined
+  const { header, leader } = JSON.parse(stdout) as {
+    readonly header: { readonly member_id: string }
+    readonly leader?: string
+  }
+  return { memberId: header.member_id, isLeader: leader === header.member_id }
+}
+
+/** Makes a member the leader, through the host that leads now. Returns whether etcd did it. */
+export async function transferLeadership(lab: Lab, host: string, memberId: string): Promise<boolean> {
+  return (await post(lab, host, 'maintenance/transfer-leadership', { targetID: memberId })).code === 0
+}
+
+function post(lab: Lab, host: string, path: string, body: object): Promise<Finished> {
+  const { root } = lab.hosts.find(({ name }) => name === host)!
+  return lab.exec(host, [process.execPath, etcdProbe, root, path, JSON.stringify(body)])
+}
+
 /** Asks the etcd of a host, after a linearizable read. Undefined: none there, or no quorum. */
 export async function readEtcd(lab: Lab, host: string): Promise<EtcdAnswer | undefined> {
   return askEtcd(siteOf(lab), host)

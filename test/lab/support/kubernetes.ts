@@ -16,6 +16,7 @@ export interface KubeObject {
   readonly spec?: {
     readonly nodeName?: string
     readonly unschedulable?: boolean
+    readonly taints?: readonly { readonly key: string; readonly effect: string }[]
     readonly clusterIP?: string
     readonly clusterIPs?: readonly string[]
   }
@@ -36,7 +37,9 @@ export async function kube(
   path: string,
   body?: object,
 ): Promise<{ readonly status: number; readonly body: unknown }> {
-  for (const host of hostsOf(await statuses(lab), 'control-plane')) {
+  const said = await statuses(lab)
+  for (const host of hostsOf(said, 'control-plane')) {
+    if (said.get(host)?.assignment?.witness === true) continue
     const { root } = lab.hosts.find(({ name }) => name === host)!
     const sent = body === undefined ? '' : JSON.stringify(body)
     const { code, stdout } = await lab.exec(host, [process.execPath, probe, root, method, path, sent])
