@@ -1,5 +1,5 @@
 import type { Codec } from '../model/codec.ts'
-import { boolean, byKey, integer, nullable, oneOf, ownState, pattern, struct, text } from '../model/codec.ts'
+import { boolean, integer, nullable, oneOf, ownState, pattern, struct, text } from '../model/codec.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { ClusterPlan, PlanHeader } from '../model/plan.ts'
 import type { K3sRole, K3sSecrets } from './types.ts'
@@ -30,12 +30,24 @@ export interface K3sRecord {
   readonly memberId: string
   /** The node has left the history that all this belongs to (`muster heal`). Left out: it has not. */
   readonly isAbandoned?: true
+  /** The server is configured as a witness, with etcd only. */
+  readonly withoutApi?: true
 }
 
 const hash = pattern(/^[0-9a-f]{64}$/, 'a hash')
 const hex = pattern(/^[0-9a-f]{0,128}$/, 'hexadecimal text')
 
-const recordKeys = {
+/** The stored form of a `K3sRecord`. */
+export const k3sRecordCodec: Codec<K3sRecord> = {
+  read: (value, path) => {
+    const record = commonFields.read(value, path)
+    // Most records have neither of these keys.
+    const { withoutApi, isAbandoned } = value as Partial<K3sRecord>
+    return { ...record, ...(withoutApi === true && { withoutApi }), ...(isAbandoned === true && { isAbandoned }) }
+  },
+}
+
+const commonFields: Codec<K3sRecord> = ownState({
   clusterId: hex,
   epoch: integer(),
   grant: integer(),
@@ -47,14 +59,7 @@ const recordKeys = {
   server: text(64),
   flags: text(16),
   memberId: hex,
-}
-
-/** The stored form of a `K3sRecord`. */
-export const k3sRecordCodec: Codec<K3sRecord> = byKey<K3sRecord>(
-  'isAbandoned',
-  ownState({ ...recordKeys, isAbandoned: { read: () => true as const } }),
-  ownState(recordKeys),
-)
+})
 
 /** The record of a node that has nothing of this grant yet. */
 export function freshRecord(header: PlanHeader, grant: number): K3sRecord {
