@@ -388,6 +388,66 @@ export interface TokenResource extends Resource<'NetworkToken'> {
   readonly token: string
 }
 
+/** One node, as a recovery sees it. */
+export interface RecoveryNode {
+  readonly nodeId: NodeId
+  /** Its name in the plan, or else its hostname. */
+  readonly name: string
+  readonly self: boolean
+  /** Empty if it is not in the responding node's plan. */
+  readonly role: NodeRole | ''
+  readonly isReachable: boolean
+  /** The cluster and epoch that it follows; empty if that is unknown. */
+  readonly history: string
+  /** Whether it can run the Kubernetes API. */
+  readonly canServe: boolean
+  /** Whether its k3s is ready. */
+  readonly isReady: boolean
+  readonly note: string
+  readonly k3sVersion: string
+  /** Its etcd database, while no server is ready; otherwise null. `writtenAt` is in seconds since 1970. */
+  readonly database: { readonly epoch: number; readonly revision: number; readonly writtenAt: number } | null
+}
+
+/** What a restore, a recovery, new keys or a heal depend on. */
+export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode> {
+  readonly networkId: string
+  readonly clusterId: string
+  readonly epoch: number
+  /** Identifies the cluster together with its epoch. */
+  readonly history: string
+  readonly generation: number
+  readonly hash: string
+  readonly phase: PlanPhase
+  readonly level: number
+  readonly voters: readonly NodeId[]
+  readonly operators: readonly string[]
+  /** Includes pending bans. */
+  readonly banned: readonly NodeId[]
+  readonly spec: ClusterSpec
+  /** Whether k3s encrypts Secrets unless the spec says otherwise. */
+  readonly encryptsSecrets: boolean
+  /** The last epoch that began with new keys; 0 if none did. */
+  readonly rekeyedIn: number
+  /** The request that began this epoch; null in the first one. `backup` is empty if its source was no backup. */
+  readonly request: {
+    readonly serial: number
+    readonly first: NodeId
+    readonly backup: string
+    readonly newKeys: boolean
+  } | null
+  /** Serial of the last request that took in another side; 0 if there was none. */
+  readonly healSerial: number
+  /** Whether requests are pending that a new epoch would drop. */
+  readonly hasPendingChanges: boolean
+  /** The other clusters and epochs that connected peers follow. */
+  readonly rivals: readonly {
+    readonly history: string
+    readonly banned: readonly NodeId[]
+    readonly nodes: readonly { readonly nodeId: NodeId; readonly name: string }[]
+  }[]
+}
+
 /** The identity of a node. */
 export interface IdentityResource extends Resource<'Identity'> {
   readonly nodeId: NodeId

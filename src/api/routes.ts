@@ -15,6 +15,7 @@ import type {
   MemberList,
   PeerList,
   PlanResource,
+  RecoveryResource,
   ReleaseEvent,
   ReleasesRequest,
   Resource,
@@ -82,6 +83,8 @@ export interface Routes {
   'GET /v1/image-keys': Call<ImageKeysResource>
   /** The current network token. It is a secret. */
   'GET /v1/token': Call<TokenResource>
+  /** The state of the cluster and its nodes after a disaster. 404 if there is no plan yet. */
+  'GET /v1/recovery': Call<RecoveryResource>
   /** This node's identity, and whether it is quarantined. */
   'GET /v1/identity': Call<IdentityResource>
   /** The admin kubeconfig. Only servers have one; 404 until k3s has written it. */

@@ -15,6 +15,7 @@ import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
 import { nodeCommands } from './commands/nodes.ts'
+import { recoveryCommands } from './commands/recovery.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
@@ -50,6 +51,7 @@ export const sections: readonly Section[] = [
   section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Control access', ...accessCommands),
+  section('Recover from a disaster', ...recoveryCommands),
   section(
     'Set up a site',
     configInitCommand,

@@ -36,18 +36,22 @@ export function operatorKeyPath({ flags }: Invocation): string {
 /**
  * With `--host`, prints what a request takes from the remote node. At a terminal, asks before a request that could grant
  * something: an admission, or settings. Without `--host` there is nothing to protect, since root on the node can read the key.
+ * A request that discards data is always shown, and needs an answer or `--yes`.
  */
 export async function confirmSigning(
-  { host, terminal: { stdin, stderr }, signal }: Invocation,
+  { host, flags, terminal: { stdin, stderr }, signal }: Invocation,
   { action, text }: SigningReview,
 ): Promise<boolean> {
-  if (host === undefined) return true
+  const discards = ['restore', 'recover', 'rekey', 'heal'].includes(action)
+  if (host === undefined && !discards) return true
   stderr.write(text)
-  if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings')) return true
+  if (discards && flags.isSet('yes')) return true
+  if (discards && stdin.isTTY !== true) throw usage('cannot ask for confirmation without a terminal: pass --yes')
+  if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings' && !discards)) return true
   const { createInterface } = await import('node:readline')
   const lines = createInterface({ input: stdin, terminal: false, signal })
   try {
-    stderr.write('Sign this? [y/N] ')
+    stderr.write(discards ? 'Continue? [y/N] ' : 'Sign this? [y/N] ')
     const answer = await new Promise<string>((resolve) =>
       lines.once('line', resolve).once('close', () => resolve('')),
     )

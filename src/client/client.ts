@@ -24,13 +24,19 @@ import type {
   ClientOptions,
   ConfigPreview,
   DrainOptions,
+  HealOptions,
+  HealResult,
   ImageRolloutOptions,
   KubeconfigOptions,
   KubeconfigResult,
   LeaveOptions,
   NamedNode,
+  RecoverOptions,
+  RecoveryResult,
+  RekeyOptions,
   RemoveResult,
   RequestOptions,
+  RestoreOptions,
   RolloutOptions,
   RolloutPreview,
   RolloutResult,
@@ -327,6 +333,32 @@ export class MusterClient {
   async abortRollout(options?: RequestOptions): Promise<RolloutResource> {
     const { abortRollout } = await import('./rollout/requests.ts')
     return abortRollout(this.#session(options))
+  }
+
+  // Recover from disasters. Each method needs `confirm`, and waits until the Kubernetes API is ready.
+
+  /** Replaces the cluster's Kubernetes objects with those of a backup file. Calling it again resumes the wait. */
+  async restore(path: string, options: RestoreOptions = {}): Promise<RecoveryResult> {
+    const { restore } = await import('./recovery/epoch.ts')
+    return restore(this.#session(options), path, options)
+  }
+
+  /** Brings the cluster back from the newest data that the survivors have. Calling it again resumes the wait. */
+  async recover(options: RecoverOptions = {}): Promise<RecoveryResult> {
+    const { recover } = await import('./recovery/epoch.ts')
+    return recover(this.#session(options), options)
+  }
+
+  /** Replaces k3s' CAs, passwords and keys, and the network token, which it returns. */
+  async rekey(options: RekeyOptions = {}): Promise<RecoveryResult & { readonly token: string }> {
+    const { rekey } = await import('./recovery/epoch.ts')
+    return rekey(this.#session(options), options)
+  }
+
+  /** Has the nodes of another cluster or epoch put their data aside and join this one. */
+  async heal(options: HealOptions): Promise<HealResult> {
+    const { heal } = await import('./recovery/heal.ts')
+    return heal(this.#session(options), options)
   }
 
   // Disconnect

@@ -7,7 +7,7 @@ import { defaultSpec } from '../core/model/spec.ts'
 import { fingerprint } from './admission.ts'
 import type { Connection } from './session.ts'
 import { specChanges } from './spec-changes.ts'
-import type { NamedNode, SigningReview } from './types.ts'
+import type { NamedNode, RecoveryAction, SigningReview } from './types.ts'
 
 // The operator key signs values that a node has reported, and root on that node may be an attacker. Whatever the caller has
 // not supplied, and the cluster cannot verify, goes to the caller's `confirm` first.
@@ -59,7 +59,7 @@ const headings = {
   remove: 'The request removes:',
   'keep-identity': 'The request confirms the identity of:',
   bootstrap: 'The request excludes:',
-} as const satisfies Record<Exclude<SigningReview['action'], 'settings'>, string>
+} as const satisfies Record<Exclude<SigningReview['action'], 'settings' | RecoveryAction>, string>
 
 /** Has the ids confirmed that the node gave for some names. Throws ERR_NOT_CONFIRMED. */
 export async function reviewNodes(
@@ -82,7 +82,7 @@ function section(heading: string, lines: readonly string[]): string {
 }
 
 /** Escapes what could move the cursor or reorder the text, and so hide a part of it. */
-function printable(text: string): string {
+export function printable(text: string): string {
   return text.replaceAll(
     /[\p{C}\p{Zl}\p{Zp}]/gu,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,

@@ -33,7 +33,7 @@ export interface RequestOptions {
 
 /** What a request would sign on the node's word alone. */
 export interface SigningReview {
-  readonly action: 'admit' | 'ban' | 'unblock' | 'remove' | 'keep-identity' | 'bootstrap' | 'settings'
+  readonly action: 'admit' | 'ban' | 'unblock' | 'remove' | 'keep-identity' | 'bootstrap' | 'settings' | RecoveryAction
   /** The nodes that the caller did not name by id or fingerprint. */
   readonly nodes: readonly NamedNode[]
   /** The addresses that a ban blocks. */
@@ -43,6 +43,9 @@ export interface SigningReview {
   /** All of it as lines for a person, with control characters escaped. */
   readonly text: string
 }
+
+/** Requests that discard data. They always need `confirm`. */
+export type RecoveryAction = 'restore' | 'recover' | 'rekey' | 'heal'
 
 /** A node as the caller named it, and the id that the name resolved to. */
 export interface NamedNode {
@@ -71,6 +74,10 @@ export type ClientEvent =
   | { readonly type: 'config-preview'; readonly preview: ConfigPreview }
   /** The upload of an image to the first node. `share` goes from 0 to 1. */
   | { readonly type: 'upload'; readonly release: Release; readonly share: number }
+  /** What a restore, a recovery or a heal is waiting for. */
+  | { readonly type: 'recovering'; readonly message: string }
+  /** `rekey` has replaced the network token. It is a secret. */
+  | { readonly type: 'token-rotated'; readonly token: string }
   /** A step of the upgrade of nodes that run muster 0.1.0. */
   | { readonly type: 'legacy-upgrade'; readonly message: string }
   /** The signed rollout request is about to be sent. Before this event, an abort leaves the rollout as it was. */
@@ -132,6 +139,50 @@ export interface RemoveResult extends Pick<ChangeResult, 'noQuorum'> {
 export interface WaitOptions extends RequestOptions {
   /** Reject with ERR_TIMEOUT after this long. Default: no limit. */
   readonly timeoutMs?: number | undefined
+}
+
+/** Options of the calls that begin a new epoch. */
+export interface EpochOptions extends WaitOptions {
+  /** Names or ids of the servers and voters that are permanently gone. Needed if the cluster has lost a quorum. */
+  readonly lost?: readonly string[] | undefined
+}
+
+/** Options of `restore`. */
+export interface RestoreOptions extends EpochOptions {
+  /** Also replace k3s' keys. This happens anyway if the cluster's were replaced after the backup was taken. */
+  readonly rekey?: boolean | undefined
+}
+
+/** Options of `recover`. */
+export interface RecoverOptions extends EpochOptions {
+  /** The id of a backup that a surviving node holds, or its beginning. Default: the newest database or backup. */
+  readonly backup?: string | undefined
+}
+
+/** Options of `rekey`. */
+export interface RekeyOptions extends EpochOptions {
+  /** Names or ids of nodes to ban first. */
+  readonly stolen?: readonly string[] | undefined
+}
+
+/** The epoch whose Kubernetes API is ready. */
+export interface RecoveryResult {
+  readonly epoch: number
+  /** Name of its first server. */
+  readonly first: string
+  readonly newKeys: boolean
+}
+
+/** Options of `heal`. Each side is named by one of its nodes, or by the beginning of its cluster's id. */
+export interface HealOptions extends WaitOptions {
+  readonly keep: string
+  readonly drop: string
+}
+
+/** The result of `heal`. */
+export interface HealResult {
+  /** Names of the nodes of the dropped side. */
+  readonly nodes: readonly string[]
 }
 
 /** Options of `drain`. */

@@ -24,6 +24,7 @@ import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
 import { decodeSigned, readRequest } from './read-request.ts'
 import { presentAccess, presentToken } from './present-access.ts'
+import { presentRecovery } from './present-recovery.ts'
 import { presentRollout } from './present-rollout.ts'
 import {
   presentAddresses,
@@ -186,6 +187,11 @@ export class ApiServer {
       'GET /v1/site-config': () => this.#siteConfig(),
       'GET /v1/image-keys': () => ({ apiVersion, kind: 'ImageKeys', keys: imageKeys }),
       'GET /v1/token': () => presentToken(agent.view(), token),
+      'GET /v1/recovery': () => {
+        const recovery = presentRecovery(agent.view())
+        if (recovery === undefined) throw notYet('there is no certified plan yet')
+        return recovery
+      },
       'GET /v1/identity': () => presentIdentity(agent.view(), token.operatorKey),
       'GET /v1/kubeconfig': () => this.#kubeconfig(),
       'POST /v1/order': ({ signed, secret, force }, response) =>

@@ -38,6 +38,8 @@ export interface K3sInput {
   readonly removed: ReadonlySet<string>
   /** The request that gave the plan's grant; left out if that dates from the bootstrap. */
   readonly restore?: EpochStatement | undefined
+  /** Why the last step failed, if it did. */
+  readonly failure?: string
   readonly record: K3sRecord | undefined
   readonly observation: K3sObservation | undefined
   /** The signed statement of the newest initialiser. */

@@ -9,6 +9,9 @@ import { filesOf } from './unit.ts'
 
 // What a new epoch does to the k3s data of a node.
 
+/** Fits a record's note in any script. */
+const failureLengthMax = 330
+
 /** The first server restores etcd from the request's source. `record` is that of the data which it has now. */
 export function restoreEtcd(input: SeenInput, record: K3sRecord, request: EpochStatement): K3sDecision {
   if (!input.overlayUp) return wait(record, 'overlay', 'waiting for the overlay network')
@@ -20,7 +23,9 @@ export function restoreEtcd(input: SeenInput, record: K3sRecord, request: EpochS
   const secrets = { caHash: '', serverPassword: 'unknown', agentPassword: 'unknown' }
   const [config] = filesOf(input, { ...record, epoch: header.epoch, grant, secrets }, 'server-init', '')
   const what = source.kind === 'backup' ? `backup ${source.id.slice(0, 12)}` : "this server's database"
-  const note = `restoring etcd from ${what}${newKeys ? ', and replacing its keys' : ''}`
+  // The note is all that an operator on another node sees.
+  const failure = /^restore: (.*)/s.exec(input.failure ?? '')?.[1]?.slice(0, failureLengthMax)
+  const note = failure ?? `restoring etcd from ${what}${newKeys ? ', and replacing its keys' : ''}`
   const step = { grant, source, newKeys, address, config: config?.content ?? '', before: originOf(record) }
   return progress(record, 'k3s-starting', note, { steps: [{ kind: 'restore', ...step }] })
 }

@@ -384,6 +384,7 @@ export class Execution {
         ),
       ),
       restore: restoreRequestOf(around.chain.headers),
+      failure: this.#lastFailure,
       record: this.#record,
       observation: this.#fresh ? this.#observation : undefined,
       initialised: around.initialised,

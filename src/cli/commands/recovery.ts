@@ -1,0 +1,116 @@
+import type { RecoveryResult, WaitOptions } from '../../client/types.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
+import { timeoutMsOf, usage } from '../arguments.ts'
+import { agentFlags, type Command, type Flag, type Invocation } from '../command.ts'
+import { signingFlags } from '../operator-key.ts'
+
+const lostFlag: Flag = {
+  type: 'string',
+  value: 'NODES',
+  multiple: true,
+  summary: 'the servers and voters that are permanently gone, separated by commas',
+}
+
+const commonFlags: Readonly<Record<string, Flag>> = {
+  yes: { type: 'boolean', short: 'y', summary: 'do not ask for confirmation' },
+  timeout: { type: 'string', value: 'TIME', default: '30m', summary: 'how long to wait; the cluster goes on regardless' },
+  ...signingFlags,
+  ...agentFlags,
+}
+
+/** Commands for disasters (docs/recovery.md). */
+export const recoveryCommands: readonly Command[] = [
+  {
+    path: ['restore'],
+    subject: 'agent',
+    summary: 'Restore the Kubernetes objects from a backup file, on new machines or in a running cluster',
+    description: `On new machines, boot them first: they bootstrap an empty cluster, which the backup then replaces. The file is verified
+and compared with the cluster before anything changes. The API is down during the restore, and all pods restart after
+it. Volumes are not in a backup.`,
+    positionals: [{ name: 'FILE' }],
+    flags: {
+      lost: lostFlag,
+      rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
+      ...commonFlags,
+    },
+    examples: ['muster restore site.backup --key muster-operator.key'],
+    run: async (invocation) => {
+      const options = { ...waitOptionsOf(invocation), lost: lostOf(invocation), rekey: invocation.flags.isSet('rekey') }
+      const client = await clientOf(invocation)
+      report(invocation, await client.restore(invocation.words[0] ?? '', options))
+    },
+  },
+  {
+    path: ['recover'],
+    subject: 'agent',
+    summary: 'Bring the cluster back after a majority of its servers or voters is permanently lost',
+    description: `Run it on any surviving node. It picks the newest database or backup that the survivors have, shows what would be lost,
+and asks. A lost node that returns joins automatically. If the lost nodes were only cut off and kept serving, the two
+sides stay separate until you run \`muster heal\`.`,
+    flags: {
+      lost: lostFlag,
+      backup: { type: 'string', value: 'ID', summary: 'use this backup from `muster backup list`, not the newest data' },
+      ...commonFlags,
+    },
+    examples: ['muster recover --lost edge-2,edge-3 --key muster-operator.key'],
+    run: async (invocation) => {
+      const options = { ...waitOptionsOf(invocation), lost: lostOf(invocation), backup: invocation.flags.text('backup') }
+      report(invocation, await (await clientOf(invocation)).recover(options))
+    },
+  },
+  {
+    path: ['rekey'],
+    subject: 'agent',
+    summary: 'Replace every key and password of the cluster, after a server was stolen',
+    description: `Bans the named nodes, and replaces the network token, k3s' CAs and passwords, and the keys of service accounts and
+Secrets. Prints the new token. The API is down meanwhile, all pods restart, and every kubeconfig stops working. The
+thief has read your Secrets: change what is in them.`,
+    positionals: [{ name: 'NODE', rest: true, optional: true }],
+    flags: { lost: lostFlag, ...commonFlags },
+    examples: ['muster rekey edge-3 --key muster-operator.key > site.token'],
+    run: async (invocation) => {
+      const { terminal, words } = invocation
+      // Printed as soon as it is valid: the wait may be interrupted.
+      const options = waitOptionsOf(invocation, (event) => {
+        if (event.type === 'token-rotated') terminal.stdout.write(`${event.token}\n`)
+      })
+      const client = await clientOf(invocation)
+      report(invocation, await client.rekey({ ...options, stolen: words, lost: lostOf(invocation) }))
+      terminal.stderr.write(
+        'Put the new token into the configuration and install media of new machines.\nChange the passwords and keys in your Secrets: `kubectl get secrets --all-namespaces` lists them.\n',
+      )
+    },
+  },
+  {
+    path: ['heal'],
+    subject: 'agent',
+    summary: 'Reunite a site that runs as two clusters: keep one, and have the nodes of the other join it',
+    description: `Name each side by one of its nodes, and run the command on the side that you keep. Kubernetes objects are not merged.
+The servers of the dropped side keep their database as an encrypted backup, which \`muster backup list\` shows.`,
+    flags: {
+      keep: { type: 'string', value: 'NODE', summary: 'a node of the side to keep' },
+      drop: { type: 'string', value: 'NODE', summary: 'a node of the side to give up' },
+      ...commonFlags,
+    },
+    examples: ['muster heal --keep edge-1 --drop edge-2 --key muster-operator.key'],
+    run: async (invocation) => {
+      const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
+      if (keep === undefined || drop === undefined) throw usage('name both sides: --keep NODE --drop NODE')
+      const { nodes } = await (await clientOf(invocation)).heal({ ...waitOptionsOf(invocation), keep, drop })
+      invocation.terminal.stderr.write(`The site is one cluster again. \`muster get nodes\` shows when k3s is ready on ${nodes.join(', ')}.\n`)
+    },
+  },
+]
+
+function waitOptionsOf(invocation: Invocation, onEvent?: WaitOptions['onEvent']): WaitOptions {
+  return { ...optionsOf(invocation, onEvent), timeoutMs: timeoutMsOf(invocation) }
+}
+
+function lostOf({ flags }: Invocation): readonly string[] {
+  return flags.texts('lost').flatMap((names) => names.split(',').map((name) => name.trim())).filter(Boolean)
+}
+
+function report({ terminal }: Invocation, { first, newKeys }: RecoveryResult): void {
+  terminal.stderr.write(`The Kubernetes API is ready on ${first}. \`muster get nodes\` shows the others as they rejoin.\n`)
+  if (newKeys) terminal.stderr.write('The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`.\n')
+}

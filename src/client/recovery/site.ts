@@ -1,0 +1,97 @@
+import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
+import { majorityOf } from '../../core/model/majority.ts'
+import { listed } from '../../core/status/phrases.ts'
+import { MusterError } from '../../errors/index.ts'
+import { usage } from '../input.ts'
+import { requireOperator, type Session } from '../session.ts'
+
+// What the node reports of a site after a disaster, and what follows from it.
+
+/** ERR_RECOVERY_REFUSED. */
+export function refused(detail: string, hint: string): MusterError {
+  return new MusterError('ERR_RECOVERY_REFUSED', { detail, hint })
+}
+
+/** Reads the site, and checks the key. Throws ERR_NO_OPERATOR, ERR_OPERATOR_KEY, ERR_RECOVERY_REFUSED. */
+export async function readSite(session: Session): Promise<RecoveryResource> {
+  const { plan } = await session.call('GET /v1/status')
+  // Older agents have no such route. Without a plan, the route says so.
+  if (plan !== null && !(plan.level >= 3))
+    throw refused(
+      'this needs muster 0.3.0 on every node',
+      '`muster get conditions` (AllUpgraded) lists the older ones. docs/recovery.md has the steps for such a cluster.',
+    )
+  const site = await session.call('GET /v1/recovery')
+  requireOperator(site)
+  await (await session.key()).open(site.operators)
+  return site
+}
+
+/** Whether a node takes part in this cluster and epoch now. */
+export function isHere(site: RecoveryResource, node: RecoveryNode): boolean {
+  return node.role !== '' && node.isReachable && node.history === site.history && !site.banned.includes(node.nodeId)
+}
+
+/** The nodes of the plan that do not. */
+export function absentNodes(site: RecoveryResource): readonly RecoveryNode[] {
+  return site.items.filter((node) => node.role !== '' && !isHere(site, node))
+}
+
+export function hasVotersQuorum(site: RecoveryResource): boolean {
+  const here = site.items.filter((node) => site.voters.includes(node.nodeId) && isHere(site, node))
+  return here.length >= majorityOf(site.voters.length)
+}
+
+export function hasEtcdQuorum(site: RecoveryResource): boolean {
+  const servers = site.items.filter(({ role }) => role === 'control-plane')
+  const here = servers.filter((node) => isHere(site, node))
+  return site.phase === 'active' && here.length >= majorityOf(servers.length) && here.some(({ isReady }) => isReady)
+}
+
+/** The restore that is in progress on a reachable node; undefined if there is none. */
+export function runningRestore(site: RecoveryResource): RecoveryResource['request'] | undefined {
+  const first = site.items.find(({ nodeId }) => nodeId === site.request?.first)
+  return site.phase !== 'active' && first !== undefined && isHere(site, first) ? site.request : undefined
+}
+
+/** The nodes that a word can mean: by name, by id, or by the last six or more characters of the id. */
+export function matching<N extends Pick<RecoveryNode, 'nodeId' | 'name'>>(word: string, nodes: readonly N[]): readonly N[] {
+  return nodes.filter(({ nodeId, name }) => name === word || (word.length >= 6 && nodeId.endsWith(word)))
+}
+
+/** A node of the plan. Throws ERR_USAGE. */
+export function findNode(site: RecoveryResource, word: string): RecoveryNode {
+  const members = site.items.filter(({ role }) => role !== '')
+  const [node, other] = matching(word, members)
+  if (node === undefined) throw usage(`unknown node ${word}: the cluster has ${namesOf(members)}`)
+  if (other !== undefined) throw usage(`${word} is ambiguous: use a node's id`)
+  return node
+}
+
+/**
+ * Checks the nodes that the operator has declared lost. Where a quorum is lost, that must be every missing server and
+ * voter: any of them may still run elsewhere. Throws ERR_USAGE, ERR_RECOVERY_REFUSED.
+ */
+export function checkLost(site: RecoveryResource, words: readonly string[]): void {
+  const named = words.map((word) => findNode(site, word))
+  const back = named.filter((node) => isHere(site, node))
+  if (back.length > 0)
+    throw refused(
+      `${namesOf(back)} can be reached`,
+      'Name only nodes that are permanently gone. A node that has just failed counts as reachable for a few seconds.',
+    )
+  if (hasVotersQuorum(site) && hasEtcdQuorum(site)) return
+  const needed = absentNodes(site).filter(
+    ({ nodeId, role }) => (role === 'control-plane' || site.voters.includes(nodeId)) && !site.banned.includes(nodeId),
+  )
+  const unnamed = needed.filter((node) => !named.includes(node))
+  if (unnamed.length > 0)
+    throw refused(
+      `the cluster has lost its quorum, and ${namesOf(unnamed)} cannot be reached`,
+      `Bring them back if you can. If they are permanently gone, pass --lost ${needed.map(({ name }) => name).join(',')}.`,
+    )
+}
+
+export function namesOf(nodes: readonly Pick<RecoveryNode, 'name' | 'nodeId'>[]): string {
+  return listed(nodes.map(({ name, nodeId }) => name || nodeId).toSorted())
+}

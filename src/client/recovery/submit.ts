@@ -1,0 +1,72 @@
+import type { RecoveryResource } from '../../api/resources.ts'
+import type { NodeId } from '../../core/model/ids.ts'
+import { bannedAtOnceMax } from '../../core/model/limits.ts'
+import type { EpochStatement, HealStatement } from '../../core/model/statement.ts'
+import { MusterError } from '../../errors/index.ts'
+import { banRequest } from '../admission.ts'
+import { signedRequest } from '../operator.ts'
+import { hasCode, type Session } from '../session.ts'
+import type { WaitOptions } from '../types.ts'
+import { refused } from './site.ts'
+
+/** A request applies on top of one plan alone, and is signed again if another plan comes first. */
+const attemptsMax = 12
+const attemptMs = 5_000
+
+/** What the operator has confirmed. The rest of a request only names the plan that it follows. */
+export type Wish =
+  | Pick<EpochStatement, 'kind' | 'first' | 'lost' | 'source' | 'newKeys'>
+  | Pick<HealStatement, 'kind' | 'drop'>
+
+/** Submits a request until a plan has applied it. Throws ERR_RECOVERY_REFUSED, ERR_ORDER_REFUSED, ERR_TIMEOUT. */
+export async function submitUntilApplied(session: Session, shown: RecoveryResource, wish: Wish): Promise<RecoveryResource> {
+  const serial = Math.max(Date.now(), (shown.request?.serial ?? 0) + 1, shown.healSerial + 1)
+  const isApplied = (site: RecoveryResource): boolean =>
+    (wish.kind === 'epoch' ? site.request?.serial : site.healSerial) === serial
+  const read = (): Promise<RecoveryResource> => session.call('GET /v1/recovery')
+  let site = await read()
+  for (let attempt = 1; !isApplied(site); attempt++) {
+    if (site.history !== shown.history)
+      throw refused('another restore or recovery came first', '`muster status` shows its progress.')
+    if (attempt > attemptsMax) throw new MusterError('ERR_TIMEOUT', { what: 'the cluster to accept the request' })
+    const { networkId, clusterId, epoch } = shown
+    const { generation, hash: parentHash } = site
+    const statement = { ...wish, networkId, clusterId, epoch, generation, parentHash, serial }
+    await session.submit(await signedRequest(await session.key(), shown, statement)).catch((error: unknown) => {
+      if (!hasCode(error, 'ERR_ORDER_REFUSED') || !String(error).includes('plan')) throw error
+    })
+    site = await session.poll(read, ({ hash }) => hash !== parentHash, attemptMs)
+  }
+  return site
+}
+
+/** Bans nodes by id, also if that costs a quorum. */
+export async function banAll(session: Session, addresses: ReadonlyMap<NodeId, readonly string[]>): Promise<void> {
+  const entries = [...addresses]
+  for (let at = 0; at < entries.length; at += bannedAtOnceMax) {
+    const some = Object.fromEntries(entries.slice(at, at + bannedAtOnceMax))
+    await session.submit(await banRequest(await session.key(), await session.call('GET /v1/access'), some, true))
+  }
+}
+
+/**
+ * Polls until `missing` returns nothing, and reports each new text. An agent that restarts meanwhile is waited for. Throws
+ * ERR_TIMEOUT.
+ */
+export async function follow(
+  session: Session,
+  missing: (site: RecoveryResource) => string | undefined,
+  { timeoutMs = Number.POSITIVE_INFINITY }: WaitOptions,
+): Promise<RecoveryResource> {
+  const giveUpAt = performance.now() + timeoutMs
+  for (let last = ''; ; await session.sleep(500)) {
+    const site = await session.call('GET /v1/recovery').catch((error: unknown) => {
+      if (!hasCode(error, 'ERR_AGENT_UNREACHABLE')) throw error
+    })
+    const message = site === undefined ? 'waiting for the agent' : missing(site)
+    if (message === undefined) return site!
+    if (message !== last) session.emit({ type: 'recovering', message })
+    last = message
+    if (performance.now() >= giveUpAt) throw new MusterError('ERR_TIMEOUT', { what: `the cluster (${message})` })
+  }
+}
