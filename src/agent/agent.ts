@@ -1,3 +1,4 @@
+import type { ShownBackups } from '../core/backups/shown.ts'
 import type { Effect, LocalAnswer } from '../core/effect.ts'
 import type { Input, LocalRequest } from '../core/input.ts'
 import type { ClusterNode, NodeView } from '../core/node.ts'
@@ -124,6 +125,11 @@ export class Agent {
   /** Call this once the running image has passed its trial and can no longer be rolled back. */
   proven(): void {
     this.#push({ kind: 'proven' })
+  }
+
+  /** Publishes this node's backups in its record. */
+  showBackups(shown: ShownBackups): void {
+    this.#push({ kind: 'backups', shown })
   }
 
   /** The current state of the node. Its time advances even while the core is blocked on an unwritable disk. */

@@ -55,7 +55,7 @@ export class EventLoop {
   push(input: Input): void {
     if (input.kind === 'message' && this.#queue.length >= inputQueueMax) return
     // While the disk is full, the queue is not emptied. Of these observations only the newest is needed.
-    if (input.kind === 'overlay-observed' || input.kind === 'k3s-observed') {
+    if (input.kind === 'overlay-observed' || input.kind === 'k3s-observed' || input.kind === 'backups') {
       const before = this.#queue.findIndex(({ kind }) => kind === input.kind)
       if (before >= 0) this.#queue.splice(before, 1)
     }

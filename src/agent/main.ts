@@ -15,6 +15,7 @@ import { Agent } from './agent.ts'
 import { ApiAddressController } from './api-address.ts'
 import { Intake } from './api/intake.ts'
 import { ApiServer } from './api/server.ts'
+import { BackupController } from './backups/controller.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
@@ -127,6 +128,19 @@ async function run(
     })
     const { distribution, kubeNodes, network, clock } = components
     const now = (): number => Math.round(clock.now())
+    const backups: BackupController = new BackupController({
+      files: components.backupFiles,
+      distribution,
+      chunks: components.pieces,
+      state: components.store,
+      crypto: components.crypto,
+      siteConfig: async () => (await own.site.own())?.text,
+      view: () => node.glance(),
+      connected: () => network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
+      show: (shown) => agent.showBackups(shown),
+      logger,
+      time: realTime,
+    })
     const demotions = new Demotions({ distribution, nodes: kubeNodes, view: () => node.glance(), now })
     const installations =
       components.installations ??
@@ -138,7 +152,8 @@ async function run(
     const system = new ReleaseController({
       installations,
       distribution,
-      chunks: components.pieces,
+      chunks: backups.sharedChunks(),
+      backups,
       run: components.run,
       node: {
         restart: (limitMs) => nodeController.own.restart(limitMs),
@@ -159,6 +174,7 @@ async function run(
         distribution,
         keeper: nodeController,
         apiAddress,
+        backups,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }),
       },
@@ -184,6 +200,7 @@ async function run(
         api,
         nodeController,
         apiAddress,
+        backups,
         components,
         logger,
         failedStarts,
@@ -203,6 +220,7 @@ interface Running {
   readonly api: ApiServer
   readonly nodeController: NodeController
   readonly apiAddress: ApiAddressController | undefined
+  readonly backups: BackupController
   readonly components: Components
   readonly logger: Logger
   readonly failedStarts: FailedStarts
@@ -234,6 +252,7 @@ async function serve(
     await agent.start()
     nodeController.start()
     void apiAddress?.start()
+    void running.backups.start()
     endTrial = watchTrial(join(root, machineMarks.unjudged), () => agent.proven())
     logger.info({ reason: 'Started' }, 'agent started')
     failedStarts.forget()
@@ -261,6 +280,7 @@ async function serve(
     endWaitLog()
     nodeController.stop()
     apiAddress?.stop()
+    await running.backups.stop()
     await agent.stop()
     await api.stop()
   }

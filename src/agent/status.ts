@@ -15,6 +15,8 @@ export interface StatusSurroundings {
   readonly nextCallInMs: number | undefined
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
+  /** Undefined: the cluster is not active. */
+  readonly backedUp?: ConditionDraft | undefined
 }
 
 /** Hints for a node that refuses to vote for an initial plan, by reason. */
@@ -27,7 +29,7 @@ const refusalHints: Readonly<Record<string, string>> = {
 
 /** Builds the status of a node from the view of its core and its surroundings. */
 export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log: ConditionLog): NodeStatus {
-  const { storeFailure, apiAddress } = surroundings
+  const { storeFailure, apiAddress, backedUp } = surroundings
   const status = buildStatus(statusInput(view, surroundings), log)
   const [stateWritable, ...others] = log.stamp(
     [
@@ -42,6 +44,7 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
             : 'Free up disk space or repair the disk. This node stays offline until it can write.',
       },
       ...(apiAddress === undefined ? [] : [apiAddress]),
+      ...(backedUp === undefined ? [] : [backedUp]),
     ],
     view.now,
   )

@@ -1,8 +1,8 @@
 import { pipe } from 'it-pipe'
 import { type IncomingMessage, request, type RequestOptions } from 'node:http'
-import type { Duplex } from 'node:stream'
+import { type Duplex, Readable } from 'node:stream'
 import { type ExitCode, MusterError } from '../errors/index.ts'
-import type { ChunkUpload, ErrorResource } from './resources.ts'
+import type { BackupUpload, ChunkUpload, ErrorResource } from './resources.ts'
 import type { CallRoute, RequestOf, ResponseOf, Route, StreamRoute } from './routes.ts'
 
 /** The largest response that is accepted. A plan of 1000 nodes with its reasons is under 1 MiB. */
@@ -77,6 +77,10 @@ function encode(
     const { piece, bytes } = input as ChunkUpload
     return ['POST', path.replace('{piece}', piece), bytes]
   }
+  if (route === 'POST /v1/backups/import') {
+    const { id, parts } = input as BackupUpload
+    return ['POST', `${path}?id=${id}`, Readable.from(parts, { objectMode: false })]
+  }
   if (route.startsWith('POST')) return ['POST', path, input ?? {}]
   const query = new URLSearchParams(input as Record<string, string> | undefined).toString()
   return ['GET', query === '' ? path : `${path}?${query}`, undefined]
@@ -84,7 +88,7 @@ function encode(
 
 /**
  * The untyped request below `callRoute`. It can also send what the route table forbids.
- * @param body sent as JSON; bytes as they are
+ * @param body sent as JSON; bytes and streams as they are
  */
 export async function callAgent<T>(
   socket: AgentSocket,
@@ -119,7 +123,8 @@ export async function callAgent<T>(
     // The `timeout` option does not apply to a connection that is already open.
     call.setTimeout(timeoutMs, () => call.destroy(new Error('the request timed out')))
     call.on('error', reject)
-    call.end(contentOf(body))
+    if (body instanceof Readable) body.on('error', (error) => call.destroy(error)).pipe(call)
+    else call.end(contentOf(body))
   }).catch((error: unknown) => {
     throw unreachable(socket, error)
   })

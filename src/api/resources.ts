@@ -446,6 +446,63 @@ export interface SignedRequestResource extends Resource<'OrderAnswer'> {
   readonly message: string
 }
 
+/** A backup of etcd, the credentials of k3s, the plan and the site's configuration. */
+export interface BackupItem {
+  /** A SHA-256 that pins the whole file. */
+  readonly id: string
+  readonly clusterId: string
+  readonly epoch: number
+  /** It has at least every write up to this etcd revision; 0 if that is unknown. */
+  readonly revision: number
+  /** Seconds since 1970, by the clock of the node that took it. */
+  readonly takenAt: number
+  /** Size of the file. */
+  readonly bytes: number
+  /** The reachable nodes that have a checked copy. */
+  readonly holders: readonly NodeId[]
+  /** The database of a server that was put aside. It never counts as the newest backup. */
+  readonly isPinned: boolean
+  readonly k3sVersion: string
+  /** The node that took it. */
+  readonly signer: NodeId
+}
+
+/** Backups by epoch and revision, the newest first. */
+export interface BackupList extends Resource<'BackupList'> {
+  readonly items: readonly BackupItem[]
+}
+
+/** What a verified backup file contains. */
+export interface BackupReport extends Resource<'BackupReport'>, Omit<BackupItem, 'holders'> {
+  readonly signerName: string
+  readonly snapshotBytes: number
+  readonly hasSiteConfig: boolean
+}
+
+/** Names a backup. */
+export interface BackupQuery {
+  readonly id: string
+}
+
+/** A backup file for a node. */
+export interface BackupUpload extends BackupQuery {
+  readonly parts: AsyncIterable<Uint8Array>
+}
+
+/** One line while a backup is taken. The last one is `Done` or an error. */
+export type BackupEvent =
+  | { readonly kind: 'Heartbeat' }
+  | { readonly kind: 'Waiting'; readonly message: string }
+  | { readonly kind: 'Done'; readonly item: BackupItem }
+  | ErrorResource
+
+/** One line of a download. `data` is the next part of the file, in base64. The last line is `Done` or an error. */
+export type BackupData =
+  | { readonly kind: 'Heartbeat' }
+  | { readonly kind: 'Data'; readonly data: string }
+  | { readonly kind: 'Done' }
+  | ErrorResource
+
 /** The admin kubeconfig. */
 export interface KubeconfigResource extends Resource<'Kubeconfig'> {
   /** The file, as YAML text. */

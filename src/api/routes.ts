@@ -1,6 +1,11 @@
 import type {
   AccessResource,
   AddressList,
+  BackupData,
+  BackupEvent,
+  BackupList,
+  BackupQuery,
+  BackupUpload,
   ChunkUpload,
   ConditionList,
   DrainRequest,
@@ -96,6 +101,14 @@ export interface Routes {
   'POST /v1/start': Call<SignedRequestResource, StartRequest>
   /** Releases this node from quarantine. Only for a token without an operator key. */
   'POST /v1/identity/keep': Call<SignedRequestResource>
+  /** The backups of this node and of all nodes that it is connected to, the newest first. */
+  'GET /v1/backups': Call<BackupList>
+  /** The encrypted file of a backup. The node fetches it from its peers if need be. */
+  'GET /v1/backups/download': Stream<BackupData, BackupQuery>
+  /** Has a server take a backup now. */
+  'POST /v1/backups': Stream<BackupEvent>
+  /** Stores a backup file on this node for at least a day, for a restore. The id is the query; the body is the raw file. */
+  'POST /v1/backups/import': Call<Resource<'ImportedBackup'>, BackupUpload>
   /** Starts the upload of an image or a configuration. The node responds with the chunks that it needs. */
   'POST /v1/releases': Stream<ReleaseEvent, ReleasesRequest>
   /** Uploads one chunk that the node has asked for. The body is the raw bytes. */

@@ -2,6 +2,7 @@ import type { Command } from './command.ts'
 import { accessCommands } from './commands/access.ts'
 import { aboutCommands } from './commands/about.ts'
 import { agentCommand } from './commands/agent.ts'
+import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
@@ -49,6 +50,7 @@ function section(title: string, ...members: readonly Command[]): Section {
 export const sections: readonly Section[] = [
   section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
+  section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),
   section(
     'Set up a site',

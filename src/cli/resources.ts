@@ -148,6 +148,9 @@ export function statusText(status: StatusResource, view: TableView): string {
       `${status.members.alive} of ${status.members.known} alive, ${status.peers.connected} connected`,
     ],
     ...(status.apiAddress === undefined ? [] : [['API', apiAddressText(status.apiAddress)] as const]),
+    ...status.conditions.flatMap(({ type, status: state, message }) =>
+      type === 'BackedUp' && state !== 'false' ? [['Backup', message] as const] : [],
+    ),
     ...(isBehind(status.rollout) ? [['Rollout', ownRolloutText(status.rollout)] as const] : []),
   ]
   const awaited =

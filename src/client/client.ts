@@ -1,6 +1,9 @@
 import type {
   AccessResource,
   AddressList,
+  BackupItem,
+  BackupList,
+  BackupReport,
   ConditionList,
   ExplainResource,
   MemberList,
@@ -327,6 +330,41 @@ export class MusterClient {
   async abortRollout(options?: RequestOptions): Promise<RolloutResource> {
     const { abortRollout } = await import('./rollout/requests.ts')
     return abortRollout(this.#session(options))
+  }
+
+  // Back up the cluster
+
+  /** The backups of the node and of all nodes that it can reach, the newest first. It needs no quorum. */
+  async backups(options?: RequestOptions): Promise<BackupList> {
+    const { listBackups } = await import('./backups.ts')
+    return listBackups(this.#session(options))
+  }
+
+  /** Has a server take a backup now, which stays on the nodes. */
+  async takeBackup(options?: RequestOptions): Promise<BackupItem> {
+    const { takeBackup } = await import('./backups.ts')
+    return takeBackup(this.#session(options))
+  }
+
+  /** Writes a new backup to a file, or the one whose id begins with `id`. An existing file is replaced. */
+  async saveBackup(
+    path: string,
+    options: RequestOptions & { readonly id?: string | undefined } = {},
+  ): Promise<BackupItem> {
+    const { saveBackup } = await import('./backups.ts')
+    return saveBackup(this.#session(options), path, options.id)
+  }
+
+  /** Decrypts a backup file with the operator key and verifies it. It needs no agent. */
+  async verifyBackup(path: string, options?: RequestOptions): Promise<BackupReport> {
+    const { verifyBackup } = await import('./backups.ts')
+    return verifyBackup(this.#session(options), path)
+  }
+
+  /** The operator key as an identity for the `age` tool. It is a secret, and needs no agent. */
+  async backupIdentity(options?: RequestOptions): Promise<string> {
+    const { backupIdentity } = await import('./backups.ts')
+    return backupIdentity(this.#session(options))
   }
 
   // Disconnect

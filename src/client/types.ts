@@ -62,6 +62,8 @@ export type ClientEvent =
   | { readonly type: 'unreachable'; readonly error: MusterError }
   /** What a drain is waiting for, or how it ended. */
   | { readonly type: 'draining'; readonly message: string }
+  /** What a new backup is waiting for. */
+  | { readonly type: 'backup-progress'; readonly message: string }
   /** The node has accepted the request to leave. */
   | { readonly type: 'leaving'; readonly message: string }
   | { readonly type: 'admitted'; readonly node: NamedNode }

@@ -21,6 +21,8 @@ import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
 import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
 import type { Logger } from '../adapters/log.ts'
 import { sharedApiAddress } from './api-address.ts'
+import type { BackupFiles } from './backups.ts'
+import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
@@ -94,6 +96,7 @@ export interface Components {
   /** Undefined: no muster image runs here. */
   readonly installations: Installations | undefined
   readonly pieces: ChunkExchange
+  readonly backupFiles: BackupFiles
   readonly run: RunProgram
   /** Undefined if none is configured. */
   readonly apiAddress: ApiAddress | undefined
@@ -251,6 +254,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       kubeNodes: createKubeNodes(root),
       installations: await installationsOf(init),
       pieces: network.pieces,
+      backupFiles: createBackupFiles({ root, config: config.backup, crypto, seed: opened.seed, logger }),
       run: runProgram,
       apiAddress:
         config.k3s.apiAddress &&

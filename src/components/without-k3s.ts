@@ -23,5 +23,6 @@ function withoutK3s(k3s: Distribution, off: OffReason): Distribution {
     observe: async () => ({ ...(await k3s.observe()), off }),
     kubeconfig: (serverUrl) => k3s.kubeconfig(serverUrl),
     version: () => Promise.resolve(undefined),
+    ...(k3s.rehearse && { rehearse: k3s.rehearse.bind(k3s) }),
   }
 }

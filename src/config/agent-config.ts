@@ -2,6 +2,7 @@ import type { Admission } from '../core/model/access.ts'
 import type { NodeRole } from '../core/model/plan.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
+import type { BackupConfig } from './backup.ts'
 import type { LogLevel } from './schema/muster.ts'
 import type { InstallBlock } from './schema/install.ts'
 import type { StageStep } from './schema/stages.ts'
@@ -35,6 +36,8 @@ export interface AgentConfig {
   /** `mtu` undefined: derived from the underlying links. */
   readonly overlay: { readonly mtu: number | undefined }
   readonly k3s: K3sConfig
+  /** Left out: no off-site copies. */
+  readonly backup?: BackupConfig
   readonly stateDirectory: string
   /** Path of the agent's unix socket. */
   readonly socket: string

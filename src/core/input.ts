@@ -1,3 +1,4 @@
+import type { ShownBackups } from './backups/shown.ts'
 import type { NetworkEvent } from './ports.ts'
 import type { OverlayState } from './overlay/intent.ts'
 import type { K3sObservation, K3sStepResult, K3sUnseen } from './k3s/types.ts'
@@ -43,6 +44,8 @@ export type Input =
   | { readonly kind: 'proven' }
   /** How far the system is with the last `system` effect. */
   | { readonly kind: 'system-reported'; readonly report: SystemReport }
+  /** What this node's record is to show of its backups. */
+  | { readonly kind: 'backups'; readonly shown: ShownBackups }
   /** The machine's clock was set: seconds since 1970. */
   | { readonly kind: 'clock'; readonly seconds: number }
   /** The agent is shutting down in an orderly way. */

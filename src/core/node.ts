@@ -1,3 +1,4 @@
+import { withBackups } from './backups/shown.ts'
 import type { Chain } from './consensus/chain.ts'
 import type { Effect } from './effect.ts'
 import type { Input } from './input.ts'
@@ -246,6 +247,11 @@ export class ClusterNode {
         return this.#rollout.reported(input.report)
       case 'proven':
         return this.#membership.update({ facts: provenFacts(this.#membership.own().record) }, now)
+      case 'backups':
+        return this.#membership.update(
+          { specKeys: withBackups(this.#membership.own().record.specKeys, input.shown) },
+          now,
+        )
       case 'clock':
         return this.#moment.setClock(input.seconds)
       case 'stopping':

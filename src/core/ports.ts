@@ -3,7 +3,7 @@ import type { Message } from './model/message.ts'
 import type { DiscoveredVia, PeerAddress, RefusalCode } from './model/peer.ts'
 import type { ReleaseState, ShownSystem, SystemIntent, SystemReport } from './model/rollout.ts'
 import type { OverlayIntent, OverlayState } from './overlay/intent.ts'
-import type { K3sObservation, K3sStep, K3sStepResult } from './k3s/types.ts'
+import type { K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
 
 // The ports: what the core's effects need from the outside. Network, Store and OverlayDevice each
 // have an acceptance suite in src/testing, which the real adapter and the fake both pass. (`Crypto` is in
@@ -143,10 +143,45 @@ export interface Distribution {
   observe(): Promise<K3sObservation>
   /** Before the machine restarts: makes another server the leader of etcd, if this one is. Never throws. */
   handOver?(): Promise<void>
+  /** A snapshot of this server's etcd, after a linearizable read. Undefined without quorum, or if etcd does not answer. */
+  snapshot?(signal: AbortSignal): Promise<EtcdSnapshot | undefined>
+  /** Restores a snapshot on trial, in a scratch directory and its own network namespace. Throws if that fails. */
+  rehearse?(snapshotPath: string, secrets: K3sSecrets): Promise<void>
   /** The administrator's kubeconfig with this server address; undefined if there is none. */
   kubeconfig(serverUrl: string): Promise<string | undefined>
   /** Undefined: there is no working binary. Empty: it has not said its version yet. */
   version(): Promise<string | undefined>
+}
+
+/** A snapshot of etcd, which is read as it is iterated. */
+export interface EtcdSnapshot {
+  /** It has at least every write up to this revision. */
+  readonly revision: number
+  /** They end with the SHA-256 of everything before. */
+  readonly parts: AsyncIterable<Uint8Array>
+}
+
+/** Whose database a stopped server has. */
+export interface AsideSource {
+  readonly clusterId: string
+  readonly epoch: number
+  readonly secrets: K3sSecrets
+}
+
+/** Port: this node's backups, as far as a restore needs them. Both methods throw a `MusterError`. */
+export interface Backups {
+  /**
+   * Verifies a backup, fetching it from peers if need be, and writes its snapshot (mode 0600) into an existing directory.
+   * The backup itself is left alone.
+   * @param source `key` is the key of the backup, encrypted to this node
+   */
+  unpack(source: { readonly id: Hash; readonly key: string }, snapshotPath: string): Promise<K3sSecrets>
+  /**
+   * Seals the database of a stopped server as a pinned backup on this node, and returns its id. The newest plan must have
+   * this node, in any role or as removed.
+   * @param snapshot with its trailing SHA-256
+   */
+  sealAside(snapshot: AsyncIterable<Uint8Array>, about: AsideSource): Promise<Hash>
 }
 
 /** A Node object of Kubernetes: what the cluster knows of one machine. */

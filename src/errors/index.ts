@@ -531,6 +531,66 @@ const catalogue = {
     hint: 'Trusted public keys are the `*.pem` files (Ed25519) in /usr/lib/muster/image-keys. Pass a different one with `--key FILE`.',
     exitCode: 1,
   },
+  ERR_BACKUP_FAILED: {
+    message: 'No backup was taken: {detail}.',
+    hint: 'Run `muster why` on a server. To save an earlier backup, which needs no quorum, see `muster backup list` and use `--id`.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_NO_OPERATOR: {
+    message: 'This cluster has no operator key to encrypt backups to.',
+    hint: 'Use `k3s etcd-snapshot save` on a server. For your next cluster, use `muster token new`, which also creates an operator key.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_UNSUPPORTED: {
+    message: 'This node runs an older muster, which has no backups.',
+    hint: 'Connect to a node that is already upgraded, or upgrade the site.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_NOT_FOUND: {
+    message: 'Backup {id} is not available: {detail}.',
+    hint: '`muster backup list` shows the backups that the reachable nodes have.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_READ: {
+    message: 'Cannot read the backup {path}: {detail}.',
+    hint: 'Check the path and the permissions.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_WRITE: {
+    message: 'Cannot write to {path}: {detail}.',
+    hint: 'Check the path, its permissions and the free space. No existing backup was changed.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_UNKNOWN: {
+    message: '{name} is not a muster backup.',
+    hint: 'Use a file from `muster backup FILE`, or an off-site copy. A plain snapshot of k3s is not one.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_TRUNCATED: {
+    message: '{name} is incomplete: {detail}.',
+    hint: 'Copy the file again, or use another backup.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_DAMAGED: {
+    message: '{name} is damaged: {detail}.',
+    hint: 'Use another copy, or another backup.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_UNTRUSTED: {
+    message: '{name} cannot be trusted: {detail}.',
+    hint: 'Do not restore it. Use another backup, and find out where this one came from.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_TOO_NEW: {
+    message: '{name} was taken by a newer muster: {detail}.',
+    hint: 'Use a muster that is at least as new as the one that took the backup.',
+    exitCode: 1,
+  },
+  ERR_BACKUP_KEY: {
+    message: '{name} cannot be opened with this key: {detail}.',
+    hint: 'Use a key that was an operator key when the backup was taken. A key that was added later opens only later backups.',
+    exitCode: 1,
+  },
   ERR_RESET_MEMBER: {
     message:
       'This node holds etcd data and has not left the cluster: a {level} reset would delete that data.',

@@ -147,6 +147,7 @@ it('the kubeconfig leads to the address, unless clients would refuse it', async 
     agent: { view: () => view },
     network: { peers: () => [], nextCallInMs: () => undefined },
     keeper: { drains: [] },
+    backups: {},
     distribution: { kubeconfig: async (url: string) => url },
     apiAddress: await keeperOf(server),
   }

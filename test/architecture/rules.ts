@@ -33,6 +33,7 @@ export const coreOrder: readonly string[] = [
   'planner',
   'overlay',
   'k3s',
+  'backups',
   'status',
   'node',
 ]

@@ -1,9 +1,11 @@
 import { join } from 'node:path'
 import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/statement.ts'
+import type { EtcdSnapshot } from '../../core/ports.ts'
 import { readIfThere } from '../../system/files.ts'
 import type { LeaderMove } from './etcd-leader.ts'
 import { acceptsPeers, moveLeader } from './etcd-leader.ts'
+import { streamSnapshot } from './etcd-snapshot.ts'
 import type { K3sLayout } from './layout.ts'
 import type { HttpsResponse } from './local-https.ts'
 import { askLocal } from './local-https.ts'
@@ -33,6 +35,16 @@ export class EtcdGateway {
     if (read?.status !== 200) return undefined
     const answer = await this.#post('/cluster/member/list', {})
     return answer?.status === 200 ? parseMembers(answer.body) : undefined
+  }
+
+  /** A snapshot after a linearizable read, so that it has every acknowledged write. Undefined without a quorum. */
+  async snapshot(signal: AbortSignal): Promise<EtcdSnapshot | undefined> {
+    const read = await this.#post('/kv/range', { key: 'AA==' })
+    const credentials = await this.#credentials()
+    if (read?.status !== 200 || credentials === undefined) return undefined
+    const { header } = JSON.parse(read.body) as { readonly header?: { readonly revision?: string } }
+    const parts = streamSnapshot({ url: `${this.#base}/maintenance/snapshot`, signal, ...credentials })
+    return { revision: Number(header?.revision ?? 0), parts }
   }
 
   /**

@@ -9,7 +9,14 @@ import type {
   K3sStepResult,
 } from '../../core/k3s/types.ts'
 import { quoted } from '../../core/k3s/yaml.ts'
-import type { Distribution, RunProgram, ServiceManager, ServiceState, ServiceUnit } from '../../core/ports.ts'
+import type {
+  Distribution,
+  EtcdSnapshot,
+  RunProgram,
+  ServiceManager,
+  ServiceState,
+  ServiceUnit,
+} from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { exists, readIfThere, writeDurably } from '../../system/files.ts'
 import { hashOfCa, makeAuthority } from './authority.ts'
@@ -333,6 +340,10 @@ class K3sDriver implements Distribution {
 
   handOver(): Promise<void> {
     return this.#etcd.handOver()
+  }
+
+  snapshot(signal: AbortSignal): Promise<EtcdSnapshot | undefined> {
+    return this.#etcd.snapshot(signal)
   }
 
   async kubeconfig(serverUrl: string): Promise<string | undefined> {

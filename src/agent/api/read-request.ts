@@ -55,6 +55,12 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       }),
       '{"without": ["<node id>"]}',
     ),
+    'GET /v1/backups/download': (_, url) => ({ id: backupIdOf(url) }),
+    'POST /v1/backups/import': (incoming, url) => ({
+      id: backupIdOf(url),
+      // The response must still be sent if the reader gives up.
+      parts: { [Symbol.asyncIterator]: () => incoming.iterator({ destroyOnReturn: false }) },
+    }),
     'POST /v1/releases': async (incoming) => {
       const body = await readJson(incoming)
       return decoded('releases', () => releasesCodec.read(body, ''))
@@ -80,6 +86,12 @@ export async function readRequest(
 /** Decodes `SignedRequestBody.signed`. The core verifies the signature. Throws ERR_USAGE. */
 export function decodeSigned(hex: string): SignedStatement {
   return decoded('signed request', () => decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex')))
+}
+
+function backupIdOf({ searchParams }: URL): string {
+  const id = searchParams.get('id') ?? ''
+  if (/^[0-9a-f]{64}$/.test(id)) return id
+  throw new MusterError('ERR_USAGE', { detail: 'a backup id has 64 hexadecimal digits' })
 }
 
 function json<Request>(schema: z.ZodType<Request>, example: string): Reader<Request> {

@@ -20,6 +20,8 @@ import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import { nodeStatus } from '../status.ts'
+import type { BackupService } from './backups.ts'
+import { receiveBackup, streamBackup, streamTaking } from './backups.ts'
 import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
 import { decodeSigned, readRequest } from './read-request.ts'
@@ -69,6 +71,7 @@ export interface ApiComponents {
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
+  readonly backups: BackupService
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'receive' | 'acceptChunk'>
 }
@@ -96,7 +99,8 @@ export class ApiServer {
     this.#init = init
     this.#dates = new Dates(() => components.agent.view().now)
     this.#handlers = this.#createHandlers()
-    this.#server = createServer((request, response) => {
+    // The upload of a large backup can take any time.
+    this.#server = createServer({ requestTimeout: 0 }, (request, response) => {
       this.#respond(request, response).catch((error: unknown) => fail(response, error))
     })
   }
@@ -139,6 +143,7 @@ export class ApiServer {
         storeFailure: agent.storeFailure,
         nextCallInMs: network.nextCallInMs(),
         apiAddress: this.#components.apiAddress?.condition,
+        backedUp: this.#components.backups.condition,
       },
       this.#conditions,
     )
@@ -150,7 +155,7 @@ export class ApiServer {
   }
 
   #createHandlers(): Handlers {
-    const { agent, network, apiAddress, intake } = this.#components
+    const { agent, network, apiAddress, intake, backups } = this.#components
     const { token, imageKeys } = this.#init
     const dated = <T extends object>(body: T): T => this.#dates.addTo(body)
     return {
@@ -202,6 +207,13 @@ export class ApiServer {
       'POST /v1/drain': (request) => this.#drain(request),
       'POST /v1/start': ({ without }, response) => this.#submit({ kind: 'go-on-without', without }, response),
       'POST /v1/identity/keep': (_, response) => this.#submit({ kind: 'keep-identity' }, response),
+      'GET /v1/backups': async () => ({ apiVersion, kind: 'BackupList', items: await backups.list() }),
+      'GET /v1/backups/download': ({ id }, response) => streamBackup(backups, id, response, errorResource),
+      'POST /v1/backups': (_, response) => streamTaking(backups, response, errorResource),
+      'POST /v1/backups/import': async (upload) => {
+        await receiveBackup(backups, upload)
+        return { apiVersion, kind: 'ImportedBackup' }
+      },
       'POST /v1/releases': (releases, response) => intake.receive(releases, response, errorResource),
       'POST /v1/releases/{piece}': (chunk) => {
         intake.acceptChunk(chunk)

@@ -46,6 +46,8 @@ export class Demotions {
       observe: () => distribution.observe(),
       kubeconfig: (serverUrl) => distribution.kubeconfig(serverUrl),
       version: () => distribution.version(),
+      ...(distribution.snapshot && { snapshot: distribution.snapshot.bind(distribution) }),
+      ...(distribution.rehearse && { rehearse: distribution.rehearse.bind(distribution) }),
     }
   }
 

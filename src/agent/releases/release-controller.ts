@@ -42,6 +42,9 @@ const drainPauseMs = 1_000
 /** A drain has its own timeout. This one applies if Kubernetes does not respond at all. */
 const drainMsMax: number = drainMsDefault + 60_000
 
+/** How long a reboot waits for a backup. A cluster that cannot take one may need this very rollout. */
+const backupWaitMsMax: number = 5 * 60_000
+
 /** What `ReleaseController` needs. */
 export interface ReleaseControllerInit {
   readonly installations: Installations
@@ -50,6 +53,7 @@ export interface ReleaseControllerInit {
   readonly node: Pick<OwnNode, 'restart' | 'stay'>
   /** Transfers etcd leadership to another server before a reboot. */
   readonly distribution?: Pick<Distribution, 'handOver'>
+  readonly backups?: { readonly isRolloutWaiting: boolean }
   readonly run: RunProgram
   readonly logger: Logger
   readonly time: Time
@@ -228,6 +232,7 @@ export class ReleaseController implements MachineSystem {
     const isRequested = (): boolean => this.#isRequested(releases) && this.#intent?.turn === turn
     this.#turn = turn
     this.#sendReport()
+    await this.#awaitBackup(isRequested)
     const drainUntil = time.now() + drainMsMax
     while (isRequested()) {
       const { isOver, message } =
@@ -261,6 +266,17 @@ export class ReleaseController implements MachineSystem {
     this.#turn = null
     this.#sendReport()
     return 0
+  }
+
+  /** Waits until the cluster has a backup from before the rollout's first reboot. */
+  async #awaitBackup(isRequested: () => boolean): Promise<void> {
+    const { backups, logger, time } = this.#init
+    const isWaiting = (): boolean => backups?.isRolloutWaiting === true && isRequested()
+    if (!isWaiting()) return
+    logger.info({ reason: 'AwaitingBackup' }, 'waiting for a backup before applying the rollout')
+    const until = time.now() + backupWaitMsMax
+    while (isWaiting() && time.now() < until) await this.#sleep(drainPauseMs)
+    if (isWaiting()) logger.warn({ reason: 'AwaitingBackup' }, 'applying the rollout without a new backup')
   }
 
   /** Whether these releases are still the requested ones. */

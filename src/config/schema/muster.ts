@@ -4,6 +4,8 @@ import * as limits from '../../core/model/limits.ts'
 import { defaultSpec, defaultTimers } from '../../core/model/spec.ts'
 import type { SpecTimers } from '../../core/model/spec.ts'
 import { defaults } from '../defaults.ts'
+import type { BackupBlock } from './backup.ts'
+import { backupSchema } from './backup.ts'
 import { duration, flag, oneOf, path, text, texts, whole } from './fields.ts'
 
 /** How the cluster is bootstrapped: one of `expect`, `voters`, `single`, `auto`. */
@@ -86,6 +88,7 @@ export interface MusterBlock {
   listen?: { port?: number | undefined; overlay_port?: number | undefined } | undefined
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
+  backup?: BackupBlock | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
   state_directory?: string | undefined
   socket?: string | undefined
@@ -318,6 +321,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       .optional()
       .describe('Settings of the overlay interface.'),
     k3s,
+    backup: backupSchema,
     timers,
     state_directory: path('Directory where the node stores its identity and state.', defaults.stateDirectory),
     socket: path(

@@ -1048,4 +1048,48 @@ export const conditionCatalogue = {
       { status: 'unknown', reasons: ['Waiting'], cause: 'The k3s cluster has not been created yet.' },
     ],
   },
+  BackedUp: {
+    meaning:
+      'Whether the cluster has a recent [backup](backups.md) on enough nodes. Persistent volumes are not in it. Shown once the cluster is active; it never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['BackupCurrent'],
+        cause: "The message has the latest backup's age, its copies and the last trial restore.",
+      },
+      {
+        status: 'false',
+        reasons: ['NoBackup', 'BackupOverdue'],
+        cause:
+          'A backup has been due for ten minutes. etcd may have no quorum, or the disks of the servers are almost full.',
+        action: 'Fix what the message names. `muster backup FILE` on a server retries immediately.',
+      },
+      {
+        status: 'false',
+        reasons: ['TooFewCopies'],
+        cause: 'For ten minutes, other nodes have not copied the latest backup.',
+        action:
+          'Keep more than 10 % of the disk under `/var/lib/rancher` free, and upgrade nodes that run an older muster.',
+      },
+      {
+        status: 'false',
+        reasons: ['TrialFailed'],
+        cause: 'A server could not restore its own backup on trial. It retries after six hours.',
+        action: 'Read the log of the servers, and check a backup with `muster backup verify`.',
+      },
+      {
+        status: 'false',
+        reasons: ['OffsiteFailed'],
+        cause: 'The copy to the configured directory or S3 bucket failed. The server retries with backoff.',
+        action: 'Check `muster.backup` in the configuration, and that the servers can write there.',
+      },
+      { status: 'unknown', reasons: ['FirstPending'], cause: 'The first backup has not been taken yet.' },
+      {
+        status: 'unknown',
+        reasons: ['NoOperatorKey'],
+        cause: 'The token has no operator key, so there is no key to encrypt backups to.',
+        action: 'Use `k3s etcd-snapshot` on a server.',
+      },
+    ],
+  },
 } as const

@@ -1,5 +1,6 @@
 import { overlaps } from '../addresses/prefix.ts'
 import { sameSetting } from '../consensus/terms.ts'
+import { backupKeys } from '../backups/shown.ts'
 import { shownKeys } from '../model/access.ts'
 import { compareIds } from '../model/ids.ts'
 import { announced, levelMax, levelOf } from '../model/level.ts'
@@ -39,7 +40,7 @@ export function specAgreed(input: StatusInput): ConditionDraft {
     if (mine === undefined || record.specHash === mine.specHash) continue
     const keys = new Set(
       [...Object.keys(mine.specKeys), ...Object.keys(record.specKeys)].filter(
-        (key) => !shownKeys.includes(key),
+        (key) => !shownKeys.includes(key) && !backupKeys.includes(key),
       ),
     )
     const changed = [...keys].filter((key) => mine.specKeys[key] !== record.specKeys[key])

@@ -26,7 +26,7 @@ const unknownHint: string =
   'Check that they are powered on, on this network, and have this token. To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, list one node under `muster.peers`.'
 
 /** Conditions that follow from others, or block nothing: they come last. */
-const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique']
+const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique', 'BackedUp']
 
 /** The risk of bootstrapping without a declared number of nodes. */
 export const autoCaveat: string =

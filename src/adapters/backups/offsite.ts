@@ -1,0 +1,90 @@
+import { rm, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { KnownBackup } from '../../core/backups/manifest.ts'
+import type { RetentionContext } from '../../core/backups/retention.ts'
+import { expired } from '../../core/backups/retention.ts'
+import type { Crypto } from '../../core/model/crypto.ts'
+import { describeErrno } from '../../errors/errno.ts'
+import { MusterError } from '../../errors/index.ts'
+import { namesIn } from '../../system/files.ts'
+import { borrowedParts, FileCheck, readPart } from './file-check.ts'
+import { headerBytesMax, readHeader } from './header.ts'
+import type { S3Target } from './s3.ts'
+import { putObject } from './s3.ts'
+import type { StoredBackup } from './store.ts'
+import { writeAtomically } from './write-file.ts'
+
+export interface OffsiteInit {
+  /** It must exist: a missing one may be a network share that is not mounted. */
+  readonly directory: string | undefined
+  readonly s3: S3Target | undefined
+  readonly crypto: Pick<Crypto, 'verify'>
+}
+
+/** The directory may be on the disk of k3s, whose kubelet evicts pods below 5 % of free space. */
+const reservedShare = 0.06
+
+/** Copies a backup to every target, even if one fails. Throws the first failure. */
+export async function copyOffsite(
+  backup: StoredBackup,
+  { directory, s3, crypto }: OffsiteInit,
+  { context, signal }: { readonly context: RetentionContext; readonly signal: AbortSignal },
+): Promise<void> {
+  const upload = { path: backup.path, bytes: backup.manifest.bytes, name: offsiteName(backup), signal }
+  const results = await Promise.allSettled([
+    directory === undefined ? undefined : copyToDirectory(backup, directory, crypto, context),
+    s3 === undefined ? undefined : putObject(s3, upload),
+  ])
+  for (const result of results) if (result.status === 'rejected') throw result.reason
+}
+
+/** Names sort by epoch and revision. */
+function offsiteName({ id, manifest: { clusterId, epoch, revision } }: KnownBackup): string {
+  const position = `e${String(epoch).padStart(3, '0')}-r${String(revision).padStart(12, '0')}`
+  return `${prefixOf(clusterId)}${position}-${id.slice(0, 12)}.age`
+}
+
+function prefixOf(clusterId: string): string {
+  return `muster-${clusterId.slice(0, 12)}-`
+}
+
+async function copyToDirectory(
+  backup: StoredBackup,
+  directory: string,
+  crypto: OffsiteInit['crypto'],
+  context: RetentionContext,
+): Promise<void> {
+  const { blocks, bavail, bsize } = await statfs(directory).catch((error: unknown) => {
+    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: describeErrno(error) })
+  })
+  if (bavail * bsize - backup.manifest.bytes < blocks * bsize * reservedShare)
+    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: 'the disk is almost full' })
+  const check = new FileCheck({ name: backup.path, crypto, id: backup.id })
+  const write = async (append: (part: Uint8Array) => Promise<void>): Promise<void> => {
+    for await (const part of check.pass(borrowedParts(backup.path))) await append(part)
+  }
+  // One name for each server, so that interrupted copies do not pile up.
+  const temporary = join(directory, `.muster-${backup.manifest.signer}.part`)
+  await writeAtomically(join(directory, offsiteName(backup)), write, temporary)
+  await prune(directory, crypto, context)
+}
+
+/** Applies the nodes' retention to this cluster's backups. Every other file stays, also a renamed backup. */
+async function prune(
+  directory: string,
+  crypto: OffsiteInit['crypto'],
+  context: RetentionContext,
+): Promise<void> {
+  const found: KnownBackup[] = []
+  for (const name of await namesIn(directory)) {
+    if (!name.startsWith(prefixOf(context.clusterId))) continue
+    const manifest = await readPart(join(directory, name), 0, headerBytesMax)
+      .then((first) => readHeader(first, name, crypto).manifest)
+      .catch(() => undefined)
+    const id = name.slice(-'123456789012.age'.length)
+    if (manifest?.clusterId === context.clusterId && offsiteName({ id, manifest }) === name)
+      found.push({ id, manifest })
+  }
+  for (const backup of expired(found, context, Number.POSITIVE_INFINITY))
+    await rm(join(directory, offsiteName(backup)), { force: true })
+}

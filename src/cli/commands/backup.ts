@@ -1,0 +1,144 @@
+import { existsSync } from 'node:fs'
+import type { BackupItem, BackupList, BackupReport } from '../../api/resources.ts'
+import { shortId } from '../../core/model/ids.ts'
+import { type Column, formatTable } from '../../terminal/table.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
+import { didYouMean, usage } from '../arguments.ts'
+import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
+import { signingFlags } from '../operator-key.ts'
+import { formatOf, printResource } from '../render.ts'
+
+const volumesNote = 'Persistent volumes are not in a backup: save them separately (docs/backups.md).'
+
+export const backupCommands: readonly Command[] = [
+  {
+    path: ['backup'],
+    subject: 'agent',
+    summary: 'Take a backup of the cluster and save it to a file',
+    description: `The file has the etcd snapshot, the credentials of k3s, the plan and the site's configuration, encrypted to the
+operator keys. Persistent volumes are not in it. Any node can be asked. With --host, the file is written on this
+computer. The cluster also takes backups automatically: --id saves one of those, and works without quorum.`,
+    positionals: [{ name: 'FILE' }],
+    flags: {
+      id: {
+        type: 'string',
+        value: 'ID',
+        summary: 'save this backup from `muster backup list` instead of a new one',
+      },
+      force: { type: 'boolean', summary: 'replace FILE if it exists' },
+      ...agentFlags,
+    },
+    examples: ['muster --host admin@192.0.2.7 backup site.age', 'muster backup site.age --id 3f9a1c07be52'],
+    run: save,
+  },
+  {
+    path: ['backup', 'list'],
+    subject: 'agent',
+    summary: 'List the backups on all reachable nodes',
+    description: `The newest comes first. A pinned backup is the database of a server that was put aside by a restore or a recovery.`,
+    flags: { ...outputFlag, ...agentFlags },
+    examples: ['muster backup list', 'muster --host admin@192.0.2.7 backup list -o json'],
+    run: list,
+  },
+  {
+    path: ['backup', 'verify'],
+    subject: 'agent',
+    summary: 'Decrypt a backup file and verify all of it',
+    description: 'It needs no cluster, and writes nothing to disk.',
+    positionals: [{ name: 'FILE' }],
+    flags: { ...signingFlags, ...outputFlag },
+    examples: ['muster backup verify site.age --key muster-operator.key'],
+    run: verify,
+  },
+  {
+    path: ['backup', 'identity'],
+    subject: 'agent',
+    summary: 'Print the operator key as an identity for the age tool',
+    description:
+      'The output is a secret: it opens every backup that the operator key opens. It needs no cluster.',
+    flags: signingFlags,
+    examples: ['muster backup identity --key muster-operator.key | age -d -i - site.age | zstd -d > content'],
+    run: async (invocation) => {
+      requireKey(invocation)
+      const client = await clientOf(invocation)
+      invocation.terminal.stdout.write(`${await client.backupIdentity(optionsOf(invocation))}\n`)
+    },
+  },
+]
+
+async function save(invocation: Invocation): Promise<void> {
+  const { flags, terminal, words } = invocation
+  const [path = ''] = words
+  // A mistyped subcommand would otherwise become a file.
+  const suggestion = /^[a-z]+$/.test(path) ? didYouMean(path, ['list', 'verify', 'identity']) : ''
+  if (suggestion !== '' || path === 'ls' || path === '-')
+    throw usage(`\`${path}\` is not a subcommand. To save to a file of this name, write ./${path}`)
+  if (existsSync(path) && !flags.isSet('force'))
+    throw usage(`${path} exists: choose another name, or pass --force`)
+  const client = await clientOf(invocation)
+  const { id, revision, bytes, takenAt } = await client.saveBackup(path, {
+    ...optionsOf(invocation),
+    id: flags.text('id'),
+  })
+  const facts = `revision ${revision}, ${sizeText(bytes)}, taken ${dateText(takenAt)}`
+  terminal.stdout.write(`Saved backup ${id.slice(0, 12)} to ${path} (${facts}).\n`)
+  terminal.stderr.write(`${volumesNote}\n`)
+}
+
+async function list(invocation: Invocation): Promise<void> {
+  const client = await clientOf(invocation)
+  const backups: BackupList = await client.backups(optionsOf(invocation))
+  const format = formatOf(invocation)
+  const isForPeople = format === 'table' || format === 'wide'
+  const nodes = isForPeople ? (await client.nodes(optionsOf(invocation))).items : []
+  const nameOf = (id: string): string => nodes.find(({ nodeId }) => nodeId === id)?.name || shortId(id)
+  const columns: readonly Column<BackupItem>[] = [
+    { title: 'ID', of: ({ id }) => id.slice(0, 12) },
+    { title: 'TAKEN', of: ({ takenAt }) => dateText(takenAt) },
+    { title: 'CLUSTER', of: ({ clusterId }) => clusterId.slice(0, 12), wide: true },
+    { title: 'EPOCH', of: ({ epoch }) => String(epoch) },
+    { title: 'REVISION', of: ({ revision, isPinned }) => (isPinned ? 'pinned' : String(revision)) },
+    { title: 'SIZE', of: ({ bytes }) => sizeText(bytes) },
+    { title: 'K3S', of: ({ k3sVersion }) => k3sVersion, wide: true },
+    { title: 'TAKEN BY', of: ({ signer }) => nameOf(signer), wide: true },
+    { title: 'COPIES ON', of: ({ holders }) => holders.map(nameOf).toSorted().join(', ') },
+  ]
+  await printResource(invocation.terminal, format, backups, (view) =>
+    backups.items.length === 0
+      ? 'No reachable node has a backup.\n'
+      : formatTable(columns, backups.items, view),
+  )
+}
+
+async function verify(invocation: Invocation): Promise<void> {
+  requireKey(invocation)
+  const [path = ''] = invocation.words
+  const client = await clientOf(invocation)
+  const report = await client.verifyBackup(path, optionsOf(invocation))
+  await printResource(invocation.terminal, formatOf(invocation), report, () => reportText(path, report))
+}
+
+function reportText(path: string, report: BackupReport): string {
+  const content = `${sizeText(report.snapshotBytes)} of etcd, the credentials of k3s, the plan`
+  const lines = [
+    `${path} is a valid${report.isPinned ? ' pinned' : ''} backup.`,
+    `ID:       ${report.id}`,
+    `Cluster:  ${report.clusterId.slice(0, 12)}, epoch ${report.epoch}, revision ${report.revision || 'unknown'}`,
+    `Taken:    ${dateText(report.takenAt)} by ${report.signerName}, k3s ${report.k3sVersion || 'unknown'}`,
+    `Contents: ${content}${report.hasSiteConfig ? ", the site's configuration" : ''}`,
+    volumesNote,
+  ]
+  return `${lines.join('\n').replaceAll(/[^\P{Cc}\n]/gu, '?')}\n`
+}
+
+function requireKey({ flags }: Invocation): void {
+  if (!flags.isSet('key')) throw usage('backups are encrypted: pass the operator key with --key FILE')
+}
+
+function dateText(seconds: number): string {
+  return new Date(seconds * 1_000).toISOString().replace('.000Z', 'Z')
+}
+
+function sizeText(bytes: number): string {
+  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`
+}
