@@ -30,6 +30,7 @@ import { Taker } from './taker.ts'
 import { Trials } from './trials.ts'
 
 const tickMs = 1_000
+const stopMs = 500
 
 /** How often the disk's space is read, expired backups are pruned, and checks that are due are run. */
 const upkeepMs = 60_000
@@ -123,9 +124,18 @@ export class BackupController implements Backups {
     }
   }
 
+  /** Does not wait long for the work under way: the next start removes what it leaves. */
   async stop(): Promise<void> {
     this.#stopping.abort()
-    await Promise.all([this.#taker.settled, this.#copying.settled])
+    const waiting = new AbortController()
+    await Promise.race([this.settled(), this.#init.time.sleep(stopMs, waiting.signal)])
+    waiting.abort()
+  }
+
+  /** Resolves when the work under way has ended. */
+  async settled(): Promise<void> {
+    await this.#load()
+    await Promise.all([this.#taker.settled(), this.#copying.settled, this.#upkeep.settled])
   }
 
   /** The same exchange, which also serves the chunks of backups. */

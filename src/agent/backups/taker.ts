@@ -34,6 +34,9 @@ const offsiteIntervalMs: number = 55 * 60_000
 /** Any node can request backups. This keeps one that misbehaves from loading etcd without a break. */
 const requestPauseMs = 5_000
 
+/** A failure is shown while a backup is due, and at least this long: a node that asked for one reads it. */
+const faultShownMs = 60_000
+
 const reasonTexts: Readonly<Record<BackupReason, string>> = {
   request: 'on request',
   operators: 'for the new operator keys',
@@ -76,9 +79,9 @@ export class Taker {
     return this.#shown
   }
 
-  /** Resolves when no backup is being written. A trial restore is not waited for. */
-  get settled(): Promise<unknown> {
-    return this.#taking.settled
+  /** Resolves when the work under way has ended. */
+  async settled(): Promise<void> {
+    for (const job of [this.#taking, this.#offsite, this.#trial]) await job.settled
   }
 
   /** Starts what is due. */
@@ -86,8 +89,8 @@ export class Taker {
     const now = this.#init.now()
     const reason = dueReason(situation)
     this.#dueSince = reason === undefined ? undefined : (this.#dueSince ?? now)
-    // Another server has stepped in, so this one's failure is history.
-    if (reason === undefined && this.#shown.fault !== undefined) this.#show({ fault: undefined })
+    const isFaultOver = reason === undefined && now - this.#endedAt >= faultShownMs
+    if (isFaultOver && this.#shown.fault !== undefined) this.#show({ fault: undefined })
     if (this.#toCopy !== undefined) this.#offsite.offer(() => this.#copyOffsite(situation.context))
     if (reason === undefined || this.isTaking || !isOwnTurn(situation.survey, now - this.#dueSince!)) return
     if (reason !== 'request') this.#taking.offer(() => this.#take(reason))
