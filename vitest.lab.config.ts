@@ -41,6 +41,7 @@ const long = [
   'scenarios',
   'initialiser',
   'witness',
+  'backups',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
