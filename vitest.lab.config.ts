@@ -39,6 +39,7 @@ const long = [
   'leavers',
   'scenarios',
   'initialiser',
+  'clocks',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

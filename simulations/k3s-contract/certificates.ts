@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Fatal, openssl, read, write } from './process.ts'
+import { withDates } from './validity.ts'
 
 /** Every file that a joining server receives, relative to `server/tls`. */
 export const bootstrapFiles: readonly string[] = [
@@ -56,13 +57,14 @@ export function sign(tls: string, ca: string, subject: string, hosts: readonly s
       ...['-CA', `${authority}.crt`, '-CAkey', `${authority}.key`, '-days', '365'],
       ...['-set_serial', `${Date.now()}`, ...extensions.flatMap((extension) => ['-addext', extension])],
     ])
-    return { key, certificate }
+    const [caCertificate = '', caKey = ''] = [read(`${authority}.crt`), read(`${authority}.key`)]
+    return { key, certificate: withDates(certificate, caCertificate, caKey, ca.startsWith('etcd/')) }
   } finally {
     rmSync(work, { recursive: true })
   }
 }
 
-/** Writes `<path>.key` and `<path>.crt`. The double renews all leaves at every start. */
+/** Writes `<path>.key` and `<path>.crt`. */
 export function writeLeaf(path: string, { key, certificate }: Leaf): void {
   write(`${path}.key`, key)
   write(`${path}.crt`, certificate, 0o644)

@@ -216,4 +216,23 @@ export const contract: readonly ContractRule[] = [
       'a `*-arg` key without a value ends its component with `bad flag syntax`; an empty list is no flag',
     test: 'refuses an argument of a component that has no value',
   },
+  {
+    id: 'old-clock',
+    source: 'pkg/cli/cmds/log.go checkUnixTimestamp',
+    mirrors: 'k3s exits if the clock is before 1980',
+    test: 'exits if the clock is before 1980',
+  },
+  {
+    id: 'leaf-dates',
+    source: 'pkg/daemons/control/deps/deps.go; dynamiclistener cert/validity.go',
+    mirrors: 'a leaf begins an hour ago, and is kept until 120 days before its end, even if it has not begun',
+    test: 'keeps a leaf that is not valid yet',
+  },
+  {
+    id: 'serving-secret',
+    source: 'pkg/cluster/https.go; dynamiclistener storage/kubernetes',
+    mirrors:
+      'port 6443 has the certificate of the Secret `k3s-serving`; the API server has its own on port 6444',
+    test: 'prefers the Secret to a certificate that it has just made',
+  },
 ]

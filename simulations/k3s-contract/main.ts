@@ -15,6 +15,8 @@ async function main(argv: readonly string[]): Promise<number> {
   const stop = new AbortController()
   for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort())
   try {
+    if (new Date().getUTCFullYear() < 1980)
+      throw new Fatal(`server time isn't set properly: ${new Date().toISOString()}`)
     const options = readOptions(command, rest)
     // Loaded only now: every agent asks for the version at its start.
     const run =

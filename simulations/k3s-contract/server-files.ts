@@ -1,17 +1,29 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Leaf } from './certificates.ts'
 import { agentCertificates, sign, signForAgent, writeLeaf } from './certificates.ts'
 import type { Options } from './options.ts'
 import { loopback, read, write } from './process.ts'
+import { prepareServing } from './serving.ts'
 import { caHashOf } from './token.ts'
+import { isKept } from './validity.ts'
 
-/** Writes the certificates of a server and of its kubelet. They are new at every start. */
+/** Writes the certificates of a server that k3s would renew, and those of its kubelet, which are new at every start. */
 export function writeCertificates(data: string, nodeName: string, hosts: readonly string[]): void {
   const tls = join(data, 'server/tls')
   const names = ['localhost', 'kubernetes', nodeName, ...loopbacks(), '127.0.0.1', ...hosts]
-  const issue = (ca: string, name: string, subject: string, sans: readonly string[] = []): void =>
-    writeLeaf(join(tls, name), sign(tls, ca, subject, sans))
-  issue('server-ca', 'serving-kube-apiserver', '/CN=kube-apiserver', names)
+  const issue = (
+    ca: string,
+    name: string,
+    subject: string,
+    sans: readonly string[] = [],
+  ): Leaf | undefined => {
+    if (isKept(read(join(tls, `${name}.crt`)), read(join(tls, `${ca}.crt`)) ?? '', sans)) return undefined
+    const leaf = sign(tls, ca, subject, sans)
+    writeLeaf(join(tls, name), leaf)
+    return leaf
+  }
+  prepareServing(tls, names, issue('server-ca', 'serving-kube-apiserver', '/CN=kube-apiserver', names))
   issue('client-ca', 'client-admin', '/O=system:masters/CN=system:admin')
   issue('etcd/server-ca', 'etcd/server-client', '/CN=etcd-server', names)
   issue('etcd/server-ca', 'etcd/client', '/CN=etcd-client')
@@ -19,9 +31,6 @@ export function writeCertificates(data: string, nodeName: string, hosts: readonl
   for (const name of agentCertificates) {
     writeLeaf(join(data, 'agent', name), signForAgent(tls, name, nodeName))
   }
-  // K3s keeps the certificate of its port in one file with the key.
-  const serving = { key: read(join(tls, 'serving-kube-apiserver.key')) }
-  write(join(tls, 'dynamic-cert.json'), JSON.stringify(serving))
   write(join(data, 'agent/server-ca.crt'), read(join(tls, 'server-ca.crt')) ?? '', 0o644)
 }
 

@@ -15,6 +15,7 @@ import { nodePassword, passwordFits } from './passwords.ts'
 import { Fatal, interruptible, log, loopback, Shutdown } from './process.ts'
 import { finishReset, resetCluster } from './reset.ts'
 import { writeAccess, writeCertificates } from './server-files.ts'
+import { followServing } from './serving.ts'
 import { Store } from './store.ts'
 import { createSupervisor } from './supervisor.ts'
 import { parseToken } from './token.ts'
@@ -93,6 +94,7 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     await Promise.race([
       failed.promise,
       runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr }, working),
+      followServing(tls, objects, supervisor, working),
       runKubelet({ ...kubelet, flannelBackend }, working),
     ])
   } finally {

@@ -1,5 +1,6 @@
+import type { IncomingMessage } from 'node:http'
+import type { Server } from 'node:https'
 import { createServer } from 'node:https'
-import type { IncomingMessage, Server } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
 import { userOf } from './access.ts'
@@ -10,7 +11,8 @@ import type { Etcd } from './etcd.ts'
 import type { Objects } from './objects.ts'
 import { ApiError } from './objects.ts'
 import { passwordFits } from './passwords.ts'
-import { read } from './process.ts'
+import { log, loopback, read } from './process.ts'
+import { servingCopy } from './serving.ts'
 import type { Store } from './store.ts'
 import { basicAuth } from './token.ts'
 
@@ -31,10 +33,22 @@ const notReady: Reply = [503, 'etcd is not ready']
 
 /** What k3s serves on port 6443: the supervisor's paths, and the small part of the API that is needed here. */
 export function createSupervisor(init: SupervisorInit): Server {
+  const { certificate, key } = servingCopy(init.tls) ?? {}
+  const supervisor = createPort(init, certificate, key)
+  // The API server itself listens on the next port, for this machine only, with a certificate of its own.
+  const own = `${init.tls}/serving-kube-apiserver`
+  createPort(init, read(`${own}.crt`), read(`${own}.key`))
+    .on('error', (error) => log('error', `apiserver: ${error.message}`))
+    .listen({ host: loopback, port: 6444 })
+    .unref()
+  return supervisor
+}
+
+function createPort(init: SupervisorInit, cert: string | undefined, key: string | undefined): Server {
   const server = createServer(
     {
-      cert: read(`${init.tls}/serving-kube-apiserver.crt`),
-      key: read(`${init.tls}/serving-kube-apiserver.key`),
+      cert,
+      key,
       ca: read(`${init.tls}/client-ca.crt`),
       requestCert: true,
       rejectUnauthorized: false,

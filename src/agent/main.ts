@@ -6,6 +6,7 @@ import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
+import type { NodeGlance } from '../core/node.ts'
 import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
@@ -15,6 +16,8 @@ import { Agent } from './agent.ts'
 import { ApiAddressController } from './api-address.ts'
 import { Intake } from './api/intake.ts'
 import { ApiServer } from './api/server.ts'
+import type { ClockController } from './clock/controller.ts'
+import { createTimekeeping } from './clock/index.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
@@ -127,7 +130,9 @@ async function run(
     })
     const { distribution, kubeNodes, network, clock } = components
     const now = (): number => Math.round(clock.now())
-    const demotions = new Demotions({ distribution, nodes: kubeNodes, view: () => node.glance(), now })
+    const view = (): NodeGlance => node.glance()
+    const time = await createTimekeeping({ components, config, root: options.root, view, logger })
+    const demotions = new Demotions({ distribution: time.k3s.distribution(), nodes: kubeNodes, view, now })
     const installations =
       components.installations ??
       configOnlyInstallations({
@@ -159,6 +164,7 @@ async function run(
         distribution,
         keeper: nodeController,
         apiAddress,
+        time: time.k3s,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }),
       },
@@ -186,6 +192,7 @@ async function run(
         apiAddress,
         components,
         logger,
+        clock: time.clock,
         failedStarts,
         evaluateTrial,
         root: options.root,
@@ -205,6 +212,7 @@ interface Running {
   readonly apiAddress: ApiAddressController | undefined
   readonly components: Components
   readonly logger: Logger
+  readonly clock: ClockController
   readonly failedStarts: FailedStarts
   readonly root: string
   /** Evaluates the configuration if it is on trial. */
@@ -232,6 +240,7 @@ async function serve(
   try {
     await api.start()
     await agent.start()
+    running.clock.start()
     nodeController.start()
     void apiAddress?.start()
     endTrial = watchTrial(join(root, machineMarks.unjudged), () => agent.proven())
@@ -259,6 +268,7 @@ async function serve(
   } finally {
     endTrial()
     endWaitLog()
+    running.clock.stop()
     nodeController.stop()
     apiAddress?.stop()
     await agent.stop()

@@ -15,6 +15,8 @@ export interface StatusSurroundings {
   readonly nextCallInMs: number | undefined
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
+  /** The conditions of the clock and the certificates. */
+  readonly time?: readonly ConditionDraft[] | undefined
 }
 
 /** Hints for a node that refuses to vote for an initial plan, by reason. */
@@ -41,6 +43,7 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
             ? ''
             : 'Free up disk space or repair the disk. This node stays offline until it can write.',
       },
+      ...(surroundings.time ?? []),
       ...(apiAddress === undefined ? [] : [apiAddress]),
     ],
     view.now,

@@ -7,6 +7,7 @@ import { createCrypto } from '../adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { readFacts } from '../adapters/facts.ts'
+import { K3sDateRepair } from '../adapters/k3s/date-repair.ts'
 import { createK3s } from '../adapters/k3s/k3s.ts'
 import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
@@ -19,6 +20,7 @@ import { openState } from '../adapters/store/open-state.ts'
 import { createServiceNotifier } from '../adapters/systemd/notify.ts'
 import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
 import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
+import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
 import { sharedApiAddress } from './api-address.ts'
 import { cancelLeave } from './cancel-leave.ts'
@@ -39,6 +41,7 @@ import { shortId } from '../core/model/ids.ts'
 import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelMax, levelOf } from '../core/model/level.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
+import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
   ApiAddress,
@@ -83,6 +86,9 @@ export interface ComponentsInit {
 /** The ports that the agent runs with, and what was read at its start. */
 export interface Components {
   readonly clock: Clock
+  readonly wallClock: WallClock
+  readonly clocks: ClockExchange
+  readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
   /** The two ways out of quarantine: keep the identity, or move it aside. */
@@ -212,8 +218,10 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
       },
     )
+    const dateRepair = new K3sDateRepair(root, () => Date.now())
+    const beforeStart = (): Promise<void> => dateRepair.beforeStart()
     const k3s = createK3s(
-      { services, exec: runProgram, wallClock: () => new Date(), judgeFiles: judgeK3sFiles },
+      { services, exec: runProgram, wallClock: () => new Date(), judgeFiles: judgeK3sFiles, beforeStart },
       {
         binary: config.k3s.enabled ? init.k3sPath : '',
         root,
@@ -239,6 +247,9 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     }
     return {
       clock,
+      wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
+      clocks: network.clocks,
+      dateRepair,
       crypto,
       store: opened.store,
       identity: {

@@ -35,6 +35,8 @@ export interface AgentConfig {
   /** `mtu` undefined: derived from the underlying links. */
   readonly overlay: { readonly mtu: number | undefined }
   readonly k3s: K3sConfig
+  /** Whether the agent may set the clock. Left out: only on a muster image. */
+  readonly setClock?: boolean
   readonly stateDirectory: string
   /** Path of the agent's unix socket. */
   readonly socket: string

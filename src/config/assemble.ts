@@ -86,6 +86,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       serverEnvironment: environmentOf(root.k3s?.env),
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },
+    ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),
     socket: readFixedPath('socket', own, statements, reader),
     logLevel:

@@ -42,6 +42,8 @@ export interface K3sComponents {
   readonly exec: RunProgram
   /** Wall clock: the dates in certificates and in the names of backups. */
   readonly wallClock: () => Date
+  /** Runs before each start of k3s, while it is stopped. */
+  readonly beforeStart?: () => Promise<void>
   /** Checks the config files of k3s for conflicts. Omitted: they are assumed to be fine. */
   readonly judgeFiles?: (files: readonly K3sFile[], hasData: boolean) => K3sFilesJudgement
 }
@@ -163,6 +165,7 @@ class K3sDriver implements Distribution {
           await services.stop(unit.name)
         }
         if (step.role !== 'agent') await dropAgentBalancer(this.#layout)
+        if (!isAlive(await services.state(unit.name))) await this.#components.beforeStart?.()
         if (!(await this.#isAnythingAlive())) await this.#unpacked.tidy()
         if (this.#init.delaysShutdown === true) await writeKubeletShutdown(this.#layout)
         await services.start(unit)

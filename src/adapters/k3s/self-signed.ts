@@ -3,13 +3,13 @@ import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto'
 
 /**
  * Certificates are valid from this date on, whatever the clock says: if it is fast and then corrected, they would not be
- * valid yet, and neither would those that k3s signs with them, which begin with their CA.
+ * valid yet, and nothing could replace them. (What k3s signs under a fast clock is replaced: see `date-repair.ts`.)
  */
 const validFrom = Date.UTC(2026, 0, 1)
 /** A clock that stands before that date is slow. Others may be a day slower. */
 const backdatedMs = 24 * 3_600_000
-/** Ten years, like those of k3s. */
-const validMs = 3_650 * 24 * 3_600_000
+/** Fifty years, where those of k3s last ten: a site must outlive neither its CA nor a clock that is years ahead. */
+const validMs = 50 * 365.25 * 24 * 3_600_000
 const keyAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
 
 /** Creates a P-256 key and a CA certificate for it, both PEM. */

@@ -4,6 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../core/model/ids.ts'
 import { messageBytesMax } from '../../core/model/limits.ts'
 import type { Message } from '../../core/model/message.ts'
+import type { ClockExchange } from '../../core/model/time-ports.ts'
 import { encodeMessage } from '../../core/model/wire.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import type {
@@ -18,6 +19,7 @@ import type {
 } from '../../core/ports.ts'
 import { drawSession, linkProtocol } from './admission.ts'
 import { Libp2pChunks } from './chunk-exchange.ts'
+import { Libp2pClocks } from './clock-exchange.ts'
 import { ConnectionGater } from './connection-gater.ts'
 import { DenyList } from './deny-list.ts'
 import { dialPeer } from './dial-peer.ts'
@@ -51,11 +53,11 @@ const linksPerDialDelay = 8
 /** Limit for the links of one pair. Only a peer that dials without need has more. */
 const linksPerPeerMax = 3
 
-/** Makes the ports `Network` and `ChunkExchange` over libp2p. Nothing is opened before `start`. */
+/** Makes the ports `Network`, `ChunkExchange` and `ClockExchange` over libp2p. Nothing is opened before `start`. */
 export async function createNetwork(
   components: NetworkComponents,
   init: NetworkInit,
-): Promise<Network & { readonly pieces: ChunkExchange }> {
+): Promise<Network & { readonly pieces: ChunkExchange; readonly clocks: ClockExchange }> {
   const key = hostKey(init.identitySeed)
   return new Libp2pNetwork(peerIdFromPrivateKey(key).toString(), components.logger, init)
 }
@@ -67,6 +69,7 @@ export async function createNetwork(
 class Libp2pNetwork implements Network {
   readonly self: NodeId
   readonly pieces: Libp2pChunks
+  readonly clocks: Libp2pClocks
   readonly #logger: NetworkLogger
   readonly #init: NetworkInit
   readonly #limits: NetworkLimits
@@ -104,6 +107,7 @@ class Libp2pNetwork implements Network {
     this.#own = new OwnLinks(init)
     this.#gater = new ConnectionGater(init)
     this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
+    this.clocks = new Libp2pClocks(this.#gater)
     this.#events = new EventQueue((error) =>
       logger.warn({ error: describe(error) }, 'an event handler failed'),
     )
@@ -163,6 +167,7 @@ class Libp2pNetwork implements Network {
       maxInboundStreams: 2,
     })
     await this.pieces.start(libp2p)
+    await this.clocks.start(libp2p)
     libp2p.addEventListener('connection:open', (event) => this.#onConnection(event.detail))
     this.#discovery = new Discovery({
       init: this.#init,

@@ -19,6 +19,7 @@ import { errorText, MusterError } from '../../errors/index.ts'
 import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
+import type { TimedK3s } from '../clock/timed-k3s.ts'
 import { nodeStatus } from '../status.ts'
 import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
@@ -69,6 +70,7 @@ export interface ApiComponents {
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
+  readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'receive' | 'acceptChunk'>
 }
@@ -139,6 +141,7 @@ export class ApiServer {
         storeFailure: agent.storeFailure,
         nextCallInMs: network.nextCallInMs(),
         apiAddress: this.#components.apiAddress?.condition,
+        time: this.#components.time?.conditions,
       },
       this.#conditions,
     )
@@ -146,7 +149,7 @@ export class ApiServer {
       ...waitFor('drain', message),
       since: startedAt,
     }))
-    return { ...status, waiting: [...drains, ...status.waiting] }
+    return { ...status, waiting: [...drains, ...(this.#components.time?.waiting ?? []), ...status.waiting] }
   }
 
   #createHandlers(): Handlers {

@@ -87,6 +87,7 @@ export interface MusterBlock {
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
+  set_clock?: boolean | undefined
   state_directory?: string | undefined
   socket?: string | undefined
   log_level?: LogLevel | undefined
@@ -319,6 +320,9 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       .describe('Settings of the overlay interface.'),
     k3s,
     timers,
+    set_clock: flag(
+      'Let muster set the clock to the time that the nodes agree on. A clock that NTP has synchronised is never set. Default: `true` on a muster image, `false` on other distributions.',
+    ),
     state_directory: path('Directory where the node stores its identity and state.', defaults.stateDirectory),
     socket: path(
       "Path of the agent's API socket. If you change it, point the CLI to it with `--socket` or `MUSTER_SOCKET`.",

@@ -124,9 +124,11 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
     return start(false)
   }
   const hasOldFlags = record.flags !== flags
-  const isOld = plan.header.phase === 'active' && (hasOldFlags || observation.certificatesEnd !== 'later')
-  const servers = serversOfPlan(plan).map((one) => one.nodeId)
+  // Also during bootstrap: a clock that is corrected then invalidates the certificates that k3s has just made.
   const isUrgent = observation.certificatesEnd === 'now'
+  const isDue = hasOldFlags || observation.certificatesEnd === 'soon'
+  const isOld = isUrgent || (plan.header.phase === 'active' && isDue)
+  const servers = serversOfPlan(plan).map((one) => one.nodeId)
   const outdated = isOld && !isUrgent ? restartWaitsFor(input, servers, observation.ready) : []
   const old = isOld ? { outdated } : {}
   if (!sameFiles || observation.access !== accessKeyOf(access)) {
@@ -134,7 +136,7 @@ export function toRole(input: SeenInput, record: K3sRecord, role: K3sRole, serve
   }
   // The new files are on the disk by now: only the process is old.
   const isCutOff = observation.kubeletRuns === true && !observation.apiAnswers
-  const mayRestart = (hasOldFlags || input.renewalAnnounced) && !isCutOff
+  const mayRestart = (hasOldFlags || isUrgent || input.renewalAnnounced) && !isCutOff
   // If the restart fails, k3s runs on with the old flags until it is retried.
   if (isOld && outdated.length === 0 && mayRestart) return { ...start(true), ...old }
   return { record: changed, step: undefined, ...old }

@@ -987,6 +987,95 @@ export const conditionCatalogue = {
       },
     ],
   },
+  ClockAgreed: {
+    meaning: "Whether this machine's clock is within five seconds of the time that the nodes agree on.",
+    cases: [
+      { status: 'true', reasons: ['Agreed'], cause: 'The clock agrees with the other nodes.' },
+      {
+        status: 'true',
+        reasons: ['Estimated'],
+        cause:
+          'No server has NTP or a clock battery. The cluster continues from the last known time, which is behind the real one.',
+        action: 'To get the real date, run `date -s` on one server, or give the servers NTP.',
+      },
+      {
+        status: 'false',
+        reasons: ['SettingDisabled'],
+        cause: 'The clock differs, and muster is not allowed to set it.',
+        action: 'Set up NTP on this machine, or set `muster.set_clock: true`.',
+      },
+      {
+        status: 'false',
+        reasons: ['CannotSet'],
+        cause: 'The clock differs, and setting it failed.',
+        action: 'Set up NTP on this machine, or give the agent the capability `CAP_SYS_TIME`.',
+      },
+      {
+        status: 'false',
+        reasons: ['NtpDiffers'],
+        cause:
+          'NTP has synchronised this clock, so muster does not set it, but the servers have another time.',
+        action: 'Give all nodes the same NTP servers.',
+      },
+      {
+        status: 'false',
+        reasons: ['RecentlySet'],
+        cause: 'A person or another program has just set the clock. muster sets it back after two minutes.',
+        action: 'To keep the new time, set it on most servers within those two minutes.',
+      },
+      {
+        status: 'false',
+        reasons: ['Unconfirmed'],
+        cause: 'The clock differs, but too few nodes have reported theirs to decide which is right.',
+        action: 'Start the other servers, or upgrade them. If this clock is wrong, set it with `date -s`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Implausible'],
+        cause: "Every server's clock is before the build of muster, or more than 20 years after it.",
+        action: 'Set the time on the servers with `date -s`, or give them NTP.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotCompared'],
+        cause:
+          'There is no plan yet, the clock has just been set, or too few voters have reported their clocks. Versions before 0.3.0 report none.',
+      },
+    ],
+  },
+  CertificatesValid: {
+    meaning: "Whether the certificates of k3s on this machine are valid by this machine's clock.",
+    cases: [
+      { status: 'true', reasons: ['Valid'], cause: 'All are valid, and the CAs last for more than a year.' },
+      {
+        status: 'false',
+        reasons: ['NotYetValid', 'Expired'],
+        cause: 'A certificate was made while a clock was ahead, or has expired.',
+        action:
+          'If `ClockAgreed` is false, correct the clock. muster then replaces the certificate automatically.',
+      },
+      {
+        status: 'false',
+        reasons: ['ClockJumped'],
+        cause:
+          'The clock went back by more than an hour, or forward by more than a day, since k3s started. The service account tokens of pods may be invalid.',
+        action: 'Wait: muster restarts k3s and its pods, one node at a time.',
+      },
+      {
+        status: 'false',
+        reasons: ['CaExpiring'],
+        cause: 'A CA expires within a year. Those of clusters bootstrapped before 0.3.0 last ten years.',
+        action: 'Replace the CAs with `muster rekey`.',
+      },
+      {
+        status: 'false',
+        reasons: ['CaInvalid'],
+        cause: 'A CA has expired, or is not valid yet.',
+        action: 'Check the clock. If it is right, replace the CAs with `muster rekey`.',
+      },
+      { status: 'unknown', reasons: ['NoCertificates'], cause: 'k3s has not run on this machine yet.' },
+    ],
+  },
   ApiAddress: {
     meaning:
       'Whether a server holds the virtual IP of the Kubernetes API. Shown only if `muster.k3s.api_address` is set.',

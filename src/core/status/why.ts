@@ -12,6 +12,8 @@ const blockers: readonly string[] = [
   'PlanTrusted',
   'AddressFree',
   'K3sDiskSpace',
+  'ClockAgreed',
+  'CertificatesValid',
   'Chartered',
   'BootstrapAgreed',
   // The cause comes before what follows from it.

@@ -34,7 +34,7 @@ describe('makeAuthority', () => {
       await makeAuthority(layout, 1, new Date(clock))
       const ca = new X509Certificate(readFileSync(join(layout.tls, 'server-ca.crt')))
       expect(Date.parse(ca.validFrom)).toBeLessThanOrEqual(Math.min(Date.parse(clock), now.getTime()))
-      expect(Date.parse(ca.validTo)).toBeGreaterThan(Date.UTC(2035, 0, 1))
+      expect(Date.parse(ca.validTo)).toBeGreaterThan(Date.UTC(2075, 0, 1))
     },
   )
 

@@ -1,0 +1,37 @@
+import './reflect.ts'
+import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto'
+
+/** As k3s makes them: valid from an hour ago, for a year. */
+const backdatedMs = 3_600_000
+const validMs = 365 * 24 * 3_600_000
+const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
+
+/**
+ * The same certificate with new dates, as PEM. Throws unless this CA signed it: whoever can write a Secret must not get
+ * names of their choice signed.
+ */
+export async function reissue(
+  certificate: string,
+  authority: { readonly certificate: string; readonly key: string },
+  nowMs: number,
+): Promise<string> {
+  // Imported here, because a bundle that leaves it outside would load it before `reflect.ts`.
+  const { X509Certificate, X509CertificateGenerator } = await import('@peculiar/x509')
+  const old = new X509Certificate(certificate)
+  const issuer = new X509Certificate(authority.certificate)
+  if (!(await old.verify({ publicKey: issuer.publicKey, signatureOnly: true })))
+    throw new Error('the certificate is from another CA')
+  const key = createPrivateKey(authority.key).export({ format: 'der', type: 'pkcs8' })
+  const made = await X509CertificateGenerator.create({
+    serialNumber: `01${randomBytes(15).toString('hex')}`,
+    subject: old.subjectName,
+    issuer: issuer.subjectName,
+    notBefore: new Date(nowMs - backdatedMs),
+    notAfter: new Date(nowMs - backdatedMs + validMs),
+    publicKey: old.publicKey,
+    extensions: old.extensions,
+    signingAlgorithm: algorithm,
+    signingKey: await webcrypto.subtle.importKey('pkcs8', key, algorithm, false, ['sign']),
+  })
+  return `${made.toString('pem').trim()}\n`
+}
