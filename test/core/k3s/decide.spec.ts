@@ -95,6 +95,13 @@ describe('the initialiser', () => {
     expect(decision.say).toEqual({})
   })
 
+  it('restarts immediately if a corrected clock has made its certificates invalid', () => {
+    const input = running(inputOf({ plan: granted, record: made }))
+    const observation = { ...input.observation!, ready: false, certificatesEnd: 'now' } as const
+    expect(step(decideK3s(input))).toBeUndefined()
+    expect(step(decideK3s({ ...input, observation }))).toMatchObject({ kind: 'start', restart: true })
+  })
+
   it('closes the API to all but the team until `active` (S14)', () => {
     const decision = decideK3s(inputOf({ plan: granted, record: made, observation: withCa }))
     const addresses = team.flatMap((node) => [addressOf(node), `fd00::${node.slice(1)}`]).toSorted()
