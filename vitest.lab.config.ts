@@ -42,6 +42,7 @@ const long = [
   'initialiser',
   'witness',
   'backups',
+  'clocks',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

@@ -6,6 +6,7 @@ import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
+import type { NodeGlance } from '../core/node.ts'
 import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
@@ -16,6 +17,8 @@ import { ApiAddressController } from './api-address.ts'
 import { Intake } from './api/intake.ts'
 import { ApiServer } from './api/server.ts'
 import { BackupController } from './backups/controller.ts'
+import type { ClockController } from './clock/controller.ts'
+import { createTimekeeping } from './clock/index.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
@@ -131,6 +134,8 @@ async function run(
     })
     const { distribution, kubeNodes, network, clock } = components
     const now = (): number => Math.round(clock.now())
+    const view = (): NodeGlance => node.glance()
+    const time = await createTimekeeping({ components, config, root: options.root, view, logger })
     const backups: BackupController = new BackupController({
       files: components.backupFiles,
       distribution,
@@ -138,13 +143,13 @@ async function run(
       state: components.store,
       crypto: components.crypto,
       siteConfig: async () => (await own.site.own())?.text,
-      view: () => node.glance(),
+      view,
       connected: () => network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
       show: (shown) => agent.showBackups(shown),
       logger,
       time: realTime,
     })
-    const demotions = new Demotions({ distribution, nodes: kubeNodes, view: () => node.glance(), now })
+    const demotions = new Demotions({ distribution: time.k3s.distribution(), nodes: kubeNodes, view, now })
     const installations =
       components.installations ??
       configOnlyInstallations({
@@ -179,6 +184,7 @@ async function run(
         keeper: nodeController,
         apiAddress,
         backups,
+        time: time.k3s,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }),
       },
@@ -207,6 +213,7 @@ async function run(
         backups,
         components,
         logger,
+        clock: time.clock,
         failedStarts,
         evaluateTrial,
         root: options.root,
@@ -227,6 +234,7 @@ interface Running {
   readonly backups: BackupController
   readonly components: Components
   readonly logger: Logger
+  readonly clock: ClockController
   readonly failedStarts: FailedStarts
   readonly root: string
   /** Evaluates the configuration if it is on trial. */
@@ -254,6 +262,7 @@ async function serve(
   try {
     await api.start()
     await agent.start()
+    running.clock.start()
     nodeController.start()
     void apiAddress?.start()
     void running.backups.start()
@@ -282,6 +291,7 @@ async function serve(
   } finally {
     endTrial()
     endWaitLog()
+    running.clock.stop()
     nodeController.stop()
     apiAddress?.stop()
     await running.backups.stop()

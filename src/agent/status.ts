@@ -17,6 +17,8 @@ export interface StatusSurroundings {
   readonly apiAddress?: ConditionDraft | undefined
   /** Undefined: the cluster is not active. */
   readonly backedUp?: ConditionDraft | undefined
+  /** The conditions of the clock and the certificates. */
+  readonly time?: readonly ConditionDraft[] | undefined
 }
 
 /** Hints for a node that refuses to vote for an initial plan, by reason. */
@@ -43,6 +45,7 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
             ? ''
             : 'Free up disk space or repair the disk. This node stays offline until it can write.',
       },
+      ...(surroundings.time ?? []),
       ...(apiAddress === undefined ? [] : [apiAddress]),
       ...(backedUp === undefined ? [] : [backedUp]),
     ],

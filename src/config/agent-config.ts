@@ -40,6 +40,8 @@ export interface AgentConfig {
   readonly k3s: K3sConfig
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
+  /** Whether the agent may set the clock. Left out: only on a muster image. */
+  readonly setClock?: boolean
   readonly stateDirectory: string
   /** Path of the agent's unix socket. */
   readonly socket: string

@@ -88,6 +88,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },
     ...readBackup(own.backup, statements),
+    ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),
     socket: readFixedPath('socket', own, statements, reader),
     logLevel:

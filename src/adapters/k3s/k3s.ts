@@ -56,6 +56,8 @@ export interface K3sComponents {
   readonly wallClock: () => Date
   /** Where a restore finds backups, and keeps the data that it replaces. Omitted: such steps fail. */
   readonly backups?: RestorerInit['backups']
+  /** Runs before each start of k3s, while it is stopped. */
+  readonly beforeStart?: () => Promise<void>
   /** Checks the config files of k3s for conflicts. Omitted: they are assumed to be fine. */
   readonly judgeFiles?: (files: readonly K3sFile[], hasData: boolean) => K3sFilesJudgement
 }
@@ -184,6 +186,7 @@ class K3sDriver implements Distribution {
           await services.stop(unit.name)
         }
         if (step.role !== 'agent') await dropAgentBalancer(this.#layout)
+        if (!isAlive(await services.state(unit.name))) await this.#components.beforeStart?.()
         if (!(await this.#isAnythingAlive())) await this.#unpacked.tidy()
         if (this.#init.delaysShutdown === true) await writeKubeletShutdown(this.#layout)
         await services.start(unit)

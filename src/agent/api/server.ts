@@ -19,6 +19,7 @@ import { errorText, MusterError } from '../../errors/index.ts'
 import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
+import type { TimedK3s } from '../clock/timed-k3s.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
 import { receiveBackup, streamBackup, streamTaking } from './backups.ts'
@@ -73,6 +74,7 @@ export interface ApiComponents {
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
   readonly backups: BackupService
+  readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'receive' | 'acceptChunk'>
 }
@@ -145,6 +147,7 @@ export class ApiServer {
         nextCallInMs: network.nextCallInMs(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
+        time: this.#components.time?.conditions,
       },
       this.#conditions,
     )
@@ -152,7 +155,7 @@ export class ApiServer {
       ...waitFor('drain', message),
       since: startedAt,
     }))
-    return { ...status, waiting: [...drains, ...status.waiting] }
+    return { ...status, waiting: [...drains, ...(this.#components.time?.waiting ?? []), ...status.waiting] }
   }
 
   #createHandlers(): Handlers {

@@ -90,6 +90,7 @@ export interface MusterBlock {
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
+  set_clock?: boolean | undefined
   state_directory?: string | undefined
   socket?: string | undefined
   log_level?: LogLevel | undefined
@@ -327,6 +328,9 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
     k3s,
     backup: backupSchema,
     timers,
+    set_clock: flag(
+      'Let muster set the clock to the time that the nodes agree on. A clock that NTP has synchronised is never set. Default: `true` on a muster image, `false` on other distributions.',
+    ),
     state_directory: path('Directory where the node stores its identity and state.', defaults.stateDirectory),
     socket: path(
       "Path of the agent's API socket. If you change it, point the CLI to it with `--socket` or `MUSTER_SOCKET`.",
