@@ -62,9 +62,17 @@ export async function loadBootstrap(store: Store, password: string): Promise<Kep
 }
 
 /** Replaces it, also if it was kept under another token. */
-export async function saveBootstrap(store: Store, password: string, kept: Omit<Kept, 'writtenAt'>): Promise<void> {
+export async function saveBootstrap(
+  store: Store,
+  password: string,
+  kept: Omit<Kept, 'writtenAt'>,
+): Promise<void> {
   for (const { key, revision } of await store.list(prefix)) await store.replace(key, revision, undefined)
-  await store.replace(keyOf(password), '0', seal(password, JSON.stringify({ ...kept, writtenAt: Date.now() })))
+  await store.replace(
+    keyOf(password),
+    '0',
+    seal(password, JSON.stringify({ ...kept, writtenAt: Date.now() })),
+  )
 }
 
 /** Writes the passwords of servers and agents, as each start of k3s does, also one that only resets the cluster. */

@@ -86,7 +86,11 @@ export class Etcd {
     if (!existsSync(snapshot)) throw new Fatal(`etcd: snapshot path does not exist: ${snapshot}`)
     const { name, peerUrl } = this
     renameSync(directory, `${directory}-old-${Math.floor(Date.now() / 1_000)}`)
-    const member = [`--name=${name}`, `--initial-cluster=${name}=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`]
+    const member = [
+      `--name=${name}`,
+      `--initial-cluster=${name}=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+    ]
     const argv = ['snapshot', 'restore', snapshot, `--data-dir=${directory}`, ...member]
     const { status, stderr, error } = spawnSync('etcdctl', argv, { encoding: 'utf8' })
     if (status !== 0) throw new Fatal(error?.message ?? stderr.trim().split('\n').at(-1) ?? '')

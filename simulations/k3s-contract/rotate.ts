@@ -15,7 +15,9 @@ export async function rotate(words: readonly string[]): Promise<void> {
   const valueOf = (flag: string): string => words[words.indexOf(flag) + 1] ?? ''
   const server = join(valueOf('--data-dir'), 'server')
   const tls = join(server, 'tls')
-  const store = new Store(new Etcd({ directory: '', tls, nodeName: '', nodeIp: loopback, loopback, args: [] }))
+  const store = new Store(
+    new Etcd({ directory: '', tls, nodeName: '', nodeIp: loopback, loopback, args: [] }),
+  )
   const { password } = parseToken(process.env['K3S_TOKEN'] ?? '', 'server')
   const kept = await loadBootstrap(store, password)
   if (words[0] === 'certificate') {

@@ -97,7 +97,8 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     const flannelBackend = critical['flannel-backend'] ?? ''
     const port = hasApi ? 6_443 : balancerPort
     const kubelet = { nodeName, options, directory: join(data, 'agent'), api: `https://${loopback}:${port}` }
-    if (options.on('disable-agent')) return await Promise.race([failed.promise, once(signal, 'abort').then(() => undefined)])
+    if (options.on('disable-agent'))
+      return await Promise.race([failed.promise, once(signal, 'abort').then(() => undefined)])
     await Promise.race([
       failed.promise,
       runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr, hasApi }, working),

@@ -7,6 +7,7 @@ import { sameIp } from '../core/overlay/ip-bytes.ts'
 import type { ApiAddress, ApiAddressBlocker, ApiAddressPlace } from '../core/ports.ts'
 import type { ConditionDraft } from '../core/status/condition-log.ts'
 import { draft } from '../core/status/condition-log.ts'
+import { otherEpochOf } from '../core/status/other-epoch.ts'
 import { errorText } from '../errors/index.ts'
 import type { StatusResource } from '../api/resources.ts'
 
@@ -63,7 +64,8 @@ export class ApiAddressController {
   async #reconcile(): Promise<void> {
     const view = this.#view()
     const { isActive, isServer } = roleIn(view)
-    if (isActive && isServer && !isWitness(view.own))
+    // Clients must not alternate between two databases.
+    if (isActive && isServer && !isWitness(view.own) && otherEpochOf(view)?.epoch !== 'later')
       this.#blocker = await this.#port.takePart(otherServers(view))
     else {
       this.#blocker = undefined

@@ -86,7 +86,9 @@ async function run(
   for (const { path, message } of contradictions(config, token))
     logger.warn({ reason: 'TokenContradicted' }, `${String(path)} ${message}`)
   const keys = keysOf(token, tokenPrimitives)
+  let ownBackups: BackupController
   const components = await createComponents({
+    backups: () => ownBackups,
     config,
     keys,
     secret: token.secret,
@@ -149,6 +151,7 @@ async function run(
       logger,
       time: realTime,
     })
+    ownBackups = backups
     const demotions = new Demotions({ distribution: time.k3s.distribution(), nodes: kubeNodes, view, now })
     const installations =
       components.installations ??

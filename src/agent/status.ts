@@ -3,6 +3,7 @@ import { waitFor } from '../core/status/condition-log.ts'
 import { buildStatus } from '../core/status/build-status.ts'
 import { correctNumber } from '../core/status/phrases.ts'
 import type { NodeStatus, StatusInput } from '../core/status/types.ts'
+import { otherEpochOf } from '../core/status/other-epoch.ts'
 import type { NodeView } from '../core/node.ts'
 
 /** What the agent knows and its core does not. */
@@ -79,17 +80,18 @@ function identityDoubt({ quarantine, consensus }: NodeView): StatusInput['quaran
   }
 }
 
-/** A second cluster with the same token that still has live nodes, or a conflicting plan of our own cluster. */
-function forkOf({ forks, membership, chain }: NodeView): StatusInput['fork'] {
+/** Another cluster or epoch that still has live nodes, or a conflicting plan of this one. */
+function forkOf(view: NodeView): StatusInput['fork'] {
+  const { forks, membership, chain } = view
   const ours = chain.newest?.plan.header.clusterId
   const found = forks.map(({ clusterId, from }) => {
     const followers = membership.members.filter(
       ({ record, liveness }) =>
-        record.plan.clusterId === clusterId && liveness !== 'dead' && liveness !== 'left',
+        record.plan.clusterId.startsWith(clusterId) && liveness !== 'dead' && liveness !== 'left',
     )
     return { clusterId, holders: clusterId === ours ? [from] : followers.map(({ record }) => record.nodeId) }
   })
-  return found.find(({ holders }) => holders.length > 0)
+  return otherEpochOf(view) ?? found.find(({ holders }) => holders.length > 0)
 }
 
 function statusInput(view: NodeView, { bootstrapInToken, nextCallInMs }: StatusSurroundings): StatusInput {

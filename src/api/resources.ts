@@ -416,6 +416,8 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   readonly epoch: number
   /** Identifies the cluster together with its epoch. */
   readonly history: string
+  /** That of each epoch so far. */
+  readonly histories: readonly string[]
   readonly generation: number
   readonly hash: string
   readonly phase: PlanPhase
@@ -516,6 +518,8 @@ export interface BackupItem {
   readonly id: string
   readonly clusterId: string
   readonly epoch: number
+  /** Names cluster and epoch, also where two epochs have one number. */
+  readonly history: string
   /** It has at least every write up to this etcd revision; 0 if that is unknown. */
   readonly revision: number
   /** Seconds since 1970, by the clock of the node that took it. */

@@ -46,7 +46,8 @@ export async function confirmSigning(
   if (host === undefined && !discards) return true
   stderr.write(text)
   if (discards && flags.isSet('yes')) return true
-  if (discards && stdin.isTTY !== true) throw usage('cannot ask for confirmation without a terminal: pass --yes')
+  if (discards && stdin.isTTY !== true)
+    throw usage('cannot ask for confirmation without a terminal: pass --yes')
   if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings' && !discards)) return true
   const { createInterface } = await import('node:readline')
   const lines = createInterface({ input: stdin, terminal: false, signal })

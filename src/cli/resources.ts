@@ -142,7 +142,7 @@ export function statusText(status: StatusResource, view: TableView): string {
       'Plan',
       plan === null
         ? 'none yet'
-        : `generation ${plan.generation}, ${plan.phase}${plan.phase === 'active' ? '' : ' (bootstrapping)'}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
+        : `generation ${plan.generation}, ${plan.phase}${plan.phase === 'active' ? '' : plan.epoch === 0 ? ' (bootstrapping)' : ' (restoring)'}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
     ],
     [
       'Nodes',

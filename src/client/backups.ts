@@ -13,6 +13,7 @@ import {
   writeAtomically,
 } from '../components/backup-reading.ts'
 import type { BackupManifest } from '../core/backups/manifest.ts'
+import { historyOf } from '../core/model/epoch.ts'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ClusterPlan } from '../core/model/plan.ts'
 import { assignmentOf } from '../core/model/plan.ts'
@@ -117,10 +118,18 @@ export async function saveBackup(
 export async function verifyBackup(session: Session, path: string): Promise<BackupReport> {
   const { id, manifest, plan, siteConfig } = await openBackup(session, { path })
   const { clusterId, epoch, revision, takenAt, bytes, isPinned, k3sVersion, signer, snapshotBytes } = manifest
-  const item = { id, clusterId, epoch, revision, takenAt, bytes, isPinned, k3sVersion, signer }
+  const history = historyOf(manifest)
+  const item = { id, clusterId, epoch, history, revision, takenAt, bytes, isPinned, k3sVersion, signer }
   const signerName = assignmentOf(plan.body, signer)?.name ?? signer
   const hasSiteConfig = siteConfig !== undefined
   return { apiVersion, kind: 'BackupReport', ...item, signerName, snapshotBytes, hasSiteConfig }
+}
+
+/** The site's configuration in a backup file. It contains the token. Throws ERR_USAGE if there is none. */
+export async function backupConfig(session: Session, path: string): Promise<string> {
+  const { siteConfig } = await openBackup(session, { path })
+  if (siteConfig === undefined) throw usage(`${path} has no configuration: its server had no site file`)
+  return siteConfig
 }
 
 /** The session's operator key as an identity for the `age` tool. It is a secret. */

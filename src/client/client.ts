@@ -367,6 +367,12 @@ export class MusterClient {
     return verifyBackup(this.#session(options), path)
   }
 
+  /** The site's configuration in a backup file. It contains the token, and needs no agent. */
+  async backupConfig(path: string, options?: RequestOptions): Promise<string> {
+    const { backupConfig } = await import('./backups.ts')
+    return backupConfig(this.#session(options), path)
+  }
+
   /** The operator key as an identity for the `age` tool. It is a secret, and needs no agent. */
   async backupIdentity(options?: RequestOptions): Promise<string> {
     const { backupIdentity } = await import('./backups.ts')

@@ -33,7 +33,15 @@ export interface RequestOptions {
 
 /** What a request would sign on the node's word alone. */
 export interface SigningReview {
-  readonly action: 'admit' | 'ban' | 'unblock' | 'remove' | 'keep-identity' | 'bootstrap' | 'settings' | RecoveryAction
+  readonly action:
+    | 'admit'
+    | 'ban'
+    | 'unblock'
+    | 'remove'
+    | 'keep-identity'
+    | 'bootstrap'
+    | 'settings'
+    | RecoveryAction
   /** The nodes that the caller did not name by id or fingerprint. */
   readonly nodes: readonly NamedNode[]
   /** The addresses that a ban blocks. */

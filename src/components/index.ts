@@ -47,13 +47,14 @@ import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-po
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
   ApiAddress,
+  Backups,
+  ChunkExchange,
   Distribution,
-  KubeNodes,
   Installations,
+  KubeNodes,
   Network,
   OverlayDevice,
   PeerAddress,
-  ChunkExchange,
   RunProgram,
   Store,
   StoredState,
@@ -73,6 +74,8 @@ export interface ComponentsInit {
   readonly secret: Uint8Array
   /** Of the token in the file that a rollout has replaced, if there is one. */
   readonly previousSecret?: Uint8Array | undefined
+  /** Called only once the agent runs. */
+  readonly backups: () => Backups
   /** Prefix of all paths; empty on a machine, a directory for a host of the lab. */
   readonly root: string
   /** What runs k3s: systemd, or the agent itself with plain processes. */
@@ -224,7 +227,14 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     const dateRepair = new K3sDateRepair(root, () => Date.now())
     const beforeStart = (): Promise<void> => dateRepair.beforeStart()
     const k3s = createK3s(
-      { services, exec: runProgram, wallClock: () => new Date(), judgeFiles: judgeK3sFiles, beforeStart },
+      {
+        services,
+        exec: runProgram,
+        wallClock: () => new Date(),
+        judgeFiles: judgeK3sFiles,
+        beforeStart,
+        backups: init.backups,
+      },
       {
         binary: config.k3s.enabled ? init.k3sPath : '',
         root,

@@ -430,7 +430,9 @@ export class ClusterNode {
       this.#connectivity.nextDeadline() ?? never,
       this.#execution.nextDeadline(this.#moment.now) ?? never,
       this.#statements.nextDeadline(this.#membership.view()) ?? never,
-      ...[this.#history, this.#admission, this.#keyring, this.#rollout, this.#epochs].map((part) => part.nextDeadline()),
+      ...[this.#history, this.#admission, this.#keyring, this.#rollout, this.#epochs].map((part) =>
+        part.nextDeadline(),
+      ),
     )
     const until = Math.min(this.#othersDueAt, this.#decisions.plannedUntil, this.#connectivity.settledUntil)
     this.#idle.begin(seen, this.#quarantine.isActive ? Number.NEGATIVE_INFINITY : until)
@@ -499,7 +501,11 @@ export class ClusterNode {
     if (write !== undefined) this.#outbox.persist(write)
     if (write !== undefined || was.header.grant?.number !== is.header.grant?.number) this.#epochs.leftData()
     this.#statements.changedHistory(is)
-    this.#outbox.event('warn', 'EpochChanged', `now in epoch ${is.header.epoch} of cluster ${is.header.clusterId.slice(0, 8)}`)
+    this.#outbox.event(
+      'warn',
+      'EpochChanged',
+      `now in epoch ${is.header.epoch} of cluster ${is.header.clusterId.slice(0, 8)}`,
+    )
   }
 
   /** Asks the agent, once, to end the quarantine when its outcome is clear. */

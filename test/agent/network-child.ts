@@ -16,6 +16,9 @@ const { network } = await createComponents({
   root,
   services: 'process',
   k3sPath: '',
+  backups: () => {
+    throw new Error('nothing is restored here')
+  },
   hostname: 'node',
   tokenPeers,
   logger: createLogger('error', 'json'),

@@ -82,7 +82,8 @@ export function writeAuthority(server: string, stored: StoredAuthority): Promise
  * Names in `server` of what k3s or muster makes beside the database: keys and passwords of the cluster, and what follows
  * from them (k3s pkg/daemons/control/deps).
  */
-const secrets = /^(agent-token|cred|etc|kine\.sock|muster-(authority\.json|stale-nodes)|node-token|tls(-\d+)?|token)$/
+const secrets =
+  /^(agent-token|cred|etc|kine\.sock|muster-(authority\.json|stale-nodes)|node-token|tls(-\d+)?|token)$/
 /** The directory with etcd's data and its snapshots. */
 export const database = 'db'
 /** Names of what k3s applies to its cluster at each start. It belongs to that cluster. */

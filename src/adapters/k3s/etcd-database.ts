@@ -51,7 +51,10 @@ async function newestRevision(file: FileHandle): Promise<number> {
   // Keys come first in an element, and a leaf with large values has many pages: those are not read.
   const elements = async (at: number): Promise<{ isBranch: boolean; offsets: readonly number[] }> => {
     const head = await read(file, at, pageHeadBytes)
-    const offsets = Array.from({ length: head.readUInt16LE(10) }, (_, n) => at + pageHeadBytes + n * elementBytes)
+    const offsets = Array.from(
+      { length: head.readUInt16LE(10) },
+      (_, n) => at + pageHeadBytes + n * elementBytes,
+    )
     return { isBranch: (head.readUInt16LE(8) & branchFlag) !== 0, offsets }
   }
   const keyOf = async (offset: number): Promise<{ key: Buffer; valueAt: number }> => {

@@ -46,7 +46,10 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
   await scratch.setPasswords({ ...old, agentPassword })
   await scratch.serve(flags)
   const api = new KubeApi(layout, '127.0.0.1')
-  await scratch.until('the API server', async () => (await api.ask('server', { path: '/readyz' }))?.status === 200)
+  await scratch.until(
+    'the API server',
+    async () => (await api.ask('server', { path: '/readyz' }))?.status === 200,
+  )
   await rewriteSecrets(api)
   if (encryption !== undefined) {
     const hash = createHash('sha256').update(encryption.after).digest('hex')
@@ -57,7 +60,8 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
   await scratch.command(['token', 'rotate'])
   const token = (await readIfThere(join(layout.server, 'token'))) ?? ''
   const serverPassword = token.trim().split(':').at(-1) ?? ''
-  if (serverPassword === '' || serverPassword === old.serverPassword) throw restoreError('k3s kept its old token')
+  if (serverPassword === '' || serverPassword === old.serverPassword)
+    throw restoreError('k3s kept its old token')
   const fresh = scratch.pathOf('authorities')
   const caHash = await writeAuthorities(join(fresh, 'tls'), now)
   await scratch.command(['certificate', 'rotate-ca', '--force', '--path', fresh])
@@ -67,7 +71,10 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
 }
 
 /** The configuration with a new key before the old ones, and with that key alone. */
-export function withNewKey(config: Encryption, now: Date): { readonly during: string; readonly after: string } {
+export function withNewKey(
+  config: Encryption,
+  now: Date,
+): { readonly during: string; readonly after: string } {
   const secret = randomBytes(32).toString('base64')
   const changed = (keepsOld: boolean): string => {
     const resources = config.resources.map((resource) => {
@@ -91,9 +98,18 @@ async function rewriteSecrets(api: KubeApi): Promise<void> {
   do {
     const path = `/api/v1/secrets?limit=${pageSize}${next === '' ? '' : `&continue=${encodeURIComponent(next)}`}`
     const { items, metadata } = bodyOf(await api.ask('server', { path }), 'list the Secrets') as SecretList
-    for (const { metadata: { namespace, name }, type } of items ?? []) {
-      const change = type === 'bootstrap.kubernetes.io/token' ? { method: 'DELETE' as const } : { method: 'PATCH' as const, body: {} }
-      const answer = await api.ask('server', { path: `/api/v1/namespaces/${namespace}/secrets/${name}`, ...change })
+    for (const {
+      metadata: { namespace, name },
+      type,
+    } of items ?? []) {
+      const change =
+        type === 'bootstrap.kubernetes.io/token'
+          ? { method: 'DELETE' as const }
+          : { method: 'PATCH' as const, body: {} }
+      const answer = await api.ask('server', {
+        path: `/api/v1/namespaces/${namespace}/secrets/${name}`,
+        ...change,
+      })
       if (answer?.status !== 404) bodyOf(answer, `write Secret ${namespace}/${name}`)
     }
     next = metadata?.continue ?? ''
@@ -101,12 +117,16 @@ async function rewriteSecrets(api: KubeApi): Promise<void> {
 }
 
 interface SecretList {
-  readonly items?: readonly { readonly type?: string; readonly metadata: { namespace: string; name: string } }[] | null
+  readonly items?:
+    | readonly { readonly type?: string; readonly metadata: { namespace: string; name: string } }[]
+    | null
   readonly metadata?: { readonly continue?: string }
 }
 
 function bodyOf(answer: KubeAnswer | undefined, purpose: string): unknown {
   if (answer?.status === 200) return answer.body
   const { message = `status ${answer?.status}` } = (answer?.body ?? {}) as { readonly message?: string }
-  throw restoreError(`cannot ${purpose}: ${answer === undefined ? 'the API server is not responding' : message}`)
+  throw restoreError(
+    `cannot ${purpose}: ${answer === undefined ? 'the API server is not responding' : message}`,
+  )
 }

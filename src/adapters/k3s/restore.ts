@@ -100,7 +100,11 @@ export class Restorer {
     }
   }
 
-  async #build(scratch: Scratch, result: K3sLayout, step: Extract<K3sStep, { kind: 'restore' }>): Promise<void> {
+  async #build(
+    scratch: Scratch,
+    result: K3sLayout,
+    step: Extract<K3sStep, { kind: 'restore' }>,
+  ): Promise<void> {
     const { own, exec, closeFirewall, wallClock } = this.#init
     const others = (await readK3sFiles(own.root, own.config)).filter(({ path }) => path !== configPath)
     try {
@@ -113,7 +117,8 @@ export class Restorer {
         await closeFirewall(step.address)
         secrets = await replaceKeys(scratch, secrets, wallClock())
       }
-      for (const name of keptFiles) await moveIfThere(join(scratch.layout.server, name), join(result.server, name))
+      for (const name of keptFiles)
+        await moveIfThere(join(scratch.layout.server, name), join(result.server, name))
       await writeFile(result.staleNodes, '')
       await syncFileSystem(exec, result.server)
       await writeAuthority(result.server, { grant: step.grant, ...secrets })

@@ -81,7 +81,8 @@ export class Scratch {
     await this.stop()
     // k3s ends with an error text when it has succeeded, so its exit code tells nothing.
     const log = (await readIfThere(result)) ?? ''
-    if (!log.includes('membership has been reset')) throw restoreError(`k3s refused the snapshot: ${lastError(log)}`)
+    if (!log.includes('membership has been reset'))
+      throw restoreError(`k3s refused the snapshot: ${lastError(log)}`)
     if (hashOfCa((await readIfThere(join(this.layout.tls, 'server-ca.crt'))) ?? '') !== secrets.caHash)
       throw restoreError("the snapshot's CA is not the one of its cluster")
   }
@@ -95,10 +96,18 @@ export class Scratch {
   /** Runs a command of k3s against that server. Throws ERR_RESTORE. */
   async command(words: readonly string[]): Promise<void> {
     const token = ((await readIfThere(join(this.layout.server, 'token'))) ?? '').trim()
-    const argv = [this.#init.binary, ...words, '--data-dir', this.layout.data, '--server', 'https://127.0.0.1:6443']
+    const argv = [
+      this.#init.binary,
+      ...words,
+      '--data-dir',
+      this.layout.data,
+      '--server',
+      'https://127.0.0.1:6443',
+    ]
     const environment = { ...this.#environment, K3S_TOKEN: token }
     const { exitCode, stderr } = await this.#init.exec(argv, { environment, timeoutMs: 120_000 })
-    if (exitCode !== 0) throw restoreError(`\`k3s ${words.slice(0, 2).join(' ')}\` failed: ${lastError(stderr)}`)
+    if (exitCode !== 0)
+      throw restoreError(`\`k3s ${words.slice(0, 2).join(' ')}\` failed: ${lastError(stderr)}`)
   }
 
   /** Polls until something is true. Throws ERR_RESTORE if that takes too long, or if k3s keeps ending. */

@@ -25,7 +25,8 @@ export async function pruneNodes(
     // The API server only ever adds CAs to this, and aggregated APIs trust all of them. It writes a new one.
     `${system}/configmaps/extension-apiserver-authentication`,
   ]
-  for (const path of paths) if ((await api.ask('server', { path, method: 'DELETE' })) === undefined) return false
+  for (const path of paths)
+    if ((await api.ask('server', { path, method: 'DELETE' })) === undefined) return false
   await rm(layout.staleNodes, { force: true })
   return true
 }

@@ -21,12 +21,20 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
   const { header, body } = plan
   const epochs = chain.headers.flatMap((link) => epochRequestOf(link.header) ?? [])
   const request = epochs.at(-1)
-  const ids = [...body.assignments, ...view.membership.members.map(({ record }) => record)].map(({ nodeId }) => nodeId)
+  const ids = [...body.assignments, ...view.membership.members.map(({ record }) => record)].map(
+    ({ nodeId }) => nodeId,
+  )
   return {
     ...{ apiVersion, kind: 'Recovery', now, networkId: view.networkId },
     ...{ clusterId: header.clusterId, epoch: header.epoch, history: historyOf(header) },
     ...{ generation: header.generation, hash: chain.hash, phase: header.phase, level: levelOf(header) },
-    ...{ voters: header.voters, operators: accessOf(body).operators, banned: view.door.banned, spec: body.spec },
+    ...{
+      voters: header.voters,
+      operators: accessOf(body).operators,
+      banned: view.door.banned,
+      spec: body.spec,
+    },
+    histories: [...new Set(chain.headers.map((link) => historyOf(link.header)))],
     encryptsSecrets: choicesOfCharter(chain, body.spec.k3s).encryptsSecrets,
     rekeyedIn: (epochs.findLast(({ newKeys }) => newKeys)?.epoch ?? -1) + 1,
     request:
@@ -37,7 +45,9 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
             backup: request.source.kind === 'backup' ? request.source.id : '',
           },
     healSerial: chain.headers.flatMap((link) => healRequestOf(link.header) ?? []).at(-1)?.serial ?? 0,
-    hasPendingChanges: view.statements.some(({ statement }) => ['spec', 'access', 'rollout', 'remove'].includes(statement.kind)),
+    hasPendingChanges: view.statements.some(({ statement }) =>
+      ['spec', 'access', 'rollout', 'remove'].includes(statement.kind),
+    ),
     items: sortedIds(ids).map((id) => nodeOf(id, view, plan)),
     rivals: view.rivals.map(({ newest }) => {
       const rival = newest!.plan
@@ -58,7 +68,8 @@ function nodeOf(nodeId: NodeId, view: NodeView, { body }: ClusterPlan): Recovery
     role: assignment?.role ?? '',
     isReachable: nodeId === view.self || member?.liveness === 'alive',
     history: record?.plan.clusterId ?? '',
-    canServe: record !== undefined && !record.left && serverBlocker(record.facts) === undefined && !isWitness(record),
+    canServe:
+      record !== undefined && !record.left && serverBlocker(record.facts) === undefined && !isWitness(record),
     isReady: isReady(member),
     note: record?.note ?? '',
     k3sVersion: record?.facts.k3sVersion ?? '',

@@ -141,5 +141,8 @@ export class Holdings {
 }
 
 function isSameKind({ manifest: a }: KnownBackup, { manifest: b }: KnownBackup): boolean {
-  return a.isPinned === b.isPinned && (a.isPinned || (a.clusterId === b.clusterId && a.epoch === b.epoch))
+  return (
+    a.isPinned === b.isPinned &&
+    (a.isPinned || (a.clusterId === b.clusterId && a.epoch === b.epoch && a.origin === b.origin))
+  )
 }

@@ -1,10 +1,12 @@
 import type { BackupFiles, ManifestDraft } from '../../components/backups.ts'
 import { isInPlan } from '../../core/backups/manifest.ts'
+import { choicesOfCharter } from '../../core/k3s/charter-choices.ts'
 import { k3sRecordCodec } from '../../core/k3s/record.ts'
 import type { K3sSecrets } from '../../core/k3s/types.ts'
 import { accessOf } from '../../core/model/access.ts'
 import { decodeTree } from '../../core/model/codec.ts'
 import type { Crypto } from '../../core/model/crypto.ts'
+import { historyOf } from '../../core/model/epoch.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { levelOf } from '../../core/model/level.ts'
 import { membersById } from '../../core/model/member.ts'
@@ -29,7 +31,7 @@ export interface SealerInit {
 type Sealed = Awaited<ReturnType<BackupFiles['seal']>>
 type Position = Pick<
   ManifestDraft,
-  'clusterId' | 'epoch' | 'revision' | 'serial' | 'elapsedSeconds' | 'isPinned'
+  'clusterId' | 'epoch' | 'origin' | 'revision' | 'serial' | 'elapsedSeconds' | 'isPinned'
 >
 
 /** Gathers what belongs into a backup, and seals it. Throws a `MusterError`. */
@@ -49,10 +51,10 @@ export class Sealer {
       const snapshot = await this.#init.distribution.snapshot?.(signal)
       if (snapshot === undefined) throw failed('etcd has no quorum, or does not respond')
       const now = this.#plan().plan
-      if (now.header.epoch !== header.epoch || now.body.caHash !== body.caHash)
+      if (historyOf(now.header) !== historyOf(header) || now.body.caHash !== body.caHash)
         throw failed('the cluster is being restored')
-      const { clusterId, epoch } = header
-      const position = { ...counters, clusterId, epoch, revision: snapshot.revision, isPinned: false }
+      const { clusterId, epoch, origin = '' } = header
+      const position = { ...counters, clusterId, epoch, origin, revision: snapshot.revision, isPinned: false }
       return this.#seal(certified, position, secrets, snapshot.parts)
     })
   }
@@ -64,7 +66,15 @@ export class Sealer {
       if (!isInPlan(certified.plan, this.#init.view().membership.self))
         throw failed('this node is not in the plan')
       const { clusterId, epoch, secrets } = about
-      const position = { clusterId, epoch, serial, revision: 0, elapsedSeconds: 0, isPinned: true }
+      const position = {
+        clusterId,
+        epoch,
+        origin: '',
+        serial,
+        revision: 0,
+        elapsedSeconds: 0,
+        isPinned: true,
+      }
       return this.#seal(certified, position, secrets, snapshot)
     })
   }
@@ -77,7 +87,7 @@ export class Sealer {
   ): Promise<Sealed> {
     const { files, view, crypto, siteConfig } = this.#init
     const { header, body } = plan.plan
-    const { membership } = view()
+    const { membership, chain } = view()
     const draft: ManifestDraft = {
       ...position,
       networkId: header.networkId,
@@ -86,6 +96,7 @@ export class Sealer {
       level: levelOf(header),
       caHash: secrets.caHash,
       k3sVersion: membersById(membership).get(membership.self)?.record.facts.k3sVersion.slice(0, 64) ?? '',
+      encryptsSecrets: choicesOfCharter(chain, body.spec.k3s).encryptsSecrets,
       takenAt: Math.max(0, Math.floor(Date.now() / 1_000)),
       operators: accessOf(body).operators,
       releases: releasesDigest(plan.plan, crypto),

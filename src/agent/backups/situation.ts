@@ -103,6 +103,9 @@ export class SituationTracker {
   }
 }
 
-export function contextOf({ header: { clusterId, epoch }, body }: ClusterPlan): RetentionContext {
-  return { clusterId, epoch, servers: serversOf(body.assignments).map(({ nodeId }) => nodeId) }
+export function contextOf({
+  header: { clusterId, epoch, origin = '' },
+  body,
+}: ClusterPlan): RetentionContext {
+  return { clusterId, epoch, origin, servers: serversOf(body.assignments).map(({ nodeId }) => nodeId) }
 }

@@ -5,6 +5,7 @@ import type { KnownBackup } from '../../core/backups/manifest.ts'
 import { newestFirst, verifiedManifest } from '../../core/backups/manifest.ts'
 import { shownBackups } from '../../core/backups/shown.ts'
 import type { Crypto } from '../../core/model/crypto.ts'
+import { historyOf } from '../../core/model/epoch.ts'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { MemberRecord } from '../../core/model/member.ts'
@@ -135,7 +136,8 @@ export class Sources {
 
 export function itemOf({ id, manifest }: KnownBackup, holders: readonly NodeId[]): BackupItem {
   const { clusterId, epoch, revision, takenAt, bytes, isPinned, k3sVersion, signer } = manifest
-  return { id, clusterId, epoch, revision, takenAt, bytes, holders, isPinned, k3sVersion, signer }
+  const history = historyOf(manifest)
+  return { id, clusterId, epoch, history, revision, takenAt, bytes, holders, isPinned, k3sVersion, signer }
 }
 
 export function notFound(id: Hash, detail: string): MusterError {

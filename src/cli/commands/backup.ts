@@ -51,6 +51,22 @@ computer. The cluster also takes backups automatically: --id saves one of those,
     run: verify,
   },
   {
+    path: ['backup', 'config'],
+    subject: 'agent',
+    summary: "Print the site's configuration from a backup file, to boot new machines with",
+    description: 'The output contains the token. It needs no cluster.',
+    positionals: [{ name: 'FILE' }],
+    flags: signingFlags,
+    examples: ['muster backup config site.age --key muster-operator.key > site.yaml'],
+    run: async (invocation) => {
+      requireKey(invocation)
+      const client = await clientOf(invocation)
+      invocation.terminal.stdout.write(
+        await client.backupConfig(invocation.words[0] ?? '', optionsOf(invocation)),
+      )
+    },
+  },
+  {
     path: ['backup', 'identity'],
     subject: 'agent',
     summary: 'Print the operator key as an identity for the age tool',
@@ -70,7 +86,7 @@ async function save(invocation: Invocation): Promise<void> {
   const { flags, terminal, words } = invocation
   const [path = ''] = words
   // A mistyped subcommand would otherwise become a file.
-  const suggestion = /^[a-z]+$/.test(path) ? didYouMean(path, ['list', 'verify', 'identity']) : ''
+  const suggestion = /^[a-z]+$/.test(path) ? didYouMean(path, ['list', 'verify', 'config', 'identity']) : ''
   if (suggestion !== '' || path === 'ls' || path === '-')
     throw usage(`\`${path}\` is not a subcommand. To save to a file of this name, write ./${path}`)
   if (existsSync(path) && !flags.isSet('force'))

@@ -13,7 +13,12 @@ const lostFlag: Flag = {
 
 const commonFlags: Readonly<Record<string, Flag>> = {
   yes: { type: 'boolean', short: 'y', summary: 'do not ask for confirmation' },
-  timeout: { type: 'string', value: 'TIME', default: '30m', summary: 'how long to wait; the cluster goes on regardless' },
+  timeout: {
+    type: 'string',
+    value: 'TIME',
+    default: '30m',
+    summary: 'how long to wait; the cluster goes on regardless',
+  },
   ...signingFlags,
   ...agentFlags,
 }
@@ -33,9 +38,13 @@ it. Volumes are not in a backup.`,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
-    examples: ['muster restore site.backup --key muster-operator.key'],
+    examples: ['muster restore site.age --key muster-operator.key'],
     run: async (invocation) => {
-      const options = { ...waitOptionsOf(invocation), lost: lostOf(invocation), rekey: invocation.flags.isSet('rekey') }
+      const options = {
+        ...waitOptionsOf(invocation),
+        lost: lostOf(invocation),
+        rekey: invocation.flags.isSet('rekey'),
+      }
       const client = await clientOf(invocation)
       report(invocation, await client.restore(invocation.words[0] ?? '', options))
     },
@@ -49,12 +58,20 @@ and asks. A lost node that returns joins automatically. If the lost nodes were o
 sides stay separate until you run \`muster heal\`.`,
     flags: {
       lost: lostFlag,
-      backup: { type: 'string', value: 'ID', summary: 'use this backup from `muster backup list`, not the newest data' },
+      backup: {
+        type: 'string',
+        value: 'ID',
+        summary: 'use this backup from `muster backup list`, not the newest data',
+      },
       ...commonFlags,
     },
     examples: ['muster recover --lost edge-2,edge-3 --key muster-operator.key'],
     run: async (invocation) => {
-      const options = { ...waitOptionsOf(invocation), lost: lostOf(invocation), backup: invocation.flags.text('backup') }
+      const options = {
+        ...waitOptionsOf(invocation),
+        lost: lostOf(invocation),
+        backup: invocation.flags.text('backup'),
+      }
       report(invocation, await (await clientOf(invocation)).recover(options))
     },
   },
@@ -97,20 +114,30 @@ The servers of the dropped side keep their database as an encrypted backup, whic
       const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
       if (keep === undefined || drop === undefined) throw usage('name both sides: --keep NODE --drop NODE')
       const { nodes } = await (await clientOf(invocation)).heal({ ...waitOptionsOf(invocation), keep, drop })
-      invocation.terminal.stderr.write(`The site is one cluster again. \`muster get nodes\` shows when k3s is ready on ${nodes.join(', ')}.\n`)
+      invocation.terminal.stderr.write(
+        `The site is one cluster again. \`muster get nodes\` shows when k3s is ready on ${nodes.join(', ')}.\n`,
+      )
     },
   },
 ]
 
 function waitOptionsOf(invocation: Invocation, onEvent?: WaitOptions['onEvent']): WaitOptions {
-  return { ...optionsOf(invocation, onEvent), timeoutMs: timeoutMsOf(invocation) }
+  return { ...optionsOf(invocation, onEvent), timeoutMs: timeoutMsOf(invocation.flags) }
 }
 
 function lostOf({ flags }: Invocation): readonly string[] {
-  return flags.texts('lost').flatMap((names) => names.split(',').map((name) => name.trim())).filter(Boolean)
+  return flags
+    .texts('lost')
+    .flatMap((names) => names.split(',').map((name) => name.trim()))
+    .filter(Boolean)
 }
 
 function report({ terminal }: Invocation, { first, newKeys }: RecoveryResult): void {
-  terminal.stderr.write(`The Kubernetes API is ready on ${first}. \`muster get nodes\` shows the others as they rejoin.\n`)
-  if (newKeys) terminal.stderr.write('The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`.\n')
+  terminal.stderr.write(
+    `The Kubernetes API is ready on ${first}. \`muster get nodes\` shows the others as they rejoin.\n`,
+  )
+  if (newKeys)
+    terminal.stderr.write(
+      'The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`.\n',
+    )
 }

@@ -9,10 +9,28 @@ import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import { namedNode, printable } from '../review.ts'
 import type { Session } from '../session.ts'
-import type { RecoverOptions, RecoveryResult, RekeyOptions, RestoreOptions, SigningReview, WaitOptions } from '../types.ts'
+import type {
+  RecoverOptions,
+  RecoveryResult,
+  RekeyOptions,
+  RestoreOptions,
+  SigningReview,
+  WaitOptions,
+} from '../types.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit } from './fit.ts'
-import { absentNodes, checkLost, findNode, hasEtcdQuorum, hasVotersQuorum, isHere, namesOf, readSite, refused, runningRestore } from './site.ts'
+import {
+  absentNodes,
+  checkLost,
+  findNode,
+  hasEtcdQuorum,
+  hasVotersQuorum,
+  isHere,
+  namesOf,
+  readSite,
+  refused,
+  runningRestore,
+} from './site.ts'
 import { firstServerOf, newestSource } from './source.ts'
 import { banAll, follow, submitUntilApplied } from './submit.ts'
 
@@ -32,15 +50,23 @@ interface Intent {
   readonly bans?: ReadonlyMap<NodeId, readonly string[]>
 }
 
-export async function restore(session: Session, path: string, options: RestoreOptions): Promise<RecoveryResult> {
+export async function restore(
+  session: Session,
+  path: string,
+  options: RestoreOptions,
+): Promise<RecoveryResult> {
   const backup = await openBackup(session, { path })
   // New machines bootstrap an empty cluster first.
   const { plan } = await session.call('GET /v1/status')
-  if (plan === null || (plan.epoch === 0 && plan.phase !== 'active')) await waitFor(session, 'active', options)
+  if (plan === null || (plan.epoch === 0 && plan.phase !== 'active'))
+    await waitFor(session, 'active', options)
   const site = await readSite(session)
   if (runningRestore(site)?.backup === backup.id) return followRestore(session, site, options)
   checkLost(site, options.lost ?? [])
-  const first = firstServerOf(site, site.items.flatMap(({ self, nodeId }) => (self ? nodeId : [])))
+  const first = firstServerOf(
+    site,
+    site.items.flatMap(({ self, nodeId }) => (self ? nodeId : [])),
+  )
   const known = [...site.banned, ...site.items.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))]
   const banned = accessOf(backup.plan.body).banned.filter((id) => !known.includes(id))
   const intent = { ...fromBackup(site, first, backup, options.rekey), action: 'restore' as const }
@@ -52,7 +78,8 @@ export async function restore(session: Session, path: string, options: RestoreOp
 
 export async function recover(session: Session, options: RecoverOptions): Promise<RecoveryResult> {
   let site = await readSite(session)
-  if (runningRestore(site) !== undefined && options.backup === undefined) return followRestore(session, site, options)
+  if (runningRestore(site) !== undefined && options.backup === undefined)
+    return followRestore(session, site, options)
   checkLost(site, options.lost ?? [])
   if (hasEtcdQuorum(site) && hasVotersQuorum(site))
     throw refused(
@@ -68,7 +95,10 @@ export async function recover(session: Session, options: RecoverOptions): Promis
   return followRestore(session, await begin(session, site, intent), options)
 }
 
-export async function rekey(session: Session, options: RekeyOptions): Promise<RecoveryResult & { readonly token: string }> {
+export async function rekey(
+  session: Session,
+  options: RekeyOptions,
+): Promise<RecoveryResult & { readonly token: string }> {
   const reported = await readSite(session)
   const stolen = (options.stolen ?? []).map((word) => findNode(reported, word).nodeId)
   if (reported.items.some(({ self, nodeId }) => self && stolen.includes(nodeId)))
@@ -78,7 +108,8 @@ export async function rekey(session: Session, options: RekeyOptions): Promise<Re
   if (runningRestore(site)?.newKeys !== true || toBan.length > 0) {
     checkLost(site, options.lost ?? [])
     const { items } = await session.call('GET /v1/members')
-    const endpointsOf = (id: NodeId): readonly string[] => items.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
+    const endpointsOf = (id: NodeId): readonly string[] =>
+      items.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
     const bans = new Map(toBan.map((id) => [id, addressesIn(endpointsOf(id))]))
     const intent = { ...(await fromSurvivors(session, site, true)), bans }
     await review(session, site, { ...intent, action: 'rekey' })
@@ -94,7 +125,8 @@ async function untilServersNotice(session: Session): Promise<RecoveryResource> {
   const isUnaware = (site: RecoveryResource): boolean =>
     site.items.some((node) => node.role === 'control-plane' && isHere(site, node) && node.isReady)
   const read = (): Promise<RecoveryResource> => session.call('GET /v1/recovery')
-  if (isUnaware(await read())) session.emit({ type: 'recovering', message: 'asking the surviving servers for their data' })
+  if (isUnaware(await read()))
+    session.emit({ type: 'recovering', message: 'asking the surviving servers for their data' })
   return session.poll(read, (site) => !isUnaware(site) || hasEtcdQuorum(site), noticeMs)
 }
 
@@ -105,18 +137,28 @@ async function fromSurvivors(
   newKeys: boolean,
   wanted?: string,
 ): Promise<Omit<Intent, 'action'>> {
-  const { items } = await listBackups(session)
-  const named = wanted === undefined ? undefined : findBackup(items, wanted)
-  const source = named ? { kind: 'backup', first: firstServerOf(site, named.holders), backup: named } as const : newestSource(site, items)
+  const named = wanted === undefined ? undefined : await findBackup(session, wanted)
+  const source = named
+    ? ({ kind: 'backup', first: firstServerOf(site, named.holders), backup: named } as const)
+    : newestSource(site, (await listBackups(session)).items)
   if (source.kind === 'database') return { first: source.first, source: 'database', newKeys }
   return fromBackup(site, source.first, await openBackup(session, { id: source.backup.id }), newKeys)
 }
 
-function fromBackup(site: RecoveryResource, first: RecoveryNode, backup: OpenedBackup, newKeys = false): Omit<Intent, 'action'> {
+function fromBackup(
+  site: RecoveryResource,
+  first: RecoveryNode,
+  backup: OpenedBackup,
+  newKeys = false,
+): Omit<Intent, 'action'> {
   checkFit(site, first, backup)
   const { clusterId, epoch } = backup.manifest
   // The backup would bring back the keys that were replaced since.
-  return { first, source: backup, newKeys: newKeys || (clusterId === site.clusterId && epoch < site.rekeyedIn) }
+  return {
+    first,
+    source: backup,
+    newKeys: newKeys || (clusterId === site.clusterId && epoch < site.rekeyedIn),
+  }
 }
 
 /** Has the operator confirm everything that the request takes from the node. Throws ERR_NOT_CONFIRMED. */
@@ -126,15 +168,29 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
   const nameOf = (id: NodeId): string => site.items.find(({ nodeId }) => nodeId === id)?.name ?? id
   const addresses = [...bans.values()].flat()
   const lines: readonly (readonly [string, string] | false)[] = [
-    ['Cluster', `${site.clusterId.slice(0, 8)}, with ${namesOf(site.items.filter((node) => isHere(site, node)))}`],
+    [
+      'Cluster',
+      `${site.clusterId.slice(0, 8)}, with ${namesOf(site.items.filter((node) => isHere(site, node)))}`,
+    ],
     bans.size > 0 && ['Bans', [...bans.keys()].map(nameOf).concat(addresses).join(', ')],
-    absent.length > 0 && ['Unreachable', `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`],
+    absent.length > 0 && [
+      'Unreachable',
+      `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
+    ],
     ...describeSource(intent),
-    newKeys && ['New keys', `CAs, passwords, and the keys of service accounts and Secrets${action === 'rekey' ? ', and the network token' : ''}. Every kubeconfig stops working.`],
-    source !== 'running' && ['Outage', `The API is down until ${first.name} has restored etcd. Then all pods restart. Volumes are not touched, and are in no backup.`],
+    newKeys && [
+      'New keys',
+      `CAs, passwords, and the keys of service accounts and Secrets${action === 'rekey' ? ', and the network token' : ''}. Every kubeconfig stops working.`,
+    ],
+    source !== 'running' && [
+      'Outage',
+      `The API is down until ${first.name} has restored etcd. Then all pods restart. Volumes are not touched, and are in no backup.`,
+    ],
     site.hasPendingChanges && ['Dropped', 'Pending requests, except bans. Repeat them afterwards.'],
   ]
-  const text = lines.flatMap((line) => (line === false ? [] : `${`${line[0]}:`.padEnd(13)}${printable(line[1])}\n`)).join('')
+  const text = lines
+    .flatMap((line) => (line === false ? [] : `${`${line[0]}:`.padEnd(13)}${printable(line[1])}\n`))
+    .join('')
   const nodes = [first, ...absent].map(({ name, nodeId }) => namedNode(name, nodeId))
   await session.confirm({ action, nodes, addresses, settings: {}, text })
 }
@@ -142,42 +198,69 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
 function describeSource({ first, source }: Intent): readonly (readonly [string, string])[] {
   const when = (seconds: number): string =>
     `${new Date(seconds * 1_000).toISOString().replace(/\.\d+/, '')} (${formatAge(Math.max(0, Date.now() - seconds * 1_000))} ago)`
-  if (source === 'running') return [['Source', 'None: etcd has its quorum and keeps running. Only the voters are replaced.']]
+  if (source === 'running')
+    return [['Source', 'None: etcd has its quorum and keeps running. Only the voters are replaced.']]
   if (source !== 'database') {
     const { clusterId, revision, takenAt } = source.manifest
     return [
-      ['Source', `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, revision ${revision}, restored on ${first.name}`],
-      ['Lost', `Every change since ${when(takenAt)}. Servers keep their present database as an encrypted backup.`],
+      [
+        'Source',
+        `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, revision ${revision}, restored on ${first.name}`,
+      ],
+      [
+        'Lost',
+        `Every change since ${when(takenAt)}. Servers keep their present database as an encrypted backup.`,
+      ],
     ]
   }
   const { name, database } = first
   if (database === null)
-    return [['Source', `The running database of ${name}`], ['Lost', 'At most the writes of the last second before it stops.']]
+    return [
+      ['Source', `The running database of ${name}`],
+      ['Lost', 'At most the writes of the last second before it stops.'],
+    ]
   return [
     ['Source', `The database of ${name}, revision ${database.revision}`],
     ['Lost', `Whatever the other servers wrote after ${when(database.writtenAt)}.`],
   ]
 }
 
-async function begin(session: Session, site: RecoveryResource, intent: Omit<Intent, 'action'>): Promise<RecoveryResource> {
+async function begin(
+  session: Session,
+  site: RecoveryResource,
+  intent: Omit<Intent, 'action'>,
+): Promise<RecoveryResource> {
   const { first, source: from, newKeys, bans = new Map() } = intent
   const source: EtcdSource =
-    typeof from === 'string' ? { kind: from } : { kind: 'backup', id: from.id, key: await from.keyFor(first.nodeId) }
+    typeof from === 'string'
+      ? { kind: from }
+      : { kind: 'backup', id: from.id, key: await from.keyFor(first.nodeId) }
   await banAll(session, bans)
   const lost = sortedIds(absentNodes(site).map(({ nodeId }) => nodeId))
   return submitUntilApplied(session, site, { kind: 'epoch', first: first.nodeId, lost, source, newKeys })
 }
 
 /** Waits until the API of the new epoch is ready. */
-async function followRestore(session: Session, begun: RecoveryResource, options: WaitOptions): Promise<RecoveryResult> {
+async function followRestore(
+  session: Session,
+  begun: RecoveryResource,
+  options: WaitOptions,
+): Promise<RecoveryResult> {
   const firstOf = ({ items, request }: RecoveryResource): RecoveryNode | undefined =>
     items.find(({ nodeId }) => nodeId === request?.first)
   const missing = (site: RecoveryResource): string | undefined => {
     const first = firstOf(site)
-    if (site.history !== begun.history) throw refused('another restore or recovery has replaced this one', '`muster status` shows its progress.')
+    if (site.history !== begun.history)
+      throw refused(
+        'another restore or recovery has replaced this one',
+        '`muster status` shows its progress.',
+      )
     if (hasEtcdQuorum(site)) return undefined
-    if (first?.isReachable !== true) return `waiting for ${first?.name}, which is unreachable. If it is gone, run \`muster recover --lost ${first?.name}\``
-    return first.history === site.history && first.note !== '' ? `${first.name}: ${first.note}` : `waiting for ${first.name}`
+    if (first?.isReachable !== true)
+      return `waiting for ${first?.name}, which is unreachable. If it is gone, run \`muster recover --lost ${first?.name}\``
+    return first.history === site.history && first.note !== ''
+      ? `${first.name}: ${first.note}`
+      : `waiting for ${first.name}`
   }
   const site = await follow(session, missing, options)
   return { epoch: site.epoch, first: firstOf(site)?.name ?? '', newKeys: site.request?.newKeys ?? false }

@@ -16,7 +16,9 @@ export function checkFit(
   const saved = { ...effective(plan.body.spec, manifest.encryptsSecrets), addresses: site.spec.addresses }
   const verdict = checkSpecChange(effective(site.spec, site.encryptsSecrets), saved)
   if (!verdict.allowed) {
-    const keys = verdict.frozen.map(({ key, is, wanted }) => `${key} is ${is} here, and ${wanted} in the backup`)
+    const keys = verdict.frozen.map(
+      ({ key, is, wanted }) => `${key} is ${is} here, and ${wanted} in the backup`,
+    )
     throw refused(
       `the backup does not fit this cluster: ${keys.join('; ')}`,
       'These settings cannot change after bootstrap. Reset the machines, and boot them with the settings of the backup: `muster backup config FILE --key KEY` prints its configuration.',

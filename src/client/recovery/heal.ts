@@ -19,15 +19,28 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
   const sides = sidesOf(site)
   const [keep, drop] = [findSide(sides, options.keep), findSide(sides, options.drop)]
   if (keep === drop)
-    throw refused(`${options.keep} and ${options.drop} are on the same side`, '`muster why` says whether there is another one.')
+    throw refused(
+      `${options.keep} and ${options.drop} are on the same side`,
+      '`muster why` says whether there is another one.',
+    )
   if (keep.history !== site.history)
-    throw refused('this node is not on the side that you keep', `Run the command on one of its nodes: ${namesOf(keep.nodes)}.`)
+    throw refused(
+      'this node is not on the side that you keep',
+      `Run the command on one of its nodes: ${namesOf(keep.nodes)}.`,
+    )
   if (!hasVotersQuorum(site))
-    throw refused('the side that you keep has lost its majority', 'Run `muster recover` there first, or keep the other side.')
+    throw refused(
+      'the side that you keep has lost its majority',
+      'Run `muster recover` there first, or keep the other side.',
+    )
   const isOurs = (id: string): boolean => site.items.some(({ nodeId, role }) => nodeId === id && role !== '')
   const rival = site.rivals.find(({ history }) => history === drop.history)
-  const bans = (rival?.banned ?? []).filter((id) => !site.banned.includes(id) && !keep.nodes.some(({ nodeId }) => nodeId === id))
-  const newcomers = drop.nodes.filter(({ nodeId }) => !isOurs(nodeId) && ![...bans, ...site.banned].includes(nodeId))
+  const bans = (rival?.banned ?? []).filter(
+    (id) => !site.banned.includes(id) && !keep.nodes.some(({ nodeId }) => nodeId === id),
+  )
+  const newcomers = drop.nodes.filter(
+    ({ nodeId }) => !isOurs(nodeId) && ![...bans, ...site.banned].includes(nodeId),
+  )
   const nodes = newcomers.map(({ name, nodeId }) => namedNode(name, nodeId))
   const lines = [
     `Keeps:   ${namesOf(keep.nodes)}, with their Kubernetes objects`,
@@ -45,7 +58,10 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
   await submitUntilApplied(session, site, { kind: 'heal', drop: drop.history })
   const missing = (now: RecoveryResource): string | undefined => {
     if (now.history !== site.history)
-      throw refused('a later `muster heal` has kept the other side', '`muster status` shows the cluster that remains.')
+      throw refused(
+        'a later `muster heal` has kept the other side',
+        '`muster status` shows the cluster that remains.',
+      )
     const left = now.items.filter(({ isReachable, history }) => isReachable && history === drop.history)
     return left.length === 0 ? undefined : `waiting for ${namesOf(left)} to join this side`
   }
@@ -56,11 +72,19 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
 /** A node that is unreachable belongs to the side whose plan alone has it. */
 function sidesOf({ items, rivals, history: own }: RecoveryResource): readonly Side[] {
   const here = items.filter(({ isReachable, history }) => isReachable && history !== '')
-  const histories = new Set([own, ...here.map(({ history }) => history), ...rivals.map(({ history }) => history)])
-  const isKnown = (id: string): boolean => items.some((node) => node.nodeId === id && (node.role !== '' || here.includes(node)))
+  const histories = new Set([
+    own,
+    ...here.map(({ history }) => history),
+    ...rivals.map(({ history }) => history),
+  ])
+  const isKnown = (id: string): boolean =>
+    items.some((node) => node.nodeId === id && (node.role !== '' || here.includes(node)))
   return [...histories].map((history) => {
     const planned = rivals.find((rival) => rival.history === history)?.nodes ?? []
-    const nodes = [...here.filter((node) => node.history === history), ...planned.filter(({ nodeId }) => !isKnown(nodeId))]
+    const nodes = [
+      ...here.filter((node) => node.history === history),
+      ...planned.filter(({ nodeId }) => !isKnown(nodeId)),
+    ]
     return { history, nodes }
   })
 }
@@ -68,10 +92,12 @@ function sidesOf({ items, rivals, history: own }: RecoveryResource): readonly Si
 /** By one of its nodes, or by the beginning of its cluster's id. Throws ERR_USAGE. */
 function findSide(sides: readonly Side[], word: string): Side {
   const [side, other] = sides.filter(
-    ({ history, nodes }) => matching(word, nodes).length > 0 || (word.length >= 8 && history.startsWith(word)),
+    ({ history, nodes }) =>
+      matching(word, nodes).length > 0 || (word.length >= 8 && history.startsWith(word)),
   )
   const known = sides.map(({ nodes }) => namesOf(nodes)).join(' on one side, and ')
   if (side === undefined) throw usage(`${word} is no reachable node of any side: there are ${known}`)
-  if (other !== undefined) throw usage(`${word} is on both sides: use a node's id, which \`muster get nodes -o wide\` shows`)
+  if (other !== undefined)
+    throw usage(`${word} is on both sides: use a node's id, which \`muster get nodes -o wide\` shows`)
   return side
 }

@@ -29,7 +29,12 @@ export async function readSite(session: Session): Promise<RecoveryResource> {
 
 /** Whether a node takes part in this cluster and epoch now. */
 export function isHere(site: RecoveryResource, node: RecoveryNode): boolean {
-  return node.role !== '' && node.isReachable && node.history === site.history && !site.banned.includes(node.nodeId)
+  return (
+    node.role !== '' &&
+    node.isReachable &&
+    node.history === site.history &&
+    !site.banned.includes(node.nodeId)
+  )
 }
 
 /** The nodes of the plan that do not. */
@@ -45,7 +50,11 @@ export function hasVotersQuorum(site: RecoveryResource): boolean {
 export function hasEtcdQuorum(site: RecoveryResource): boolean {
   const servers = site.items.filter(({ role }) => role === 'control-plane')
   const here = servers.filter((node) => isHere(site, node))
-  return site.phase === 'active' && here.length >= majorityOf(servers.length) && here.some(({ isReady }) => isReady)
+  return (
+    site.phase === 'active' &&
+    here.length >= majorityOf(servers.length) &&
+    here.some(({ isReady }) => isReady)
+  )
 }
 
 /** The restore that is in progress on a reachable node; undefined if there is none. */
@@ -55,7 +64,10 @@ export function runningRestore(site: RecoveryResource): RecoveryResource['reques
 }
 
 /** The nodes that a word can mean: by name, by id, or by the last six or more characters of the id. */
-export function matching<N extends Pick<RecoveryNode, 'nodeId' | 'name'>>(word: string, nodes: readonly N[]): readonly N[] {
+export function matching<N extends Pick<RecoveryNode, 'nodeId' | 'name'>>(
+  word: string,
+  nodes: readonly N[],
+): readonly N[] {
   return nodes.filter(({ nodeId, name }) => name === word || (word.length >= 6 && nodeId.endsWith(word)))
 }
 
@@ -82,7 +94,8 @@ export function checkLost(site: RecoveryResource, words: readonly string[]): voi
     )
   if (hasVotersQuorum(site) && hasEtcdQuorum(site)) return
   const needed = absentNodes(site).filter(
-    ({ nodeId, role }) => (role === 'control-plane' || site.voters.includes(nodeId)) && !site.banned.includes(nodeId),
+    ({ nodeId, role }) =>
+      (role === 'control-plane' || site.voters.includes(nodeId)) && !site.banned.includes(nodeId),
   )
   const unnamed = needed.filter((node) => !named.includes(node))
   if (unnamed.length > 0)

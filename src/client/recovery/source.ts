@@ -15,9 +15,13 @@ export function newestSource(site: RecoveryResource, backups: readonly BackupIte
   const able = candidatesOf(site)
   const working = able.find(({ role, isReady }) => role === 'control-plane' && isReady)
   if (working !== undefined) return { kind: 'database', first: working }
-  const [first] = able.filter(({ database }) => database !== null).toSorted((a, b) => newer(a.database!, b.database!))
+  const [first] = able
+    .filter(({ database }) => database !== null)
+    .toSorted((a, b) => newer(a.database!, b.database!))
   const [backup] = backups
-    .filter(({ clusterId, isPinned, holders }) => clusterId === site.clusterId && !isPinned && holders.length > 0)
+    .filter(
+      ({ history, isPinned, holders }) => site.histories.includes(history) && !isPinned && holders.length > 0,
+    )
     .toSorted(newer)
   if (first !== undefined && (backup === undefined || newer(first.database!, backup) <= 0))
     return { kind: 'database', first }

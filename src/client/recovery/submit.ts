@@ -19,7 +19,11 @@ export type Wish =
   | Pick<HealStatement, 'kind' | 'drop'>
 
 /** Submits a request until a plan has applied it. Throws ERR_RECOVERY_REFUSED, ERR_ORDER_REFUSED, ERR_TIMEOUT. */
-export async function submitUntilApplied(session: Session, shown: RecoveryResource, wish: Wish): Promise<RecoveryResource> {
+export async function submitUntilApplied(
+  session: Session,
+  shown: RecoveryResource,
+  wish: Wish,
+): Promise<RecoveryResource> {
   const serial = Math.max(Date.now(), (shown.request?.serial ?? 0) + 1, shown.healSerial + 1)
   const isApplied = (site: RecoveryResource): boolean =>
     (wish.kind === 'epoch' ? site.request?.serial : site.healSerial) === serial
@@ -28,24 +32,33 @@ export async function submitUntilApplied(session: Session, shown: RecoveryResour
   for (let attempt = 1; !isApplied(site); attempt++) {
     if (site.history !== shown.history)
       throw refused('another restore or recovery came first', '`muster status` shows its progress.')
-    if (attempt > attemptsMax) throw new MusterError('ERR_TIMEOUT', { what: 'the cluster to accept the request' })
+    if (attempt > attemptsMax) throw timeout(attemptsMax * attemptMs, 'no plan has applied the request')
     const { networkId, clusterId, epoch } = shown
     const { generation, hash: parentHash } = site
     const statement = { ...wish, networkId, clusterId, epoch, generation, parentHash, serial }
-    await session.submit(await signedRequest(await session.key(), shown, statement)).catch((error: unknown) => {
-      if (!hasCode(error, 'ERR_ORDER_REFUSED') || !String(error).includes('plan')) throw error
-    })
+    const refusal = await session
+      .submit(await signedRequest(await session.key(), { ...shown, operatorKey: 'none' }, statement))
+      .catch((error: unknown) => {
+        if (!hasCode(error, 'ERR_ORDER_REFUSED')) throw error
+        return error as Error
+      })
     site = await session.poll(read, ({ hash }) => hash !== parentHash, attemptMs)
+    if (refusal instanceof Error && site.hash === parentHash) throw refusal
   }
   return site
 }
 
 /** Bans nodes by id, also if that costs a quorum. */
-export async function banAll(session: Session, addresses: ReadonlyMap<NodeId, readonly string[]>): Promise<void> {
+export async function banAll(
+  session: Session,
+  addresses: ReadonlyMap<NodeId, readonly string[]>,
+): Promise<void> {
   const entries = [...addresses]
   for (let at = 0; at < entries.length; at += bannedAtOnceMax) {
     const some = Object.fromEntries(entries.slice(at, at + bannedAtOnceMax))
-    await session.submit(await banRequest(await session.key(), await session.call('GET /v1/access'), some, true))
+    await session.submit(
+      await banRequest(await session.key(), await session.call('GET /v1/access'), some, true),
+    )
   }
 }
 
@@ -67,6 +80,10 @@ export async function follow(
     if (message === undefined) return site!
     if (message !== last) session.emit({ type: 'recovering', message })
     last = message
-    if (performance.now() >= giveUpAt) throw new MusterError('ERR_TIMEOUT', { what: `the cluster (${message})` })
+    if (performance.now() >= giveUpAt) throw timeout(timeoutMs, message)
   }
+}
+
+function timeout(ms: number, detail: string): MusterError {
+  return new MusterError('ERR_TIMEOUT', { seconds: Math.round(ms / 1_000), detail })
 }

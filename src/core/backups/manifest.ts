@@ -11,6 +11,7 @@ import {
   text,
 } from '../model/codec.ts'
 import type { Crypto } from '../model/crypto.ts'
+import { historyOf } from '../model/epoch.ts'
 import type { Hash, NodeId, Signature } from '../model/ids.ts'
 import { compareIds, nodeIdPattern } from '../model/ids.ts'
 import { operatorsMax } from '../model/limits.ts'
@@ -24,6 +25,8 @@ export interface BackupManifest {
   /** Cluster and epoch of the snapshot. Those of the plan inside differ only if the backup is pinned. */
   readonly clusterId: string
   readonly epoch: number
+  /** As in the plan's header. Empty in the first epoch, and if the backup is pinned. */
+  readonly origin: string
   /** Generation, hash and protocol level of the plan inside. */
   readonly generation: number
   readonly planHash: Hash
@@ -32,6 +35,7 @@ export interface BackupManifest {
   readonly revision: number
   readonly caHash: Hash
   readonly k3sVersion: string
+  readonly encryptsSecrets: boolean
   /** Seconds since 1970, by the signer's clock. Nothing is ordered or pruned by it. */
   readonly takenAt: number
   /** Counts the backups of an epoch, or the pinned backups of one node. */
@@ -74,12 +78,14 @@ const manifestCodec: Codec<BackupManifest> = ownState({
   networkId: hashCodec,
   clusterId: pattern(/^[0-9a-f]{1,64}$/, 'a cluster id'),
   epoch: integer(),
+  origin: pattern(/^[0-9a-f]{0,16}$/, 'an origin'),
   generation: integer(),
   planHash: hashCodec,
   level: integer(1),
   revision: integer(),
   caHash: hashCodec,
   k3sVersion: text(64),
+  encryptsSecrets: boolean,
   takenAt: integer(0, 2 ** 40),
   serial: integer(),
   elapsedSeconds: integer(),
@@ -131,7 +137,7 @@ export function planViolation(
   if (assignmentOf(body, manifest.signer)?.role !== 'control-plane')
     return 'it was not signed by a server of its cluster'
   const isSameCluster =
-    header.clusterId === manifest.clusterId &&
+    historyOf(header) === historyOf(manifest) &&
     header.epoch === manifest.epoch &&
     body.caHash === manifest.caHash
   return isSameCluster ? undefined : 'the plan inside belongs to another cluster or epoch'

@@ -1,3 +1,4 @@
+import { historyOf } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BackupManifest, KnownBackup } from './manifest.ts'
 import { latestFirst, newestFirst } from './manifest.ts'
@@ -19,6 +20,7 @@ const daySeconds: number = 24 * hourSeconds
 export interface RetentionContext {
   readonly clusterId: string
   readonly epoch: number
+  readonly origin?: string
   readonly servers: readonly NodeId[]
 }
 
@@ -59,11 +61,8 @@ export function expired(
 }
 
 /** Whether a backup counts as one of the cluster's current epoch. */
-export function isCurrent(
-  manifest: BackupManifest,
-  { clusterId, epoch }: Omit<RetentionContext, 'servers'>,
-): boolean {
-  return !manifest.isPinned && manifest.clusterId === clusterId && manifest.epoch === epoch
+export function isCurrent(manifest: BackupManifest, context: Omit<RetentionContext, 'servers'>): boolean {
+  return !manifest.isPinned && manifest.epoch === context.epoch && historyOf(manifest) === historyOf(context)
 }
 
 function isEarlierEpoch(manifest: BackupManifest, { clusterId, epoch }: RetentionContext): boolean {
@@ -78,7 +77,7 @@ function byEpoch(held: Group, context: RetentionContext): { current: Group; form
   const others = regular.filter(({ manifest }) => !isCurrent(manifest, context))
   return {
     current: regular.filter(({ manifest }) => isCurrent(manifest, context)),
-    former: [...Map.groupBy(others, ({ manifest }) => `${manifest.clusterId} ${manifest.epoch}`).values()],
+    former: [...Map.groupBy(others, ({ manifest }) => `${historyOf(manifest)} ${manifest.epoch}`).values()],
   }
 }
 

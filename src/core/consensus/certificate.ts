@@ -81,7 +81,8 @@ function violationOf(
   if (forged !== undefined) return forged
   const arbiter = request && arbiterOf(electorate.voters, request)
   if (arbiter !== undefined) {
-    const isCertified = votes.length === 1 && votes[0]?.voter === arbiter && voteIsGenuine(claim, votes[0], crypto)
+    const isCertified =
+      votes.length === 1 && votes[0]?.voter === arbiter && voteIsGenuine(claim, votes[0], crypto)
     // Voters that were declared lost may return in time to certify the same plan.
     if (isCertified) return undefined
   }
@@ -100,5 +101,7 @@ function requestViolation({ request, parentHash }: PlanHeader, crypto: Crypto): 
   if (request === undefined) return undefined
   const { statement, signer, signature } = request
   if (!('parentHash' in statement) || statement.parentHash !== parentHash) return 'a request for another plan'
-  return crypto.verifyOperator(signer, 'muster/order/1', statement, signature) ? undefined : 'a forged request'
+  return crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
+    ? undefined
+    : 'a forged request'
 }

@@ -101,7 +101,8 @@ function decideIdle(input: K3sInput): K3sDecision {
     return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
   }
   if (record.isAbandoned === true) {
-    if (!isClean(input, observation)) return putAside(record, 'the operator kept the other side of the cluster')
+    if (!isClean(input, observation))
+      return putAside(record, 'the operator kept the other side of the cluster')
     return decideIdle({ ...input, record: freshRecord(header, header.grant.number) })
   }
   if (record.clusterId !== header.clusterId) {
@@ -140,7 +141,12 @@ function isClean({ busy }: K3sInput, observation: K3sObservation): boolean {
 }
 
 /** Replaces the data of an earlier epoch: the first server restores etcd, and the others start afresh once that is active. */
-function enterEpoch(input: SeenInput, record: K3sRecord, request: EpochStatement, grant: number): K3sDecision {
+function enterEpoch(
+  input: SeenInput,
+  record: K3sRecord,
+  request: EpochStatement,
+  grant: number,
+): K3sDecision {
   const { header } = input.plan
   const fresh = { ...input, record: freshRecord(header, grant) }
   if (header.phase === 'active')

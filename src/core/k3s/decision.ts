@@ -134,7 +134,8 @@ const hints: Readonly<Record<HaltReason, string>> = {
     "Remove the key from that file: k3s reads it in addition to muster's configuration. muster then starts k3s automatically.",
   CaMismatch:
     'Another cluster is responding or has left files here: run `muster status` on the servers. `k3s certificate rotate-ca` also causes this; muster does not support it.',
-  InitialiserLostData: 'At bootstrap, the voters choose another first server automatically. After `muster restore`, `recover` or `rekey`, run that command again.',
+  InitialiserLostData:
+    'At bootstrap, the voters choose another first server automatically. After `muster restore`, `recover` or `rekey`, run that command again.',
   EtcdDataLost: 'If etcd has quorum, the servers remove the old member automatically, and this node rejoins.',
   Replaced:
     'To join this machine as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',

@@ -43,7 +43,11 @@ export const k3sRecordCodec: Codec<K3sRecord> = {
     const record = commonFields.read(value, path)
     // Most records have neither of these keys.
     const { withoutApi, isAbandoned } = value as Partial<K3sRecord>
-    return { ...record, ...(withoutApi === true && { withoutApi }), ...(isAbandoned === true && { isAbandoned }) }
+    return {
+      ...record,
+      ...(withoutApi === true && { withoutApi }),
+      ...(isAbandoned === true && { isAbandoned }),
+    }
   },
 }
 

@@ -61,7 +61,8 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
 }
 
 function pruneNodes({ observation, plan, self }: SeenInput): K3sDecision['steps'][number] | undefined {
-  if (observation.hasStaleNodes !== true || !observation.apiAnswers || observation.members === undefined) return undefined
+  if (observation.hasStaleNodes !== true || !observation.apiAnswers || observation.members === undefined)
+    return undefined
   const keep = plan.body.assignments.map(({ name, address4 }) => ({ name, address: address4 }))
   return { kind: 'prune-nodes', keep, own: assignmentOf(plan.body, self)?.name ?? '' }
 }
@@ -71,7 +72,10 @@ function pruneNodes({ observation, plan, self }: SeenInput): K3sDecision['steps'
  * So all others of the team are asked first: without them there is no cluster anyway. If the team is a single server,
  * other voters are asked: they know whether its cluster became active.
  */
-export function askWhetherMade({ joined, plan, self }: SeenInput, record: K3sRecord): K3sDecision | undefined {
+export function askWhetherMade(
+  { joined, plan, self }: SeenInput,
+  record: K3sRecord,
+): K3sDecision | undefined {
   const { team = [] } = plan.header.grant ?? {}
   const { voters } = plan.header
   const others = (team.length > 1 ? team : voters).filter((node) => node !== self)

@@ -73,7 +73,11 @@ export type K3sStep =
       readonly before: DataOrigin | null
     }
   /** Delete the Node objects that are not in this list, and all node passwords: they date from the source. */
-  | { readonly kind: 'prune-nodes'; readonly keep: readonly { readonly name: string; readonly address: string }[]; readonly own: string }
+  | {
+      readonly kind: 'prune-nodes'
+      readonly keep: readonly { readonly name: string; readonly address: string }[]
+      readonly own: string
+    }
   /**
    * Close the API to all but `allow`, and k3s to `barred`, write these files, remove other files of ours, and start the unit of the role. A
    * running unit is restarted if a file changed or `restart` is set.
@@ -104,7 +108,12 @@ export type K3sStep =
    * Stop k3s, rename its data to a dated backup, and remove our files and all secrets. `byPlan`: the plans had etcd remove
    * its member, so that the cluster may have all its data. `sealAs`: its database becomes an encrypted backup.
    */
-  | { readonly kind: 'clear'; readonly reason: string; readonly byPlan: boolean; readonly sealAs?: DataOrigin }
+  | {
+      readonly kind: 'clear'
+      readonly reason: string
+      readonly byPlan: boolean
+      readonly sealAs?: DataOrigin
+    }
   /** Remove a member from etcd by its id. etcd may refuse. */
   | { readonly kind: 'remove-member'; readonly memberId: string }
   /**

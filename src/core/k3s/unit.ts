@@ -91,7 +91,12 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
 }
 
 /** The files of this node in a role. The first one is the configuration. */
-export function filesOf(input: SeenInput, record: K3sRecord, role: K3sRole, server: NodeId): readonly FileIntent[] {
+export function filesOf(
+  input: SeenInput,
+  record: K3sRecord,
+  role: K3sRole,
+  server: NodeId,
+): readonly FileIntent[] {
   const { plan } = input
   const assignment = assignmentOf(plan.body, input.self)
   invariant(assignment !== undefined && record.secrets !== null, 'a role needs an assignment and secrets')

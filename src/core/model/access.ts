@@ -123,7 +123,17 @@ export function isGenuineTicket(
 // A machine shows its join ticket in its record, under two keys of `specKeys`: every release reads these and passes them on.
 
 /** Keys of `specKeys` that are no digests of settings. */
-export const shownKeys: readonly string[] = ['pass', 'voucher', 'secret', 'rollout', 'check', 'image', 'database', 'apart', 'role']
+export const shownKeys: readonly string[] = [
+  'pass',
+  'voucher',
+  'secret',
+  'rollout',
+  'check',
+  'image',
+  'database',
+  'apart',
+  'role',
+]
 
 const ticketForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/
 const voucherForm = /^(\d{1,4})\.(\d{1,12})\.(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/

@@ -681,10 +681,16 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['TwoClusters'],
-        cause:
-          'Two groups of nodes bootstrapped separately, for example with `auto` on a split network. muster cannot merge them.',
+        cause: 'Two groups of nodes bootstrapped separately, for example with `auto` on a split network.',
         action:
-          'Back up the data of one cluster, then run `muster reset --level factory --force` on its machines.',
+          'Choose the side to keep, and run `muster heal` there: see [Recovery](recovery.md#the-site-runs-as-two-clusters).',
+      },
+      {
+        status: 'false',
+        reasons: ['TwoEpochs'],
+        cause: 'Nodes that `muster recover` declared lost were only cut off, and kept serving.',
+        action:
+          'Choose the side to keep, and run `muster heal` there: see [Recovery](recovery.md#the-site-runs-as-two-clusters).',
       },
     ],
   },
@@ -731,7 +737,7 @@ export const conditionCatalogue = {
         cause:
           'Too many voters are unreachable or banned. k3s keeps running, but muster cannot add, remove or replace nodes.',
         action:
-          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, see [Recovery](recovery.md).',
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](recovery.md).',
       },
       { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
       {
@@ -828,7 +834,7 @@ export const conditionCatalogue = {
         reasons: ['NoQuorum'],
         cause: 'A majority of the servers is unreachable.',
         action:
-          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, see [Recovery](recovery.md).',
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](recovery.md).',
       },
       { status: 'unknown', reasons: ['NotActive'], cause: 'The k3s cluster has not been created yet.' },
       {

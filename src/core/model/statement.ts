@@ -249,6 +249,9 @@ export function levelOfStatement(statement: Statement): number {
 }
 
 /** Whether a statement counts in this epoch. A ban counts in all: one that is still pending must not be lost. */
-export function isOfEpoch(statement: Pick<Statement, 'kind'> & { readonly epoch: number }, epoch: number): boolean {
+export function isOfEpoch(
+  statement: Pick<Statement, 'kind'> & { readonly epoch: number },
+  epoch: number,
+): boolean {
   return statement.epoch === epoch || statement.kind === 'ban'
 }

@@ -278,7 +278,10 @@ const headerKeys = {
 
 const headerCodec: Codec<PlanHeader> = byKey<PlanHeader>(
   'level',
-  structWith({ ...headerKeys, level: integer(2, levelMax) }, { baseline: hash, origin: hex, request: signedStatementCodec }),
+  structWith(
+    { ...headerKeys, level: integer(2, levelMax) },
+    { baseline: hash, origin: hex, request: signedStatementCodec },
+  ),
   struct(headerKeys),
 )
 

@@ -69,6 +69,6 @@ function refuseBan(
   const serving = servers.filter(isThere).length
   if (header.phase !== 'active' || serving >= majorityOf(servers.length)) return undefined
   const names = subjects.map((id) => assignmentOf(body, id)?.name ?? id).join(', ')
-  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers and loses quorum: the Kubernetes API would be down until etcd is reset to one member (docs/recovery.md). Use --force to ban anyway`
+  const message = `without ${names}, etcd has ${serving} of ${servers.length} servers and loses quorum: the Kubernetes API would be down until you run \`muster recover\`. Use --force to ban anyway`
   return { reason: 'NoEtcdMajority', message }
 }

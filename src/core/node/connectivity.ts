@@ -160,7 +160,8 @@ export class Connectivity {
       buildOverlayIntent(source) ??
       (last && { ...last, peers: last.peers.filter(({ id }) => !banned.includes(id)) })
     const members = membersById(view)
-    const isOurs = (id: NodeId): boolean => !this.#isFenced && !isOnOtherHistory(members.get(id)?.record, header)
+    const isOurs = (id: NodeId): boolean =>
+      !this.#isFenced && !isOnOtherHistory(members.get(id)?.record, header)
     const intent = all && { ...all, peers: all.peers.filter(({ id }) => isOurs(id)) }
     if (intent === undefined || sameData(intent, this.#intent)) return
     this.#intent = intent

@@ -2,7 +2,14 @@ import { voteClaim } from '../consensus/electorate.ts'
 import type { Chain } from '../consensus/chain.ts'
 import type { LocalAnswer } from '../effect.ts'
 import type { Membership } from '../membership/membership.ts'
-import { arbiterOf, epochRequestOf, healRequestOf, historyOf, isOnOtherHistory, writeDatabase } from '../model/epoch.ts'
+import {
+  arbiterOf,
+  epochRequestOf,
+  healRequestOf,
+  historyOf,
+  isOnOtherHistory,
+  writeDatabase,
+} from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
 import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'

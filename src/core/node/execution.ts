@@ -171,7 +171,8 @@ export class Execution {
   abandonFrom(generation: number | undefined): Write | undefined {
     this.#secrets = undefined
     this.#joined = { grant: -1, said: new Map() }
-    if (this.#record === undefined || generation === undefined || this.#record.grant < generation) return undefined
+    if (this.#record === undefined || generation === undefined || this.#record.grant < generation)
+      return undefined
     this.#record = { ...this.#record, isAbandoned: true }
     this.#written = this.#record
     return { op: 'put', key: 'k3s', value: this.#record }
@@ -235,7 +236,8 @@ export class Execution {
     this.#fresh = false
     if (result.kind !== 'authority' && result.step === 'start')
       this.#startFailed = result.kind === 'failed' && this.#restarting === undefined
-    if (result.kind === 'authority' && this.#record?.isAbandoned !== true) this.#secrets = { grant: result.grant, secrets: result.secrets }
+    if (result.kind === 'authority' && this.#record?.isAbandoned !== true)
+      this.#secrets = { grant: result.grant, secrets: result.secrets }
     if (result.kind === 'failed') {
       this.#lastFailure = `${result.step}: ${result.detail}`
       this.#retry.failed(now)

@@ -1,5 +1,12 @@
 import type { Chain } from '../consensus/chain.ts'
-import { commonLength, emptyChain, extendChain, generationOf, hashAt, nextElectorate } from '../consensus/chain.ts'
+import {
+  commonLength,
+  emptyChain,
+  extendChain,
+  generationOf,
+  hashAt,
+  nextElectorate,
+} from '../consensus/chain.ts'
 import type { Electorate } from '../consensus/electorate.ts'
 import { serversOfPlan } from '../k3s/unit.ts'
 import { decodeTree, list } from '../model/codec.ts'

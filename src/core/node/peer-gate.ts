@@ -10,7 +10,12 @@ import type { NodeContext } from './outbox.ts'
 import type { Connectivity } from './connectivity.ts'
 import type { Statements } from './statements.ts'
 
-const epochMessages: ReadonlySet<Message['kind']> = new Set(['secrets-request', 'secrets', 'team-check', 'team-check-reply'])
+const epochMessages: ReadonlySet<Message['kind']> = new Set([
+  'secrets-request',
+  'secrets',
+  'team-check',
+  'team-check-reply',
+])
 
 /** The parts of the node that deal with members of the cluster only, and those that know who is one. */
 export interface PeerGateParts {

@@ -334,7 +334,9 @@ export class Statements {
 
   /** The node has moved to another epoch or cluster. Only bans and join tickets still count. */
   changedHistory({ header }: ClusterPlan): void {
-    this.#book.prune((one) => one.kind === 'admit' || (one.kind === 'ban' && one.clusterId === header.clusterId))
+    this.#book.prune(
+      (one) => one.kind === 'admit' || (one.kind === 'ban' && one.clusterId === header.clusterId),
+    )
     this.#context.outbox.persist(keepRequests(this.#book.all()))
     for (const peer of this.#connected) this.#unsynced.add(peer)
   }

@@ -24,7 +24,9 @@ import { baselineHash, provenanceAfter } from './provenance.ts'
 import { level1Sentence } from './level1-causes.ts'
 
 /** What a step of the planner changes in the parent's header. */
-export interface HeaderChange extends Partial<Pick<PlanHeader, 'phase' | 'voters' | 'grant' | 'level' | 'epoch' | 'origin' | 'request'>> {
+export interface HeaderChange extends Partial<
+  Pick<PlanHeader, 'phase' | 'voters' | 'grant' | 'level' | 'epoch' | 'origin' | 'request'>
+> {
   readonly openChange?: Change | null
 }
 

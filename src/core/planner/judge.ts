@@ -72,7 +72,8 @@ function judgeAnew(
   crypto: Crypto,
 ): PlanVerdict {
   const { request } = plan.header
-  if (request !== undefined) return verdictOf(judgeShape(plan, crypto) ?? judgeRequested(parent, plan, request, crypto))
+  if (request !== undefined)
+    return verdictOf(judgeShape(plan, crypto) ?? judgeRequested(parent, plan, request, crypto))
   const found =
     judgeShape(plan, crypto) ??
     judgeEvidence(parent, plan, crypto) ??
@@ -142,7 +143,11 @@ function judgeEvidence(
         'EvidenceKind',
         `a ${statement.kind} statement concerns one machine and is not valid evidence for a plan`,
       )
-    if (statement.networkId !== networkId || !isOfEpoch(statement, epoch) || statement.clusterId !== clusterId) {
+    if (
+      statement.networkId !== networkId ||
+      !isOfEpoch(statement, epoch) ||
+      statement.clusterId !== clusterId
+    ) {
       return violation('EvidenceForeign', `a ${statement.kind} statement of another cluster or epoch`)
     }
     const genuine = ['spec', 'remove', 'access', 'ban', 'rollout'].includes(statement.kind)

@@ -82,7 +82,8 @@ export function prepare(input: NextInput): PlanningContext {
     halted: (id) => hasHalted(members.get(id)),
     ready: (id) => isReady(members.get(id)),
     present: (id) => !banned.has(id) && isPresent(members.get(id)),
-    foreign: (id) => !['', historyOf(plan.header), undefined].includes(members.get(id)?.record.plan.clusterId),
+    foreign: (id) =>
+      !['', historyOf(plan.header), undefined].includes(members.get(id)?.record.plan.clusterId),
     left: (id) => !banned.has(id) && members.get(id)?.record.left === true,
     suspected: (id) => members.get(id)?.liveness === 'suspect',
     stable: (id) => !banned.has(id) && isStable(members.get(id), input.now, promoteAfterMs),

@@ -261,13 +261,29 @@ function noFork(input: StatusInput): ConditionDraft {
   if (fork === undefined)
     return draft('NoFork', 'true', 'OneCluster', 'No other cluster with this token is known.')
   const name = namesOf(input)
+  const [here, there] = [name(input.self), name(fork.holders[0] ?? '')]
+  const hint = `Choose the side whose Kubernetes objects you keep. For this one, run \`muster heal --keep ${here} --drop ${there} --key FILE\` here. For the other, swap the names and run it on ${there}.`
+  if (fork.epoch !== undefined) {
+    const others = listed(fork.holders.map(name))
+    const what =
+      fork.epoch === 'later'
+        ? `The cluster was recovered on ${others} while this side kept running`
+        : `${others} kept running while the cluster was recovered on this side`
+    return draft(
+      'NoFork',
+      'false',
+      'TwoEpochs',
+      `${what}. The two sides have different data, and stay separate.`,
+      hint,
+    )
+  }
   const mine = plan?.plan.header.clusterId.slice(0, 8) ?? 'none'
   return draft(
     'NoFork',
     'false',
     'TwoClusters',
     `Two clusters use this network token: ${mine} (this node's) and ${fork.clusterId.slice(0, 8)}, seen on ${listed(fork.holders.map(name))}.`,
-    'Both keep running separately; muster cannot merge them. Back up the data of one, then reset its machines with `muster reset --level factory --force`.',
+    hint,
   )
 }
 

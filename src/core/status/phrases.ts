@@ -33,9 +33,9 @@ export function lostMajorityHint(input: StatusInput): string {
   return isIsolated(input) ? cutOffHint : lostHint
 }
 
-/** Where to read on if a majority never comes back. */
+/** What to do if a majority never comes back. */
 export const recoveryHint: string =
-  'If a majority is permanently lost, muster does not replace it: see "Two of three servers are dead" in muster\'s manual (docs/recovery.md).'
+  'If a majority is permanently lost, run `muster recover --key FILE` on a surviving node (docs/recovery.md).'
 
 const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`
 

@@ -44,6 +44,8 @@ export interface OtherCluster {
   readonly clusterId: string
   /** Machines that showed it. */
   readonly holders: readonly NodeId[]
+  /** Set if it is another epoch of this cluster. */
+  readonly epoch?: 'earlier' | 'later'
 }
 
 /** What bootstrap waits for on this node, by the rules of generation 0. */

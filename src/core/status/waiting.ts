@@ -108,7 +108,8 @@ function decision(input: StatusInput): readonly WaitingDraft[] {
     const record = input.view.members.find((member) => member.record.nodeId === initialiser)?.record
     const progress =
       record === undefined ? '' : `: ${record.phase}${record.note === '' ? '' : `, ${record.note}`}`
-    const message = `Waiting for ${name(initialiser)} to create the k3s cluster${progress}.`
+    const task = header.epoch === 0 ? 'create the k3s cluster' : 'restore the k3s cluster'
+    const message = `Waiting for ${name(initialiser)} to ${task}${progress}.`
     waits.push(waitFor('initialiser', message, { missing: [name(initialiser)] }))
   }
   if (header.phase === 'chartered') {
