@@ -23,6 +23,8 @@ const scenarios = [
   'dual-stack',
   'api-address',
   'outsiders',
+  'disasters',
+  'two-machines',
   'witness',
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
@@ -46,7 +48,14 @@ const long = [
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
-const longest = ['test/lab/life', ...long, 'test/lab/releases', 'test/lab/upgrading', 'test/lab/kills']
+const longest = [
+  'test/lab/life',
+  'test/lab/disasters',
+  ...long,
+  'test/lab/releases',
+  'test/lab/upgrading',
+  'test/lab/kills',
+]
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
