@@ -9,13 +9,14 @@ import type { BackupList } from '../../src/api/resources.ts'
 import { newNetwork, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { pings, type Said, until } from '../support/site.ts'
+import { pings, realK3s, type Said, until } from '../support/site.ts'
 import {
   commandsOf,
   deadAfterMs,
   expectSecrets,
   muster,
   podsWork,
+  secretsOf,
   settled,
   shortTimers,
   startPods,
@@ -56,7 +57,7 @@ describe('a site of three servers', () => {
       [['recover', '--lost', 'h2', ...key, '--yes'], 'h2 can be reached'],
       [['restore', 'short.age', ...key, '--yes'], 'ERR_BACKUP_TRUNCATED'],
       [['restore', 'site.age', '--key', 'other.key', '--yes'], 'ERR_BACKUP_KEY'],
-      [['restore', 'site.age', ...key], 'ERR_NOT_CONFIRMED'],
+      [['restore', 'site.age', ...key], 'pass --yes'],
     ] as const
     for (const [words, cause] of refusals)
       expect(await muster(lab, 'h1', words)).toMatchObject({
@@ -140,14 +141,16 @@ describe('a site of three servers', () => {
       'server password',
       'agent password',
       'service account key',
-      'Secrets key',
+      // The double does not encrypt Secrets.
+      ...(realK3s === undefined ? [] : ['Secrets key']),
     ]
     expect(await accepted('h1')).toEqual(everything)
+    const before = await secretsOf(lab)
     await lab.cutPower('h3')
     const [rekey] = commandsOf('A server was stolen', { 'edge-3': 'h3' })
     expect((await succeeds(lab, 'h1', rekey)).stdout).toMatch(/^muster2\S+\n$/)
     const said = await settled(lab, ['h1', 'h2'], 1)
-    await expectSecrets(lab, ['first'])
+    expect(await secretsOf(lab)).toEqual(before)
     expect(await accepted(hostsOf(said, 'control-plane')[0]!)).toEqual([])
     await podsWork(lab, said)
     rmSync(stolen, { recursive: true })

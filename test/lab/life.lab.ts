@@ -21,7 +21,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 import { imageIn } from './support/rollout.ts'
 
 const nodes = numberOf('MUSTER_TEST_NODES', 3)
-/** By default: config apply, token rotate, a ban without a spare, a power cut of all, and two new machines. */
+/** By default: config apply, token rotate, a ban without a spare, a power cut of all, a recovery, and two new machines. */
 const seed = numberOf('MUSTER_TEST_SEED', 2_952)
 const script = lifeScript(nodes, seed, numberOf('MUSTER_TEST_EXTRA_STEPS', 2))
 const promoteAfterMs = Math.round(5 * timeFactor) * 1_000

@@ -164,7 +164,7 @@ function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps
   const voters = (observation.members ?? []).filter((member) => !member.learner).length
   const note = describe(input, voters, addresses.length)
   if (ready) {
-    const message = 'the initial servers are ready'
+    const message = input.plan.header.epoch === 0 ? 'the initial servers are ready' : 'etcd is restored'
     return wait(after, 'k3s-joining', message, { say, steps })
   }
   const phase = observation.hasEtcdData && observation.apiAnswers ? 'k3s-joining' : 'k3s-starting'
@@ -176,6 +176,7 @@ function describe({ observation }: SeenInput, voters: number, need: number): str
   if (!observation.apiAnswers) return `k3s is ${observation.unit}: waiting for its API`
   if (voters === 0) return 'waiting for etcd'
   if (voters < need) return `etcd has ${voters} of ${need} voting members`
+  if (observation.hasStaleNodes === true) return 'deleting the Node objects of machines that are gone'
   return observation.ready
     ? "etcd's members differ from the initial servers"
     : 'waiting for the control plane'

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
+import { MusterClient } from '../../../src/client/client.ts'
 import { withTokenAlone } from '../../../src/lab/cloud-config.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import type { Finished } from '../../../src/lab/run.ts'
@@ -26,6 +27,9 @@ export const play: Readonly<Record<LifeCommand, (site: Site, said: Said) => Prom
   ban,
   leave,
   remove,
+  recover,
+  restore,
+  rekey,
   'power cut of one': cutOne,
   'power cut of all': cutAll,
 }
@@ -127,12 +131,7 @@ async function setSpec(site: Site): Promise<string> {
 /** Afterwards a machine boots from the old ISO, whose file would let it bootstrap a cluster alone. */
 async function rotateToken(site: Site): Promise<string> {
   const { file, token } = site
-  site.token = (await sign(site, 'token', 'rotate')).stdout.trim()
-  site.file = file.replace(token, site.token)
-  site.hasKnocked = true
-  // Those that are no members were cut off, and say so from now on.
-  for (const [host, { why }] of site.outside)
-    if (why !== 'banned') site.outside.set(host, { why: 'old token', token })
+  noteToken(site, await sign(site, 'token', 'rotate'))
   await settled(site)
   const late = await install(site, file.replace(/expect: \d+/, 'expect: 1'))
   site.outside.set(late, { why: 'old token', token })
@@ -142,6 +141,48 @@ async function rotateToken(site: Site): Promise<string> {
   await settled(site)
   await switchOff(site, late)
   return `${late} boots with the old one`
+}
+
+function noteToken(site: Site, { stdout }: Finished): void {
+  const { file, token } = site
+  site.token = stdout.trim()
+  site.file = file.replace(token, site.token)
+  site.hasKnocked = true
+  // Those that are no members were cut off, and say so from now on.
+  for (const [host, { why }] of site.outside)
+    if (why !== 'banned') site.outside.set(host, { why: 'old token', token })
+}
+
+/** A majority of the servers dies, and comes back after the recovery. */
+async function recover(site: Site, said: Said): Promise<string> {
+  const { lab, script } = site
+  const lost = site.random.sample(hostsOf(said, 'control-plane'), Math.ceil(script.servers / 2))
+  const survivor = pick(site, [...said.keys()].filter((host) => !lost.includes(host)))
+  const client = new MusterClient({ socket: lab.socket(survivor) })
+  await eventually(lab, () => 'no backup has a second copy', 60, async () =>
+    (await client.backups()).items.find(({ holders }) => holders.length > 1),
+  )
+  await Promise.all(lost.map((host) => lab.cutPower(host)))
+  await until(lab, `${survivor} misses them`, 60, (now) => now.get(survivor)?.members.alive === said.size - lost.length)
+  const names = lost.map((host) => said.get(host)!.assignment!.name).join(',')
+  await succeed(site, survivor, ['recover', '--lost', names, '--yes', '--key', operatorKeyOf(lab.state)])
+  site.etcdId = undefined
+  await Promise.all(lost.map((host) => lab.start(host)))
+  return `${survivor} without ${lost.join(', ')}`
+}
+
+async function restore(site: Site): Promise<string> {
+  const path = join(site.lab.state.directory, 'site.age')
+  await succeed(site, pick(site, site.members.keys()), ['backup', path, '--force'])
+  await sign(site, 'restore', path, '--yes')
+  site.etcdId = undefined
+  return 'a backup of a moment ago'
+}
+
+async function rekey(site: Site): Promise<string> {
+  noteToken(site, await sign(site, 'rekey', '--yes'))
+  site.etcdId = undefined
+  return 'no node is banned'
 }
 
 async function add(site: Site): Promise<string> {

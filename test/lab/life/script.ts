@@ -10,9 +10,12 @@ const rows = [
   ['upgrade', 'leave', 'remove'],
 ] as const
 
-export type LifeCommand = (typeof rows)[number][number]
+/** It also has one of these, anywhere among the others. */
+const disasters = ['recover', 'restore', 'rekey'] as const
 
-export const lifeCommands: readonly LifeCommand[] = rows.flat()
+export type LifeCommand = (typeof rows)[number][number] | (typeof disasters)[number]
+
+export const lifeCommands: readonly LifeCommand[] = [...rows.flat(), ...disasters]
 
 /** A site and what happens to it. */
 export interface LifeScript {
@@ -35,10 +38,12 @@ export function randomOf(purpose: string, nodes: number, seed: number): Random {
 export function lifeScript(nodes: number, seed: number, extra: number): LifeScript {
   const random = randomOf('script', nodes, seed)
   const servers = nodes < 3 ? 1 : 3
-  const drawn = Array.from({ length: extra }, () => random.sample(lifeCommands, 1)).flat()
+  const drawn = Array.from({ length: extra }, () => random.sample<LifeCommand>(rows.flat(), 1)).flat()
+  const ordinary = random.sample([...rows[seed % rows.length]!, ...drawn], Number.POSITIVE_INFINITY)
+  const at = randomOf('disaster', nodes, seed).below(ordinary.length + 1)
   const steps: LifeCommand[] = []
   let members = nodes
-  for (const command of random.sample([...rows[seed % rows.length]!, ...drawn], Number.POSITIVE_INFINITY)) {
+  for (const command of ordinary.toSpliced(at, 0, disasters[seed % disasters.length]!)) {
     for (; members < membersNeeded(command, servers); members++) steps.push('add')
     steps.push(command)
     if (command === 'add' || command === 'admit') members++
@@ -62,6 +67,6 @@ export function lifeScript(nodes: number, seed: number, extra: number): LifeScri
 /** The fewest members with which the manual allows a command. One server of three is banned or removed without a spare. */
 function membersNeeded(command: LifeCommand, servers: number): number {
   if (command === 'leave') return servers + 1
-  if (command === 'ban' || command === 'remove') return Math.max(2, servers)
-  return command === 'config apply' || command === 'upgrade' ? servers : 1
+  if (command === 'ban' || command === 'remove' || command === 'recover') return Math.max(2, servers)
+  return ['config apply', 'upgrade', 'restore', 'rekey'].includes(command) ? servers : 1
 }

@@ -79,20 +79,17 @@ export async function writeSecret(lab: Lab, name: string): Promise<void> {
   await eventually(lab, () => `the API does not take the Secret ${name}`, 60, write)
 }
 
-/** Checks that the cluster has exactly these Secrets, and can decrypt them. */
+/** The values of all Secrets, which the API has to decrypt. */
+export async function secretsOf(lab: Lab): Promise<readonly string[]> {
+  const items = await eventually(lab, () => 'the API lists no Secrets', 60, async () => {
+    const { body } = await kube(lab, 'GET', secrets)
+    return (body as { readonly items?: readonly { readonly data: { readonly value: string } }[] }).items
+  })
+  return items.map(({ data }) => atob(data.value)).toSorted()
+}
+
 export async function expectSecrets(lab: Lab, names: readonly string[]): Promise<void> {
-  const items = await eventually(
-    lab,
-    () => 'the API lists no Secrets',
-    60,
-    async () => {
-      const { body } = await kube(lab, 'GET', secrets)
-      return (body as { readonly items?: readonly { readonly data: { readonly value: string } }[] }).items
-    },
-  )
-  expect(items.map(({ data }) => atob(data.value)).toSorted()).toEqual(
-    names.map((name) => `value of ${name}`).toSorted(),
-  )
+  expect(await secretsOf(lab)).toEqual(names.map((name) => `value of ${name}`).toSorted())
 }
 
 /** With a real k3s, a web server on each node. The double gets one pod. */
