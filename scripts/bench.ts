@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|image|machines] [--runs N]
-//                    [--idle SECONDS] [--wireguard-go PATH]
-// Measured only on request, as root: `pieces` and `roll-out`; `image` and `machines`, which need a Debian mirror the first
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|image|machines]
+//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH]
+// Measured only on request, as root: `pieces`, `roll-out` and `backups`; `image` and `machines`, which need a Debian mirror the first
 // time; `overlay`, which needs the Debian packages iperf3, nebula, wireguard-go and wireguard-tools. PATH: a newer
 // wireguard-go.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
@@ -10,6 +10,7 @@ import { spawnSync } from 'node:child_process'
 import os from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { measureBackups } from './bench/backups.ts'
 import { ClusterFigures } from './bench/cluster.ts'
 import type { ClusterPart } from './bench/cluster.ts'
 import { measureCore } from './bench/core.ts'
@@ -24,13 +25,14 @@ import { measureSimulator } from './bench/simulator.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
-const measurements = [...always, 'overlay', 'pieces', 'roll-out', 'image', 'machines'] as const
+const measurements = [...always, 'overlay', 'pieces', 'roll-out', 'backups', 'image', 'machines'] as const
 
 const { values: flags } = parseArgs({
   options: {
     only: { type: 'string', multiple: true, default: [...always] },
     runs: { type: 'string', default: '5' },
     idle: { type: 'string', default: '300' },
+    etcd: { type: 'string', default: '100' },
     'wireguard-go': { type: 'string', multiple: true, default: [] },
   },
 })
@@ -56,6 +58,8 @@ if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
 if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
+if (isWanted('backups'))
+  figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('image')) figures.push(...measureImage(source, runs))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
 process.stdout.write(`\n${formatFigures(figures)}\n`)

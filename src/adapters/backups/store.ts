@@ -44,6 +44,7 @@ export interface AddOptions {
 /** The kubelet evicts pods below 5 % of free space. */
 const reservedShare = 0.1
 const urgentReserveBytes: number = 64 * 1_024 * 1_024
+const syncBytes: number = 1_024 * 1_024
 const spaceCheckBytes: number = 8 * 1_024 * 1_024
 
 /** The backups of one node: `ID.age` or `ID.imported`, and `ID.index`. A file gets its name only after it was checked. */
@@ -149,7 +150,7 @@ export class BackupStore {
         await reserve(part.length)
         await file.appendFile(part)
         unsyncedBytes += part.length
-        if (unsyncedBytes < spaceCheckBytes) return
+        if (unsyncedBytes < syncBytes) return
         // One large sync at the end would stall etcd's writes to the same disk.
         await file.datasync()
         unsyncedBytes = 0

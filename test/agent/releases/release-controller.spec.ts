@@ -292,3 +292,19 @@ it('the check of the operator runs until it succeeds, and its last words are tol
   await rig.time.pass(1_000)
   expect(rig.last?.check?.since).toBe(6)
 })
+
+describe('a reboot', () => {
+  it.each([
+    ['until there is one', 60_000],
+    ['for five minutes at most', undefined],
+  ])('waits for a backup %s, before the drain', async (_, takenAfterMs) => {
+    const rig = new Rig()
+    rig.isRolloutWaiting = true
+    rig.want({ turn: 1 })
+    await rig.time.pass(takenAfterMs ?? 290_000)
+    expect([rig.drained, rig.restarts]).toEqual([0, []])
+    rig.isRolloutWaiting = takenAfterMs === undefined
+    await rig.time.pass(30_000)
+    expect(rig.restarts).toEqual([{ id: image.id, isAllowed: true }])
+  })
+})

@@ -60,6 +60,8 @@ export class Rig implements Installations, ChunkExchange {
   sites: Readonly<Record<string, number | 'busy' | 'silent'>> = { m1: pieceCount, m2: pieceCount }
   fault: Error | undefined
   restartFault: Error | undefined
+  /** The cluster has no backup from before the rollout yet. */
+  isRolloutWaiting = false
   drainMs = 3_000
   drained = 0
   stays = 0
@@ -82,6 +84,7 @@ export class Rig implements Installations, ChunkExchange {
     this.keeper = new ReleaseController({
       installations: this,
       chunks: this,
+      backups: this,
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,
       time: this.time,

@@ -1,0 +1,93 @@
+// Proves the upload to S3 against a server that checks the signature with another implementation, and that credentials stay
+// out of errors and of the printed configuration.
+import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { AwsV4Signer } from 'aws4fetch'
+import { afterAll, expect, it } from 'vitest'
+import { putObject, type S3Target } from '../../../src/adapters/backups/s3.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
+import { readConfig } from '../../../src/config/index.ts'
+import { withoutSecrets } from '../../../src/config/secrets.ts'
+
+const credentials = { accessKeyId: 'AKIAEXAMPLE', secretAccessKey: 'very/secret+key' }
+const objects = new Map<string, Buffer>()
+
+async function isGenuine({ url, headers }: IncomingMessage, body: Buffer): Promise<boolean> {
+  const signer = new AwsV4Signer({
+    ...credentials,
+    method: 'PUT',
+    url: `http://${headers.host}${url}`,
+    headers: { 'x-amz-content-sha256': createHash('sha256').update(body).digest('hex') },
+    service: 's3',
+    region: 'eu-central-1',
+    datetime: String(headers['x-amz-date']),
+  })
+  return headers.authorization === (await signer.authHeader())
+}
+
+const server = createServer((request, response) => {
+  void buffer(request).then(async (body) => {
+    if (await isGenuine(request, body)) objects.set(decodeURIComponent(request.url ?? ''), body)
+    else
+      response
+        .writeHead(403)
+        .write('<Error><Code>SignatureDoesNotMatch</Code><AWSAccessKeyId>AKIAEXAMPLE</AWSAccessKeyId>')
+    response.end()
+  })
+}).listen(0, '127.0.0.1')
+await once(server, 'listening')
+const host = `127.0.0.1:${(server.address() as AddressInfo).port}`
+
+const directory = mkdtempSync(join(tmpdir(), 'muster-s3-'))
+const content = randomBytes(600_000)
+const upload = {
+  path: join(directory, 'file'),
+  bytes: content.length,
+  name: 'one.age',
+  signal: new AbortController().signal,
+}
+writeFileSync(upload.path, content)
+const target: S3Target = {
+  ...credentials,
+  endpoint: `http://${host}`,
+  region: 'eu-central-1',
+  bucket: 'b1',
+  prefix: '/sites/köln (1)/',
+}
+
+afterAll(() => {
+  server.close()
+  rmSync(directory, { recursive: true })
+})
+
+it('uploads a file with a valid signature', async () => {
+  await putObject(target, upload)
+  expect(objects.get('/b1/sites/köln (1)/one.age')?.equals(content)).toBe(true)
+})
+
+it('reports a refusal by its code alone', async () => {
+  await expect(putObject({ ...target, secretAccessKey: 'wrong' }, upload)).rejects.toThrow(
+    new Error(`${host} responded with 403 SignatureDoesNotMatch`),
+  )
+})
+
+it('is configured with all its keys, whose credentials are neither printed nor in the spec', () => {
+  const read = (keys: string): ReturnType<typeof readConfig> => {
+    const text = `#cloud-config\nmuster:\n  token: ${newNetwork({ name: 'a' }).token}\n  backup:\n    s3: { ${keys} }\n`
+    return readConfig([{ path: 'site.yaml', text }], 'agent')
+  }
+  const { config } = read(
+    'endpoint: "https://s3.example.org", bucket: b1, access_key_id: AKIAEXAMPLE, secret_access_key: very/secret+key',
+  )
+  expect(config?.backup?.s3).toMatchObject({ ...credentials, region: 'us-east-1' })
+  expect(JSON.stringify([withoutSecrets(config), config?.spec])).not.toMatch(/AKIA|very/)
+  expect(read('bucket: b1').diagnostics.map(({ message }) => message)).toContain(
+    'needs `endpoint`, `access_key_id`, `secret_access_key`',
+  )
+})
