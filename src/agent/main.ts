@@ -4,7 +4,13 @@ import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
-import { formatDiagnostic, readConfig, renderTemplate, withEnvironmentFiles } from '../config/index.ts'
+import {
+  formatDiagnostic,
+  readConfig,
+  renderTemplate,
+  siteText,
+  withEnvironmentFiles,
+} from '../config/index.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
@@ -134,7 +140,7 @@ async function run(
       chunks: components.pieces,
       state: components.store,
       crypto: components.crypto,
-      siteConfig: async () => (await own.site.own())?.text,
+      siteConfig: () => own.site.own().then((file) => file && siteText(file.text)),
       view: () => node.glance(),
       connected: () => network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
       show: (shown) => agent.showBackups(shown),

@@ -28,6 +28,9 @@ Change the cluster:
   start         Bootstrap the cluster without nodes that are missing
   identity      Release this node from quarantine
 
+Back up and recover:
+  backup        Save a backup to a file, or list or verify backups
+
 Control access:
   access        Show the admission policy, pending nodes and bans
   admit         Admit pending nodes

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { fileParts } from '../adapters/backups/file-check.ts'
 import type { SealInput } from '../adapters/backups/seal.ts'
 import type { StoredBackup } from '../adapters/backups/store.ts'
@@ -71,6 +72,8 @@ export function createBackupFiles({ root, config, crypto, seed, logger }: Backup
       const fileKey = typeof key === 'string' ? await unwrapFileKey(key, seed) : key
       if (fileKey === undefined)
         throw new MusterError('ERR_BACKUP_KEY', { name, detail: 'the key was not issued for this node' })
+      // If this fails, so does the write, which says why.
+      await mkdir(dirname(snapshotPath), { recursive: true, mode: 0o700 }).catch(() => undefined)
       const init = { name, id, crypto, key: async () => ({ fileKey }) }
       const { secrets } = await writeAtomically(
         snapshotPath,

@@ -171,7 +171,7 @@ export interface AsideSource {
 /** Port: this node's backups, as far as a restore needs them. Both methods throw a `MusterError`. */
 export interface Backups {
   /**
-   * Verifies a backup, fetching it from peers if need be, and writes its snapshot (mode 0600) into an existing directory.
+   * Verifies a backup, fetching it from peers if need be, and writes its snapshot (mode 0600).
    * The backup itself is left alone.
    * @param source `key` is the key of the backup, encrypted to this node
    */

@@ -66,7 +66,7 @@ async function writeSynced(path: string, content: string | Uint8Array, mode: num
 }
 
 /** Creates the missing directories of a path. They are world-readable, like those of k3s, regardless of the umask. */
-async function makeDirectory(path: string): Promise<void> {
+export async function makeDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true })
   if (first === undefined) return
   for (let made = path; made.length >= first.length; made = dirname(made)) await chmod(made, 0o755)

@@ -2,8 +2,8 @@
 // that it is given, and one clear error for every bad file.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
 import { zstdDecompressSync } from 'node:zlib'
 import { Decrypter } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
@@ -18,6 +18,8 @@ import {
 } from '../../src/client/backups.ts'
 import { KeyFile, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import { Session } from '../../src/client/session.ts'
+import { readDestination } from '../../src/client/ssh/destination.ts'
+import { RemoteAgent } from '../../src/client/ssh/remote-agent.ts'
 import { FakeAgent, muster } from '../cli/fake-agent.ts'
 import { BackupSite, inParts, secrets, siteConfig, snapshotOf, spoil } from '../support/backup-site.ts'
 
@@ -29,7 +31,7 @@ const file = fileAt('site.age')
 const socketOf = (of: BackupSite, node: number): string => join(of.directory, `${node}.sock`)
 let id = ''
 
-function sessionOf(socket = '/nowhere', keyPath = site.keyPath): Session {
+function sessionOf(socket: Session['socket'] = '/nowhere', keyPath = site.keyPath): Session {
   const key = async (): Promise<KeyFile> => new KeyFile(keyPath, async () => '')
   return new Session({ socket, destination: undefined, key, confirm: async () => undefined })
 }
@@ -216,6 +218,25 @@ describe('the command', () => {
     const { code, stderr } = await run('verify', file, '--key', fileAt('wrong.key'))
     expect(code).toBe(1)
     expect(stderr).toContain(`it is encrypted to ${site.key.publicKey.slice(0, 12)}`)
+  })
+
+  it('moves files in both directions through --host', async () => {
+    // In place of ssh, a program that runs the remote command here.
+    mkdirSync(fileAt('bin'))
+    writeFileSync(fileAt('bin/ssh'), '#!/bin/sh\nfor last; do :; done; exec sh -c "$last"\n', { mode: 0o755 })
+    vi.stubEnv('PATH', [fileAt('bin'), dirname(process.execPath), process.env['PATH']].join(delimiter))
+    const destination = readDestination('far')
+    const socket = new RemoteAgent(destination, socketOf(other, 1), () => undefined)
+    try {
+      expect(await uploadBackup(sessionOf(socket), file)).toBe(id)
+      const saved = await run(fileAt('far.age'), '--id', id, '--host', 'far', '--socket', socketOf(site, 1))
+      expect(saved.code, saved.stderr).toBe(0)
+    } finally {
+      await socket.close()
+      vi.unstubAllEnvs()
+    }
+    for (const path of [fileAt('far.age'), other.node(1).files.store.find(id)!.path])
+      expect(readFileSync(path).equals(readFileSync(file))).toBe(true)
   })
 
   it('says that an older agent has no backups', async () => {

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readFile, rename, rm, stat, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Crypto } from '../../core/model/crypto.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
-import { isCode, isMissing, namesIn, syncPath, writeDurably } from '../../system/files.ts'
+import { isCode, isMissing, makeDirectory, namesIn, syncPath, writeDurably } from '../../system/files.ts'
 import { backupChunkBytes, offsetOf, sha256 } from './chunk-index.ts'
 import type { CheckedBackup } from './file-check.ts'
 import { borrowedParts, FileCheck, readPart } from './file-check.ts'
@@ -96,6 +96,7 @@ export class BackupStore {
   async space(): Promise<DiskSpace> {
     const { blocker, space } = this.#init
     if (blocker !== undefined) throw this.#unwritable(blocker)
+    await makeDirectory(dirname(this.directory))
     await mkdir(this.directory, { recursive: true, mode: 0o700 })
     if (space !== undefined) return space()
     const { blocks, bavail, bsize } = await statfs(this.directory)

@@ -42,6 +42,7 @@ const reasonTexts: Readonly<Record<BackupReason, string>> = {
   operators: 'for the new operator keys',
   rollout: 'before the rollout',
   first: 'as the first of this epoch',
+  lost: 'because no live node has the latest one',
   schedule: 'on schedule',
 }
 
@@ -133,7 +134,7 @@ export class Taker {
     )
     const isOffsiteDue = reason !== 'schedule' || now() - this.#offsiteAt >= offsiteIntervalMs
     if (files.copyOffsite !== undefined && (isOffsiteDue || this.#toCopy !== undefined)) this.#toCopy = backup
-    if (reason === 'schedule' && isTrialDue(survey.trial, elapsedSeconds, uptimeMs))
+    if (isTrialDue(survey.trial, { reason, elapsedSeconds }, uptimeMs))
       this.#trial.offer(() => trials.run(holdings.use(backup), fileKey))
     await holdings
       .prune(context)

@@ -50,8 +50,8 @@ export class Trials {
     const name = `the trial restore of backup ${backup.id.slice(0, 12)}`
     if (fault === '') logger.info({ reason: 'TrialPassed' }, `${name} passed`)
     else logger.error({ reason: 'TrialFailed' }, `${name} failed: ${fault}`)
-    const { clusterId, epoch, elapsedSeconds, takenAt } = backup.manifest
-    this.#last = { clusterId, trial: { epoch, elapsedSeconds, takenAt, fault } }
+    const { clusterId, epoch, elapsedSeconds } = backup.manifest
+    this.#last = { clusterId, trial: { epoch, elapsedSeconds, fault } }
     await writeDurably(this.#path, JSON.stringify(this.#last), 0o600)
   }
 

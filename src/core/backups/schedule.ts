@@ -22,7 +22,7 @@ export const takingMsMax: number = 15 * 60_000
 const trialIntervalSeconds: number = 7 * 24 * 3_600
 const trialRetrySeconds: number = 6 * 3_600
 
-export type BackupReason = 'request' | 'operators' | 'rollout' | 'first' | 'schedule'
+export type BackupReason = 'request' | 'operators' | 'rollout' | 'first' | 'lost' | 'schedule'
 
 /** What a backup must have been taken with to be current, as in `ShownBackup`. */
 export interface WantedBackup {
@@ -51,6 +51,7 @@ export function dueReason({ survey, wanted, ageMs, uptimeMs }: ScheduleInput): B
   if (wanted.releases !== undefined && latest?.releases !== wanted.releases) return 'rollout'
   if (uptimeMs < startDelayMs) return undefined
   if (latest === undefined) return 'first'
+  if (survey.holders.length === 0) return 'lost'
   return ageMs >= backupIntervalMs(survey) ? 'schedule' : undefined
 }
 
@@ -108,8 +109,15 @@ export function ageAtFirstSightMs({ takenAt }: ShownBackup, clock: number, previ
 }
 
 /** Whether a server restores the backup that it has just taken on trial. */
-export function isTrialDue(last: ShownTrial | undefined, elapsedSeconds: number, uptimeMs: number): boolean {
+export function isTrialDue(
+  last: ShownTrial | undefined,
+  { reason, elapsedSeconds }: { readonly reason: BackupReason; readonly elapsedSeconds: number },
+  uptimeMs: number,
+): boolean {
   if (uptimeMs < hourMs) return false
+  // The cluster is probably about to change. But frequent requests leave no scheduled backup to try.
+  if (reason !== 'schedule')
+    return elapsedSeconds - (last?.elapsedSeconds ?? 0) >= trialIntervalSeconds + trialRetrySeconds
   if (last === undefined || last.elapsedSeconds > elapsedSeconds) return true
   return (
     elapsedSeconds - last.elapsedSeconds >= (last.fault === '' ? trialIntervalSeconds : trialRetrySeconds)

@@ -23,7 +23,6 @@ export interface ShownTrial {
   readonly epoch: number
   /** Of the backup that was tried. */
   readonly elapsedSeconds: number
-  readonly takenAt: number
   /** Empty: it passed. */
   readonly fault: string
 }
@@ -60,7 +59,6 @@ const request = pattern(/^[0-9a-f]{8}$/, 'a request')
 export const shownTrialCodec: Codec<ShownTrial> = ownState({
   epoch: integer(),
   elapsedSeconds: integer(),
-  takenAt: integer(0, 2 ** 40),
   fault: text(faultLengthMax),
 })
 

@@ -86,7 +86,7 @@ it('is configured with all its keys, whose credentials are neither printed nor i
     'endpoint: "https://s3.example.org", bucket: b1, access_key_id: AKIAEXAMPLE, secret_access_key: very/secret+key',
   )
   expect(config?.backup?.s3).toMatchObject({ ...credentials, region: 'us-east-1' })
-  expect(JSON.stringify([withoutSecrets(config), config?.spec])).not.toMatch(/AKIA|very/)
+  expect(JSON.stringify([withoutSecrets(config), config?.spec])).not.toMatch(/AKIA|secret\+key/)
   expect(read('bucket: b1').diagnostics.map(({ message }) => message)).toContain(
     'needs `endpoint`, `access_key_id`, `secret_access_key`',
   )

@@ -232,15 +232,28 @@ describe('the schedule', () => {
     expect(dueReason({ survey, wanted, ageMs: 0, uptimeMs: 60_000 })).toBe('first')
   })
 
+  it('replaces a backup whose only holder has died', () => {
+    const dead: Played = {
+      isServer: true,
+      isAlive: false,
+      shown: { store, latest: { ...latest, serial: 2 } },
+    }
+    expect(dueReason({ survey: surveyAt(0, [server, dead]), wanted, ageMs: 0, uptimeMs: 60_000 })).toBe(
+      'lost',
+    )
+  })
+
   it('takes a backup from a clock that is wrong for no older than the one before it', () => {
     expect(ageAtFirstSightMs({ ...latest, takenAt: 0 }, 2e9, 5_000)).toBe(5_000)
     expect(ageAtFirstSightMs({ ...latest, takenAt: 2e9 }, 0, 5_000)).toBe(0)
   })
 
   it('repeats a trial restore after a week, and a failed one after six hours', () => {
-    const passed = { epoch: 0, elapsedSeconds: 0, takenAt: 0, fault: '' }
+    const passed = { epoch: 0, elapsedSeconds: 0, fault: '' }
     const dueAt = (fault: string): number =>
-      [5, 6, 167, 168].find((hours) => isTrialDue({ ...passed, fault }, hours * hour, 1e9))!
+      [5, 6, 167, 168].find((hours) =>
+        isTrialDue({ ...passed, fault }, { reason: 'schedule', elapsedSeconds: hours * hour }, 1e9),
+      )!
     expect([dueAt(''), dueAt('failed')]).toEqual([168, 6])
   })
 })
@@ -250,10 +263,17 @@ describe('a record', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 400, size: 'max' }), (message) => {
         const fault = faultText(`${message}${'x'.repeat(200)}`)
-        const big = { epoch: 99_999, elapsedSeconds: 2 ** 40, takenAt: 2 ** 40 }
+        const big = { epoch: 99_999, elapsedSeconds: 2 ** 40 }
         const shown: ShownBackups = {
           store: { ...store, catalogue: latest.id },
-          latest: { ...latest, ...big, serial: 2 ** 40, operators: 'o'.repeat(12), releases: 'r'.repeat(12) },
+          latest: {
+            ...latest,
+            ...big,
+            serial: 2 ** 40,
+            takenAt: 2 ** 40,
+            operators: 'o'.repeat(12),
+            releases: 'r'.repeat(12),
+          },
           answer: { id: latest.id, requests: Array.from({ length: answeredMax }, () => '0123abcd') },
           fault,
           trial: { ...big, fault },
