@@ -12,8 +12,7 @@ const topLevel = `Turn machines that share one token into one k3s cluster.
 Usage: muster COMMAND [FLAGS]
 
 Inspect the cluster:
-  status        Show this node's state and what it is waiting for
-  why           Explain what blocks this node, and what to do about it
+  status, why   Show this node's state; explain what blocks it, and what to do
   get           List nodes, peers, conditions or addresses, or show the plan
   plan, role    Show which node has which role, and why
   wait          Wait until this node reaches a state
@@ -27,9 +26,7 @@ Change the cluster:
   remove        Remove a dead node
   start         Bootstrap the cluster without nodes that are missing
   identity      Release this node from quarantine
-
-Back up and recover:
-  backup        Save a backup to a file, or list or verify backups
+  backup        Save a backup of the cluster to a file; list or verify backups
 
 Control access:
   access        Show the admission policy, pending nodes and bans

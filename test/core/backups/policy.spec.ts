@@ -236,7 +236,7 @@ describe('the schedule', () => {
     const dead: Played = {
       isServer: true,
       isAlive: false,
-      shown: { store, latest: { ...latest, serial: 2 } },
+      shown: { store, latest: { ...latest, id: 'cd'.repeat(32), serial: 2 } },
     }
     expect(dueReason({ survey: surveyAt(0, [server, dead]), wanted, ageMs: 0, uptimeMs: 60_000 })).toBe(
       'lost',
