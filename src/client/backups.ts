@@ -1,5 +1,5 @@
 import { AgentError, callRoute, streamRoute } from '../api/call.ts'
-import type { BackupItem, BackupList, BackupReport, ErrorResource } from '../api/resources.ts'
+import type { BackupItem, BackupList, BackupReport } from '../api/resources.ts'
 import { apiVersion } from '../api/resources.ts'
 import type { RequestOf, ResponseOf } from '../api/routes.ts'
 import {
@@ -166,7 +166,7 @@ async function* linesOf<R extends 'POST /v1/backups' | 'GET /v1/backups/download
     for await (const line of streamRoute(socket, route, request, AbortSignal.any([signal, ending.signal]))) {
       // The caller may take long, for example to ask for a passphrase.
       clearTimeout(silence)
-      if (line.kind === 'Error') throw new AgentError(line as ErrorResource)
+      if (line.kind === 'Error') throw new AgentError(line)
       yield line
       silence = wait()
     }

@@ -261,25 +261,32 @@ describe('the schedule', () => {
 describe('a record', () => {
   it('has room for the largest values', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary', maxLength: 400, size: 'max' }), (message) => {
-        const fault = faultText(`${message}${'x'.repeat(200)}`)
-        const big = { epoch: 99_999, elapsedSeconds: 2 ** 40 }
-        const shown: ShownBackups = {
-          store: { ...store, catalogue: latest.id },
-          latest: {
-            ...latest,
-            ...big,
-            serial: 2 ** 40,
-            takenAt: 2 ** 40,
-            operators: 'o'.repeat(12),
-            releases: 'r'.repeat(12),
-          },
-          answer: { id: latest.id, requests: Array.from({ length: answeredMax }, () => '0123abcd') },
-          fault,
-          trial: { ...big, fault },
-        }
-        expect(shownBackups({ specKeys: withBackups({}, shown) })).toEqual(shown)
-      }),
+      fc.property(
+        fc.string({
+          unit: fc.constantFrom('a', '"', '\\', '\n', '\0', 'ä', '\uD800'),
+          maxLength: 400,
+          size: 'max',
+        }),
+        (message) => {
+          const fault = faultText(`${message}${'x'.repeat(200)}`)
+          const big = { epoch: 99_999, elapsedSeconds: 2 ** 40 }
+          const shown: ShownBackups = {
+            store: { ...store, catalogue: latest.id },
+            latest: {
+              ...latest,
+              ...big,
+              serial: 2 ** 40,
+              takenAt: 2 ** 40,
+              operators: 'o'.repeat(12),
+              releases: 'r'.repeat(12),
+            },
+            answer: { id: latest.id, requests: Array.from({ length: answeredMax }, () => '0123abcd') },
+            fault,
+            trial: { ...big, fault },
+          }
+          expect(shownBackups({ specKeys: withBackups({}, shown) })).toEqual(shown)
+        },
+      ),
     )
   })
 
