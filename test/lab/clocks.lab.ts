@@ -110,9 +110,15 @@ describe.skipIf(!hasFaketime)('three servers and a worker (skipped without libfa
     async (lab) => {
       await cutPower(lab)
       const offsets = [at1970(), 400 * daySeconds, 400 * daySeconds, 3_000 * daySeconds]
-      await Promise.all(
-        [...roles.servers, roles.worker].map((host, index) => boot(lab, host, offsets[index]!)),
+      const [first = '', ...others] = [...roles.servers, roles.worker]
+      await boot(lab, first, offsets[0]!)
+      await until(
+        lab,
+        'the first says that k3s waits for the time',
+        30,
+        (said) => said.get(first)?.waiting[0]?.for === 'clock',
       )
+      await Promise.all(others.map((host, index) => boot(lab, host, offsets[index + 1]!)))
       await allWell(lab, 400)
       for (const host of roles.servers)
         expect(startsInDays(readFileSync(adminCertificate(lab, host)))).toBe(400)
