@@ -1,0 +1,181 @@
+// Proves what the commands for disasters choose, refuse and sign, against a node that only reports and records.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, it } from 'vitest'
+import type { BackupItem, RecoveryNode, RecoveryResource } from '../../src/api/resources.ts'
+import type { OpenedBackup } from '../../src/client/backups.ts'
+import { KeyFile, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
+import { recover } from '../../src/client/recovery/epoch.ts'
+import { checkFit } from '../../src/client/recovery/fit.ts'
+import { heal } from '../../src/client/recovery/heal.ts'
+import { checkLost } from '../../src/client/recovery/site.ts'
+import { newestSource } from '../../src/client/recovery/source.ts'
+import { Session } from '../../src/client/session.ts'
+import type { SigningReview } from '../../src/client/types.ts'
+import { defaultSpec } from '../../src/core/model/spec.ts'
+import { MusterError } from '../../src/errors/index.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'muster-recovery-'))
+afterAll(() => rmSync(directory, { recursive: true }))
+const key = newOperatorKey()
+await writeOperatorKey(join(directory, 'key'), key)
+
+const clusterId = 'c'.repeat(32)
+const idOf = (name: string): string => `12D3KooW${name.repeat(44)}`
+const off = { isReachable: false }
+const database = (revision: number, epoch = 0) => ({ database: { epoch, revision, writtenAt: 1 } })
+
+function node(name: string, more: Partial<RecoveryNode> = {}): RecoveryNode {
+  const usual = { role: 'control-plane', isReachable: true, canServe: true, isReady: false, database: null } as const
+  return { ...usual, nodeId: idOf(name), name, self: name === 'a', history: clusterId, note: '', k3sVersion: 'v1.36.3+k3s1', ...more }
+}
+
+function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> = {}): RecoveryResource {
+  return {
+    ...{ apiVersion: 'muster/v1', kind: 'Recovery', now: 0, networkId: 'e'.repeat(64), clusterId, epoch: 0 },
+    ...{ history: clusterId, histories: [clusterId], generation: 4, hash: 'f'.repeat(64), phase: 'active', level: 3 },
+    ...{ operators: [key.publicKey], banned: [], spec: defaultSpec, encryptsSecrets: true, rekeyedIn: 0 },
+    ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items },
+    voters: items.flatMap(({ role, nodeId }) => (role === 'control-plane' ? nodeId : [])),
+    ...more,
+  } as RecoveryResource
+}
+
+function backup(revision: number, more: Partial<BackupItem> = {}): BackupItem {
+  const usual = { clusterId, epoch: 0, history: clusterId, takenAt: 1, bytes: 1, isPinned: false, k3sVersion: '' }
+  return { ...usual, id: `${revision}`.padStart(64, '0'), revision, holders: [idOf('d')], signer: idOf('b'), ...more }
+}
+
+const majorityLost = [node('a', database(50)), node('b', off), node('c', off), node('d', { role: 'worker' })]
+
+describe('the source of a recovery', () => {
+  const chosen = (items: readonly RecoveryNode[], backups: readonly BackupItem[]): string => {
+    const source = newestSource(siteOf(items), backups)
+    return `${source.kind === 'backup' ? `backup ${source.backup.revision}` : 'database'} on ${source.first.name}`
+  }
+
+  it.each([
+    ['a database that is as new as the backups', majorityLost, [backup(49), backup(50)], 'database on a'],
+    ['a newer backup, for a server to restore', majorityLost, [backup(49), backup(51)], 'backup 51 on a'],
+    ['never a pinned backup', majorityLost, [backup(90, { isPinned: true })], 'database on a'],
+    ['never one of a side that was dropped', majorityLost, [backup(90, { epoch: 1, history: `${clusterId}ab` })], 'database on a'],
+    ['never one that no node has', majorityLost, [backup(90, { holders: [] })], 'database on a'],
+    ['the later epoch, whatever its revision', [node('a', database(90)), node('b', database(5, 1))], [], 'database on b'],
+    ['a worker, but no witness', [node('a', { ...database(90), canServe: false }), majorityLost[3]!], [backup(7)], 'backup 7 on d'],
+  ])('is %s', (_, items, backups, expected) => expect(chosen(items, backups)).toBe(expected))
+
+  it('is refused if there is none', () => {
+    expect(() => chosen([node('a', off), majorityLost[3]!], [])).toThrow('no surviving node has an etcd database or a backup')
+  })
+})
+
+describe('the lost nodes', () => {
+  it.each([
+    [['b'], 'c cannot be reached'],
+    [['b', 'c', 'd'], 'd can be reached'],
+    [['b', 'x'], 'unknown node x'],
+  ])('cannot be %j', (words, cause) => expect(() => checkLost(siteOf(majorityLost), words)).toThrow(cause))
+
+  it('need not include a banned server, or a worker that is off', () => {
+    const site = siteOf([...majorityLost, node('e', { ...off, role: 'worker' })], { banned: [idOf('c')] })
+    expect(() => checkLost(site, ['b'])).not.toThrow()
+  })
+})
+
+describe('a backup', () => {
+  const opened = (manifest: object, spec = defaultSpec) =>
+    ({ plan: { body: { spec } }, manifest: { k3sVersion: 'v1.36.9+k3s1', encryptsSecrets: true, ...manifest } }) as OpenedBackup
+  const check = (file: OpenedBackup) => () => checkFit(siteOf(majorityLost), node('a'), file)
+
+  it('fits with other addresses, and with a newer patch release', () => {
+    const addresses = { ...defaultSpec.addresses, ipv4: '10.9.0.0/16' }
+    expect(check(opened({}, { ...defaultSpec, addresses }))).not.toThrow()
+  })
+
+  it.each([
+    [opened({ k3sVersion: 'v1.37.0+k3s1' }), 'taken with k3s v1.37.0+k3s1, and a has v1.36.3+k3s1'],
+    [opened({ encryptsSecrets: false }), 'secrets-encryption'],
+    [opened({}, { ...defaultSpec, k3s: { ...defaultSpec.k3s, serviceCidr: '10.99.0.0/16' } }), '10.99.0.0/16 in the backup'],
+  ])('does not fit: %#', (file, cause) => expect(check(file)).toThrow(cause))
+})
+
+/** A node that reports `site`, which `onRequest` may replace. */
+class Reporter extends Session {
+  site: RecoveryResource
+  readonly requests: unknown[] = []
+  readonly reviews: SigningReview[]
+  onRequest = (): void => undefined
+
+  constructor(site: RecoveryResource, confirms = true) {
+    const reviews: SigningReview[] = []
+    super({
+      socket: '',
+      destination: undefined,
+      key: async () => new KeyFile(join(directory, 'key'), async () => ''),
+      confirm: async (review) => {
+        reviews.push(review)
+        if (!confirms) throw new MusterError('ERR_NOT_CONFIRMED')
+      },
+    })
+    this.reviews = reviews
+    this.site = site
+  }
+
+  override async call(route: string, body?: unknown): Promise<never> {
+    if (route === 'POST /v1/order') {
+      this.requests.push(body)
+      this.onRequest()
+    }
+    const answers = { 'GET /v1/status': { plan: this.site }, 'GET /v1/backups': { items: [] } }
+    return (answers[route as keyof typeof answers] ?? this.site) as never
+  }
+}
+
+describe('muster recover', () => {
+  const lost = ['b', 'c']
+  const begun = { epoch: 1, history: `${clusterId}01`, hash: '1'.repeat(64), phase: 'granted' } as const
+  const inEpoch = (more: Partial<RecoveryNode>) => [node('a', { history: begun.history, ...more }), node('b', { ...off, role: 'worker' })]
+  const request = { serial: 7, first: idOf('a'), backup: '', newKeys: false }
+
+  it('signs nothing that the operator has not confirmed', async () => {
+    const session = new Reporter(siteOf(majorityLost), false)
+    await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z/)
+    expect(session.requests).toEqual([])
+  })
+
+  it('leaves etcd alone if only the voters are lost', async () => {
+    const items = [node('a', { isReady: true }), node('b', { ...off, role: 'worker' }), node('c', { ...off, role: 'worker' })]
+    const session = new Reporter(siteOf(items, { voters: items.map(({ nodeId }) => nodeId) }), false)
+    await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toContain('etcd has its quorum and keeps running')
+  })
+
+  it('does not sign again after another operator came first', async () => {
+    const session = new Reporter(siteOf(majorityLost))
+    session.onRequest = () => void (session.site = siteOf(inEpoch({}), { ...begun, request }))
+    await expect(recover(session, { lost })).rejects.toThrow('another restore or recovery came first')
+    expect(session.requests).toHaveLength(1)
+  })
+
+  it('only waits when it is given again, and says why a restore fails', async () => {
+    const session = new Reporter(siteOf(inEpoch({ note: 'No space left on device' }), { ...begun, request }))
+    await expect(recover(session, { lost, timeoutMs: 0 })).rejects.toThrow('a: No space left on device')
+    expect([session.reviews, session.requests]).toEqual([[], []])
+  })
+})
+
+describe('muster heal', () => {
+  const site = siteOf([node('a'), node('b'), node('c', { history: `${clusterId}01` })])
+
+  it.each([
+    ['a', 'b', 'a and b are on the same side'],
+    ['c', 'a', 'this node is not on the side that you keep'],
+    ['a', 'x', 'there are a, b on one side, and c'],
+  ])('refuses to keep %s and drop %s', async (keep, drop, cause) => {
+    const session = new Reporter(site)
+    await expect(heal(session, { keep, drop })).rejects.toThrow(cause)
+    expect(session.requests).toEqual([])
+  })
+})
