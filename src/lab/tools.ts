@@ -11,6 +11,7 @@ export const packageOf = {
   ip: 'iproute2',
   nft: 'nftables',
   etcd: 'etcd-server',
+  etcdctl: 'etcd-client',
   keepalived: 'keepalived',
   ping: 'iputils-ping',
   'qemu-system-x86_64': 'qemu-system-x86',

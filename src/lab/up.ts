@@ -170,7 +170,7 @@ export async function addHost(name: string, { tokenAlone = false }: AddOptions =
 
 function toolsFor(options: LabOptions): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
-  if (options.k3s === undefined) tools.push('etcd')
+  if (options.k3s === undefined) tools.push('etcd', 'etcdctl')
   if (/\b(api_address|eip):/.test(options.config ?? '')) tools.push('keepalived')
   return tools
 }
