@@ -14,8 +14,8 @@ const fingerprintAnnotation = 'listener.cattle.io/fingerprint'
 
 /**
  * Gives the certificate in the Secret `k3s-serving` new dates if it is invalid now, and returns whether it did. Every
- * server then uses it, without a restart. k3s alone would not get there: it takes a certificate that is not valid yet for
- * a good one, prefers the Secret to one that it has just made, and restores a deleted Secret from its copy.
+ * server then uses it, without a restart. k3s alone may not get there: it takes a certificate that is not valid yet for
+ * a good one, may prefer the Secret to one that it has just made, and restores a deleted Secret from its copy.
  */
 export async function renewServingSecret(
   layout: K3sLayout,
