@@ -110,7 +110,7 @@ describe.skipIf(!hasFaketime)('three servers and a worker (skipped without libfa
     async (lab) => {
       await cutPower(lab)
       const offsets = [at1970(), 400 * daySeconds, 400 * daySeconds, 3_000 * daySeconds]
-      const [first = '', ...others] = [...roles.servers, roles.worker]
+      const [first, ...others] = [...roles.servers, roles.worker]
       await boot(lab, first, offsets[0]!)
       await until(
         lab,
