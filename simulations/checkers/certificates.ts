@@ -1,9 +1,11 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { CertifiedHeader, CharterTerms, PlanHeader } from '../../src/core/model/plan.ts'
+import { epochIn, minorityLeft } from './histories.ts'
 
 /**
  * S1: a certificate holds the votes of a quorum. Counted without the production code: distinct voters of the parent, or
- * as many as the terms of the charter ask for. Returns what is wrong, or undefined.
+ * as many as the terms of the charter ask for. If a request declares their majority lost, one survivor is enough.
+ * Returns what is wrong, or undefined.
  */
 export function certificateViolation(
   { header, certificate }: CertifiedHeader,
@@ -13,6 +15,9 @@ export function certificateViolation(
   if (new Set(voters).size !== voters.length) return 'one voter is counted twice'
   if (header.generation === 0) return charterViolation(certificate.terms, voters)
   const electors = parent?.voters ?? []
+  const [arbiter = '', ...others] = voters
+  const isSurvivor = voters.length > 0 && epochIn(header)?.lost.includes(arbiter) === false
+  if (minorityLeft(header, electors) !== undefined && others.length === 0 && isSurvivor) return undefined
   const counted = voters.filter((voter) => electors.includes(voter)).length
   return 2 * counted > electors.length ? undefined : `${counted} of ${electors.length} voters are no majority`
 }

@@ -4,6 +4,7 @@ import { changeOf } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
 import type { EtcdMember } from '../../src/core/model/statement.ts'
 import { bannedIn, endedLives, lostMember, memberLists, serversOf } from './evidence.ts'
+import { restoreIn } from './histories.ts'
 import type { Finding } from './violations.ts'
 
 type Of<K extends Change['kind']> = Extract<Change, { readonly kind: K }>
@@ -29,7 +30,10 @@ interface Step {
  * ends as docs/protocol.md says.
  */
 export function controlPlaneViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
-  if (before.header.phase !== 'active') return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
+  const first = restoreIn(after.header)?.first
+  if (first !== undefined && (after.header.phase !== 'granted' || after.header.grant?.team.join() !== first))
+    return [['S6', 'a restore is not granted to its first server alone']]
+  if (before.header.phase !== 'active' || first !== undefined) return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
   const step = stepOf(before, after)
   const texts = [rolesViolation(step), endViolation(step), beginningViolation(step)]
   const violations: Finding[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))

@@ -8,6 +8,30 @@ import type { Ballot, CertifiedHeader, CertifiedPlan, ClusterPlan } from '../../
 import type { SignedStatement } from '../../src/core/model/statement.ts'
 import type { Watcher } from '../world/watcher.ts'
 
+/** What is counted only at sites with disasters. */
+export const disasterNames = [
+  'epoch begun by the voters',
+  'epoch begun by an arbiter',
+  'epoch begun without any voter',
+  'epoch begun during a restore',
+  'epoch from running',
+  'epoch from database',
+  'epoch from backup',
+  'two epochs on one plan',
+  'epoch refused below level 3',
+  'forged epoch refused',
+  'lost node returned',
+  'ban of an earlier epoch applied',
+  'database sealed',
+  'stolen server locked out',
+  'epoch given up',
+  'cluster given up',
+  'heals crossed',
+  'recover after the faults',
+  'restore after the faults',
+  'heal after the faults',
+] as const
+
 /** Everything that is counted. Which of them a bulk run must have met is in `required.ts`. */
 export const coverageNames = [
   'charter certified',
@@ -104,6 +128,7 @@ export const coverageNames = [
   'roll-out halted',
   'roll-out waits for a machine',
   'roll-out stopped by order',
+  ...disasterNames,
   'real keys and bytes',
   'fork by surplus machines',
   'fork by a put-back disk',
@@ -171,7 +196,7 @@ export function coverageWatcher(coverage: Coverage): Watcher {
             if ((certificate.terms?.without.length ?? 0) > 0) coverage.count('founded without a lost machine')
             coverage.count('charter certified')
           }
-          if (header.phase === 'granted' && header.grant?.number === header.generation) {
+          if (header.phase === 'granted' && header.grant?.number === header.generation && header.epoch === 0) {
             coverage.count(before?.grant === null ? 'grant certified' : 'grant revoked')
             if (ready.has(`${header.clusterId} ${before?.grant?.number}`))
               coverage.count('revocation beat a ready team')

@@ -7,6 +7,8 @@ import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
 import { premiseOf } from '../run/premise.ts'
 import type { Invariant } from '../run/result.ts'
+import type { Grants, Headers } from './histories.ts'
+import { contains, grantIn, headersOn, restoreIn } from './histories.ts'
 import type { Finding, Violations } from './violations.ts'
 
 /** How long a machine may take to stop a start of k3s that a newer plan forbids: two looks at k3s, and a step. */
@@ -16,14 +18,14 @@ const overtakenMs = 5_000
 interface Held {
   readonly plan: CertifiedPlan['plan'] | undefined
   readonly record: K3sRecord | undefined
-  readonly chain: readonly CertifiedHeader[]
+  readonly chain: Headers
 }
 
 /**
  * S3, S4, S5, S6, S13, S14: compares every step of k3s, and everything that k3s and etcd do, with the plan on the
  * machine's own disk at that moment.
  */
-export function executionChecker(world: () => World, violations: Violations): Watcher {
+export function executionChecker(world: () => World, violations: Violations, grants?: Grants): Watcher {
   /** Statements that were sent, by machine and grant: two machines with one key each know only their own. */
   const stated = new Set<string>()
   /** The same with the CA: two machines with one key can each have made one. */
@@ -42,11 +44,11 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     violations.add(invariant, world().timeline.now, node, text)
 
   const heldBy = (machine: Machine): Held => {
-    const { values = {}, chain = [] } = machine.disk.document ?? {}
+    const { values = {} } = machine.disk.document ?? {}
     return {
       plan: (values.plan as CertifiedPlan | undefined)?.plan,
       record: values.k3s as K3sRecord | undefined,
-      chain: chain as readonly CertifiedHeader[],
+      chain: headersOn(machine),
     }
   }
 
@@ -129,8 +131,15 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     const member = world().k3s.placeOf(machine.index).etcd
     if (etcd === undefined || member === undefined || plan === undefined) return
     if (!etcd.members.some((one) => one.id === member.memberId)) return
+    if (grants?.isReplaced(etcd.key, chain) === true) {
+      // Data of an earlier epoch stays until the new one is active. That of a dropped side goes immediately.
+      const made = grants.of(etcd.key)!
+      const isOver = chain.some(({ phase, grant }) => phase === 'active' && (grant?.number ?? 0) > made.generation)
+      if (isOver || !contains(chain, made)) return
+    }
+    if (hasRestoredElsewhere(machine, chain)) return
     const wasActive = chain.some(
-      ({ header }) => header.phase === 'active' && header.grant?.number === record?.grant,
+      (header) => header.phase === 'active' && header.grant?.number === record?.grant,
     )
     const revoked = (record?.grant ?? 0) < (plan.header.grant?.number ?? 0) && !wasActive
     if (revoked && !activeAuthorities.has(etcd.authority)) return
@@ -139,8 +148,11 @@ export function executionChecker(world: () => World, violations: Violations): Wa
 
   const checkRunning = (machine: Machine): void => {
     const place = world().k3s.placeOf(machine.index)
-    const { plan } = heldBy(machine)
+    const { plan, record, chain } = heldBy(machine)
     if (place.role === 'agent') {
+      // A worker keeps its pods during a restore, and is stopped after it, or after a heal.
+      const isOfEarlierEpoch = restoreIn(grantIn(chain)) !== undefined && record?.grant !== plan?.header.grant?.number
+      if (isOfEarlierEpoch || record?.isAbandoned === true) return
       if (plan?.header.phase !== 'active') broken('S5', machine.index, 'an agent runs before active')
       else if (place.authority !== plan.body.caHash)
         broken('S5', machine.index, 'an agent runs under another CA')
@@ -155,7 +167,7 @@ export function executionChecker(world: () => World, violations: Violations): Wa
     })
     if (plan?.header.phase === 'active') return
     judgeEntry(machine, (held) =>
-      firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
+      held.plan?.header.phase === 'active' ? [] : firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
     )
   }
 
@@ -196,9 +208,11 @@ export function executionChecker(world: () => World, violations: Violations): Wa
       for (const write of writes) {
         if (write.op === 'append') continue
         if (write.key === 'k3s') {
-          const { grant, initialised, clusterId } = write.value as K3sRecord
-          if (!initialised) continue
+          const { grant, initialised, clusterId, isAbandoned } = write.value as K3sRecord
           const key = `${machine.identity?.id} ${clusterId}`
+          // Grants are numbered within a chain.
+          if (isAbandoned === true) initialisedGrants.delete(key)
+          if (!initialised || isAbandoned === true) continue
           if (
             (initialisedGrants.get(key) ?? -1) > grant &&
             !world().amnesiacs.has(machine.identity?.id ?? '')
@@ -218,7 +232,8 @@ export function executionChecker(world: () => World, violations: Violations): Wa
         planTakenAt.set(machine.index, world().timeline.now)
     },
     stepping: (machine, step) => {
-      if (step.kind === 'stop') triedToStopAt.set(machine.index, world().timeline.now)
+      const isForEpoch = step.kind === 'restore' || (step.kind === 'clear' && step.sealAs !== undefined)
+      if (step.kind === 'stop' || isForEpoch) triedToStopAt.set(machine.index, world().timeline.now)
       if (step.kind !== 'start' && step.kind !== 'configure') return
       const now = heldBy(machine)
       const before = heldBefore.get(machine.index)
@@ -248,12 +263,21 @@ export function executionChecker(world: () => World, violations: Violations): Wa
   }
 }
 
+/** Whether the machine was the first server of an epoch that a heal has dropped. Its disk may hold either database. */
+function hasRestoredElsewhere({ disk, identity }: Machine, chain: Headers): boolean {
+  const { chain: log = [], values = {} } = disk.document ?? {}
+  return (
+    (values.k3s as K3sRecord | undefined)?.isAbandoned === true &&
+    (log as CertifiedHeader[]).some(({ header }) => restoreIn(header)?.first === identity?.id && !contains(chain, header))
+  )
+}
+
 /** The team of the grant that a machine's k3s belongs to: a start may be under way when its grant is revoked. */
 function teamOf(
   record: K3sRecord | undefined,
-  chain: readonly CertifiedHeader[],
+  chain: Headers,
   plan: CertifiedPlan['plan'] | undefined,
 ): readonly string[] | undefined {
-  const own = chain.find(({ header }) => header.grant?.number === record?.grant)?.header
+  const own = chain.find((header) => header.grant?.number === record?.grant)
   return (own ?? plan?.header)?.grant?.team
 }

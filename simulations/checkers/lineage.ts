@@ -1,4 +1,5 @@
 import { certificateViolation } from './certificates.ts'
+import { headersOn, healsOf, historyIn, minorityLeft } from './histories.ts'
 import type { CertifiedHeader, CertifiedPlan, PlanHeader } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { Machine } from '../world/machine.ts'
@@ -63,13 +64,13 @@ export function lineageChecker(world: () => World, violations: Violations): Line
   const unwritten = new Map<Machine, readonly CertifiedHeader[]>()
   const found: Found = { split: undefined, charterAt: undefined, activeAt: undefined }
 
-  const checkAppend = (machine: Machine, link: CertifiedHeader, last: CertifiedHeader | undefined): void => {
+  const checkAppend = (machine: Machine, link: CertifiedHeader, last: PlanHeader | undefined): void => {
     const { header } = link
     const now = world().timeline.now
     const crypto = machine.identity?.crypto
     if (crypto === undefined) return
-    const parent = last === undefined ? '' : planHash(last.header, crypto)
-    if (header.parentHash !== parent || header.generation !== (last?.header.generation ?? -1) + 1) {
+    const parent = last === undefined ? '' : planHash(last, crypto)
+    if (header.parentHash !== parent || header.generation !== (last?.generation ?? -1) + 1) {
       violations.add(
         'S11',
         now,
@@ -77,7 +78,7 @@ export function lineageChecker(world: () => World, violations: Violations): Line
         `moves to generation ${header.generation}, which does not descend`,
       )
     }
-    const violation = certificateViolation(link, last?.header)
+    const violation = certificateViolation(link, last)
     if (violation !== undefined)
       violations.add('S1', now, machine.index, `generation ${header.generation}: ${violation}`)
   }
@@ -96,7 +97,9 @@ export function lineageChecker(world: () => World, violations: Violations): Line
       active.add(charter)
       found.activeAt ??= now
     }
-    const key = `${header.generation === 0 ? hash : header.parentHash} ${header.generation}`
+    // An arbiter's plan competes with no decision of the voters. R2 and R3 limit such plans.
+    const isArbitrated = minorityLeft(header, votersOf.get(header.parentHash) ?? []) !== undefined
+    const key = `${header.generation === 0 || isArbitrated ? hash : header.parentHash} ${header.generation}`
     const before = hashes.get(key)
     hashes.set(key, hash)
     if (before !== undefined && before !== hash) {
@@ -123,12 +126,19 @@ export function lineageChecker(world: () => World, violations: Violations): Line
       const { document } = machine.disk
       const links = writes.flatMap((write) => (write.op === 'append' ? [write.value as CertifiedHeader] : []))
       if (links.length > 0) unwritten.set(machine, links)
-      let last = document?.chain.at(-1) as CertifiedHeader | undefined
+      let headers = links.length === 0 ? [] : headersOn(machine)
       for (const write of writes) {
         if (write.op === 'append') {
           const link = write.value as CertifiedHeader
-          checkAppend(machine, link, last)
-          last = link
+          const { generation } = link.header
+          // Only a heal takes a node off its chain, and only into another history.
+          const isHealed = (): boolean => {
+            const moved = headersOn(machine, writes)
+            return healsOf(moved, headers.at(-1)).length > 0 && historyIn(moved.at(-1)) !== historyIn(headers.at(-1))
+          }
+          if (generation < headers.length && isHealed()) headers = headers.slice(0, generation)
+          checkAppend(machine, link, headers.at(-1))
+          headers = [...headers, link.header]
         } else if (write.key === 'plan') {
           const { header } = (write.value as CertifiedPlan).plan
           if (!isOnDisk(header, document?.chain ?? [], links)) {

@@ -1,7 +1,7 @@
 import type { Preset } from '../plan/fault-classes.ts'
 import type { GenerateOptions } from '../plan/generate.ts'
 import type { CoverageName } from './coverage.ts'
-import { coverageNames } from './coverage.ts'
+import { coverageNames, disasterNames } from './coverage.ts'
 
 /** What the runs of a preset must have met, from this many seeds on: fewer prove nothing. */
 export interface Requirement {
@@ -39,6 +39,7 @@ const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   ...forks,
   ...rollOuts,
   ...upgrades,
+  ...disasterNames,
   'used up voucher refused',
   'expired voucher refused',
   'both requests applied',

@@ -8,6 +8,7 @@ import { doubleVotes } from '../world/liar.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
+import { planOn } from './histories.ts'
 import type { Violations } from './violations.ts'
 
 /**
@@ -106,9 +107,9 @@ export function voteChecker(world: () => World, violations: Violations): Watcher
     if (message.kind === 'accept')
       count(self, message.generation, message.parentHash, message.ballot, message.planHash)
     const heard = answers.get(machine.index)
-    const { chain = [], values = {} } = machine.disk.document ?? {}
-    if (heard === undefined || chain.length === 0 || message.generation !== chain.length) return
-    const { voters } = (values.plan as CertifiedPlan).plan.header
+    const header = planOn(machine)?.header
+    if (heard === undefined || header === undefined || message.generation !== header.generation + 1) return
+    const { voters } = header
     const have = voters.filter((voter) => voter !== self && heard.has(voter)).length
     if (voters.includes(self) && have < Math.floor(voters.length / 2)) {
       violations.add('S12', now, machine.index, 'votes after a restart before the others told what they know')

@@ -15,6 +15,7 @@ export const presets = [
   'roll-outs',
   'access',
   'witness',
+  'disasters',
   'beyond-premise',
 ] as const
 export type Preset = (typeof presets)[number]
@@ -96,6 +97,12 @@ const besideWitness: readonly string[] = [
   'order', 'late', 'long-death', 'leave', 'grown', 'remove', 'ban',
 ] // prettier-ignore
 
+/** The classes of the presets that list their own. `disasters` adds its faults to a site with these. */
+const classesOf: Partial<Record<Preset, readonly string[]>> = {
+  witness: besideWitness,
+  disasters: ['loss', 'duplicates', 'tails', 'drift', 'slow-disk', 'k3s-failure', 'k3s-lost-reply'],
+}
+
 /** What a preset with one purpose is for: all its sites have it. */
 const always: Partial<Record<Preset, string>> = {
   lossy: 'loss',
@@ -114,6 +121,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   versions: { fewer: 0.5 },
   releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2, hasty: 0.15 },
   witness: { grown: 0.7, order: 0.4, 'long-death': 0.4, leave: 0.3 },
+  disasters: { loss: 0.15, tails: 0.15, 'slow-disk': 0.3, 'k3s-failure': 0.15, 'k3s-lost-reply': 0.15 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }
@@ -167,7 +175,7 @@ export function drawClasses(preset: Preset, swarm: Random): ReadonlyMap<string, 
   const on = new Map<string, boolean>()
   for (const [name, drawnBy] of Object.entries(classes)) {
     const share = shareIn[preset]?.[name] ?? rareShare[name] ?? 0.5
-    const isDrawn = preset === 'witness' ? besideWitness.includes(name) : drawnBy.includes(preset)
+    const isDrawn = classesOf[preset]?.includes(name) ?? drawnBy.includes(preset)
     on.set(name, isDrawn && (swarm.unit() < share || name === always[preset]))
   }
   return on

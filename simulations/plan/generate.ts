@@ -2,6 +2,7 @@ import type { Random } from '../../src/core/model/random.ts'
 import { stream } from '../kernel/streams.ts'
 import { withConspiracy, withDatedVoucher, withHastyOperator, withShortVoucher } from './access.ts'
 import { beyondPremise } from './beyond-premise.ts'
+import { withDisasters } from './disasters.ts'
 import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
@@ -110,6 +111,7 @@ export function generatePlan(options: GenerateOptions): Plan {
     patienceMs,
     crypto: seed % realEvery === realEvery - 1 ? 'real' : 'tagged',
   }
+  if (preset === 'disasters') return withDisasters(plan)
   if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))

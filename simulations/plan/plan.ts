@@ -38,6 +38,12 @@ const lie = z.enum([
   'false-plan',
 ])
 
+/**
+ * The steps of a recovery at which a fault can strike: a plan with a request is written, k3s' steps `restore` and
+ * `prune-nodes` begin, the new epoch is active, and a server puts its database aside.
+ */
+export const recoverySteps = ['certified', 'restore', 'prune-nodes', 'active', 'put aside'] as const
+
 /** One fault. `at` is virtual time in milliseconds; `forMs` how long it lasts. */
 export const faultSchema = z.discriminatedUnion('kind', [
   cut,
@@ -193,10 +199,40 @@ export const faultSchema = z.discriminatedUnion('kind', [
   }),
   /** The operator replaces its key by a second one. */
   z.object({ kind: z.literal('replace-key'), at: ms, node, isHasty }),
+  /**
+   * The operator runs a command on this machine, and repeats it for a while if it is refused. `heal` keeps this machine's
+   * side. `forge`: root signs a recovery with a key of its own. `age`: how many newer backups `restore` passes over.
+   * `stolen`: the machine that `rekey` or `ban` bans.
+   */
+  z.object({
+    kind: z.literal('command'),
+    at: ms,
+    node,
+    how: z.enum(['recover', 'restore', 'rekey', 'heal', 'ban', 'forge']),
+    age: z.number().int().min(0).optional(),
+    stolen: node.optional(),
+  }),
+  /**
+   * Waits from `at` on until a machine, the actor, reaches a step, and strikes `afterMs` later. An actor that crashes does
+   * so right after its next write, before it sends anything.
+   */
+  z.object({
+    kind: z.literal('at-step'),
+    at: ms,
+    forMs: ms,
+    node,
+    step: z.enum(recoverySteps),
+    afterMs: ms,
+    what: z.enum(['node returns', 'actor crashes', 'actor loses power', 'actor dies', 'all lose power']),
+  }),
+  /** k3s permanently refuses the next source that any machine restores. */
+  z.object({ kind: z.literal('bad-source'), at: ms, node }),
 ])
 
 /** One fault of a plan. */
 export type Fault = z.infer<typeof faultSchema>
+export type Command = Extract<Fault, { kind: 'command' }>
+export type AtStep = Extract<Fault, { kind: 'at-step' }>
 
 /**
  * What a healed cluster must survive: a time without events (L5), the death of its leader while the operator gives an
@@ -313,6 +349,11 @@ export const planSchema = z.object({
   drift: z.number().min(0).max(0.2),
   k3s: z.object({ startMs: range, failure: share, lostReply: share }),
   timers: z.record(z.string(), z.number()),
+  /**
+   * Clients write to etcd, and backups are taken. R1 to R10 are checked. After the horizon, machines outside `core` are
+   * dead for good, and the operator runs the commands that the protocol asks for.
+   */
+  hasData: z.boolean().optional(),
   faults: z.array(faultSchema),
   /** Faults end here. */
   horizonMs: ms,

@@ -1,3 +1,9 @@
+import { Aftermath } from '../checkers/aftermath.ts'
+import { Apart } from '../checkers/apart.ts'
+import { dataChecker } from '../checkers/data.ts'
+import { epochChecker } from '../checkers/epochs.ts'
+import { fenceChecker } from '../checkers/fences.ts'
+import { Grants } from '../checkers/histories.ts'
 import { clusterChecker } from '../checkers/clusters.ts'
 import { witnessChecker } from '../checkers/witnesses.ts'
 import { bootstrapChecker } from '../checkers/bootstrap.ts'
@@ -37,6 +43,7 @@ import { World } from '../world/world.ts'
 import { RunDigest } from './digest.ts'
 import { premiseOf } from './premise.ts'
 import { Recorder } from './recorder.ts'
+import { rescue } from './rescue.ts'
 import type { SimulatedRun } from './result.ts'
 
 /** How often the healed machines are checked. */
@@ -68,13 +75,24 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
   const coverage = new Coverage()
   const digest = new RunDigest(getWorld)
   const lineages = lineageChecker(getWorld, violations)
+  const hasData = plan.hasData === true
+  const books = { grants: new Grants(), apart: new Apart(getWorld) }
+  const grants = hasData ? books.grants : undefined
   const watchers: Watcher[] = [
+    ...(hasData
+      ? [
+          books.grants.watcher,
+          epochChecker(getWorld, violations, coverage),
+          fenceChecker(getWorld, violations, coverage, books.grants),
+          dataChecker(getWorld, violations, coverage, books),
+        ]
+      : []),
     digest,
     coverageWatcher(coverage),
     lineages.watcher,
     durabilityChecker(getWorld, violations),
-    executionChecker(getWorld, violations),
-    clusterChecker(getWorld, violations, () => isForked(lineages)),
+    executionChecker(getWorld, violations, grants),
+    clusterChecker(getWorld, violations, () => isForked(lineages), grants),
     witnessChecker(getWorld, violations),
     recordChecker(getWorld, violations),
     plannerChecker(getWorld, violations),
@@ -113,8 +131,12 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
   const { everyMs, at } = options.look ?? { everyMs: Number.POSITIVE_INFINITY, at: () => undefined }
   for (let next = everyMs; next <= plan.horizonMs && advance(next); next += everyMs) at(world)
   advance(plan.horizonMs)
-  const healed = violations.any ? undefined : coreToHeal(world, isForked(lineages))
-  const outcome = healed?.kind === 'core' ? converge(world, healed.machines, lineages, violations) : healed
+  const healed = violations.any || hasData ? undefined : coreToHeal(world, isForked(lineages))
+  let outcome = healed?.kind === 'core' ? converge(world, healed.machines, lineages, violations) : healed
+  if (hasData && !violations.any) {
+    const isSplit = (): boolean => lineages.found.split !== undefined
+    outcome = rescue(world, { aftermath: new Aftermath(world, books), violations, coverage, advance, isSplit })
+  }
   const allActiveMs = outcome?.kind === 'formed' ? outcome.at : undefined
   if (allActiveMs !== undefined) coverage.count('healed and formed')
   if (allActiveMs !== undefined && healed?.kind === 'core') {

@@ -2,6 +2,7 @@ import type { K3sObservation, K3sStep, K3sUnseen } from '../../src/core/k3s/type
 import type { Random } from '../../src/core/model/random.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import { released } from '../releases/versions.ts'
+import { restoreStages } from './k3s-data.ts'
 import type { K3sSite } from './k3s.ts'
 import type { Machine } from './machine.ts'
 
@@ -59,11 +60,13 @@ export class Driver {
     })
   }
 
-  /** The agent ends. An unfinished step is carried out in half of the cases: the core must handle both. */
+  /** The agent ends. An unfinished step is carried out in half of the cases, and a restore up to any stage. */
   stopped(machine: Machine): void {
     const step = this.#underWay.get(machine.index)
     this.#underWay.delete(machine.index)
-    if (step !== undefined && this.#around.random.unit() < 0.5) this.#k3s.run(machine.index, step)
+    const { random } = this.#around
+    if (step?.kind === 'restore') this.#k3s.run(machine.index, step, random.sample(restoreStages, 1)[0])
+    else if (step !== undefined && random.unit() < 0.5) this.#k3s.run(machine.index, step)
   }
 
   /** Observes k3s repeatedly until the machine stops or restarts. */

@@ -23,12 +23,24 @@ export interface Member {
   progressAt: number
 }
 
-/** An etcd cluster that one `cluster-init` has made. */
+/** What a database or a backup holds. */
+export interface Snapshot {
+  readonly writes: readonly string[]
+  readonly authority: string
+  /** Whether its keys were replaced since the bootstrap. */
+  readonly hasNewKeys: boolean
+}
+
+/** An etcd cluster that one `cluster-init` or one restore has made. */
 export interface Etcd {
   readonly key: string
   readonly authority: string
   readonly token: string
   members: Member[]
+  /** Every acknowledged write, in order, and how many of them came from a restore. */
+  writes: readonly string[]
+  readonly restoredWrites: number
+  readonly hasNewKeys: boolean
   readonly removed: Set<string>
   /**
    * Machines whose Node object somebody deleted while they led k3s' own controllers, and when that lease ends: their k3s
@@ -44,6 +56,13 @@ export interface Place {
   /** Authorities made here, by grant. */
   readonly made: Map<number, string>
   etcd: { readonly key: string; readonly memberId: string } | undefined
+  /** What its database holds, and when that last changed. */
+  writes: readonly string[]
+  writtenAt: number
+  hasNewKeys: boolean
+  /** The result of a restore that is not in its place yet. */
+  built: (Snapshot & { readonly grant: number }) | undefined
+  hasStaleNodes: boolean
   tombstone: boolean
   files: string
   role: K3sRole | undefined
@@ -72,6 +91,11 @@ export function freshPlace(): Place {
     authority: '',
     made: new Map(),
     etcd: undefined,
+    writes: [],
+    writtenAt: 0,
+    hasNewKeys: false,
+    built: undefined,
+    hasStaleNodes: false,
     tombstone: false,
     files: '',
     role: undefined,
@@ -122,6 +146,10 @@ export interface K3sSurroundings {
   hangs(machine: number): boolean
   /** Overlay address of a machine now. */
   addressOf(machine: number): string
+  /** The backup with this id, if the machine can read it. */
+  backup(machine: number, id: string): Snapshot | undefined
+  /** Whether k3s can restore this backup, or the database of this member. */
+  restores(source: string): boolean
   /** Reports what happened, for checkers and pictures. */
   tell(what: K3sEvent): void
 }
@@ -131,6 +159,7 @@ export interface K3sEvent {
   readonly machine: number
   readonly what:
     | 'cluster made'
+    | 'restored'
     | 'joined'
     | 'promoted'
     | 'evicted'

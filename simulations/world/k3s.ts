@@ -1,7 +1,9 @@
 import { fingerprintOf } from '../../src/core/k3s/files.ts'
 import type { K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
 import { EtcdReach, listed, losesItsError, quorum } from './etcd-reach.ts'
-import type { Etcd, K3sSurroundings, Member, Place } from './k3s-parts.ts'
+import type { RestoreStage } from './k3s-data.ts'
+import { restore, secretsOf } from './k3s-data.ts'
+import type { Etcd, K3sSurroundings, Member, Place, Snapshot } from './k3s-parts.ts'
 import { accessKeyIn, accessOf, freshPlace, readFiles } from './k3s-parts.ts'
 import { taggedDigest } from './tagged-crypto.ts'
 
@@ -77,6 +79,17 @@ export class K3sSite {
       : undefined
   }
 
+  /** A client writes through this server, which has a quorum. Returns the revision. */
+  write(machine: number): number {
+    const etcd = this.#etcdOf(this.#place(machine)) as Etcd
+    const { now } = this.#around.timeline
+    etcd.writes = [...etcd.writes, `${etcd.key.slice(0, 8)} ${now}`]
+    for (const member of etcd.members)
+      if (this.#reach.runs(member) && (member.machine === machine || this.#around.reaches(machine, member.machine)))
+        Object.assign(this.#place(member.machine), { writes: etcd.writes, writtenAt: now })
+    return etcd.writes.length
+  }
+
   /** The certificates of this machine's k3s end soon, until it restarts. */
   endCertificates(machine: number): void {
     this.#place(machine).renewalAt = this.#around.timeline.now
@@ -140,17 +153,29 @@ export class K3sSite {
     this.putBack(to, { ...this.snapshot(from), registered: false })
   }
 
-  /** Carries out one step. Throws nothing. */
-  run(machine: number, step: K3sStep): K3sStepResult {
+  /** Carries out one step, or a restore up to a stage. Throws nothing. */
+  run(machine: number, step: K3sStep, until: RestoreStage = 'swapped'): K3sStepResult {
     const place = this.#place(machine)
     switch (step.kind) {
       case 'make-authority': {
         const authority = place.made.get(step.grant) ?? this.#name(`ca/${machine}/${step.grant}`)
         place.made.set(step.grant, authority)
         place.authority = authority
-        const secrets = { caHash: authority, serverPassword: 's', agentPassword: 'a' }
-        return { kind: 'authority', grant: step.grant, secrets }
+        return { kind: 'authority', grant: step.grant, secrets: secretsOf(authority, false) }
       }
+      case 'restore': {
+        const site = {
+          ...this.#around,
+          stop: () => this.#stop(machine, place),
+          newAuthority: () => this.#name(`ca/${machine}/${step.grant}`),
+          newEtcd: (snapshot: Snapshot) => this.#newEtcd(machine, step.address, `restored ${step.grant}`, snapshot),
+        }
+        return restore(machine, place, step, site, until)
+      }
+      case 'prune-nodes':
+        if (!this.serves(machine)) return { kind: 'failed', step: step.kind, detail: 'the API does not answer' }
+        place.hasStaleNodes = false
+        break
       case 'configure':
         place.access = accessOf(step)
         place.files = fingerprintOf(step.files)
@@ -164,7 +189,8 @@ export class K3sSite {
       case 'clear':
         this.#stop(machine, place)
         this.#around.tell({ machine, what: 'cleared', detail: step.reason, etcd: this.#etcdOf(place) })
-        place.etcd = undefined
+        Object.assign(place, { etcd: undefined, writes: [], hasNewKeys: false, hasStaleNodes: false })
+        if (step.sealAs !== undefined) place.built = undefined
         place.tombstone = false
         place.authority = ''
         // The certificates of the agent and its list of servers are deleted as well.
@@ -199,6 +225,10 @@ export class K3sSite {
       ready: server ? ready && quorum : ready && place.registered,
       hasEtcdData: place.etcd !== undefined,
       ...(place.etcd === undefined ? {} : { etcdMember: place.etcd.memberId }),
+      ...(place.writes.length === 0 || quorum
+        ? {}
+        : { database: { revision: place.writes.length, writtenAt: Math.floor(place.writtenAt / 1_000) } }),
+      ...(place.hasStaleNodes ? { hasStaleNodes: true } : {}),
       crashLooping: false,
       certificatesEnd: now >= place.renewalAt && place.startedAt < place.renewalAt ? 'soon' : 'later',
       tombstone: place.tombstone,
@@ -284,18 +314,10 @@ export class K3sSite {
     if (place.role === 'server-init' || place.server === '') {
       const authority = place.authority === '' ? this.#name(`ca/${machine}`) : place.authority
       place.authority = authority
-      const key = this.#name(`etcd/${machine}`)
-      const member = this.#newMember(machine, address, false)
+      const etcd = this.#newEtcd(machine, address, place.token, { authority, writes: [], hasNewKeys: false })
+      const { key } = etcd
+      const member = etcd.members[0] as Member
       member.since = timeline.now
-      const etcd = {
-        key,
-        authority,
-        token: place.token,
-        members: [member],
-        removed: new Set<string>(),
-        deleted: new Map<number, number>(),
-      }
-      this.etcds.set(key, etcd)
       place.etcd = { key, memberId: member.id }
       this.#around.tell({ machine, what: 'cluster made', detail: key.slice(0, 8), etcd })
       this.#keepTicking()
@@ -324,7 +346,7 @@ export class K3sSite {
     const member = this.#newMember(machine, address, true)
     member.since = this.#around.timeline.now
     etcd.members = [...etcd.members, member]
-    place.authority = etcd.authority
+    Object.assign(place, { authority: etcd.authority, hasNewKeys: etcd.hasNewKeys, writes: etcd.writes })
     place.etcd = { key: etcd.key, memberId: member.id }
     this.#around.tell({ machine, what: 'joined', detail: member.id, etcd })
     this.#keepTicking()
@@ -472,6 +494,17 @@ export class K3sSite {
 
   #isReady(machine: number, place: Place): boolean {
     return this.#around.timeline.now >= place.readyAt && this.#reach.answers(machine)
+  }
+
+  #newEtcd(machine: number, address: string, token: string, { authority, writes, hasNewKeys }: Snapshot): Etcd {
+    const etcd = {
+      ...{ key: this.#name(`etcd/${machine}`), token, authority, hasNewKeys, writes, restoredWrites: writes.length },
+      members: [this.#newMember(machine, address, false)],
+      removed: new Set<string>(),
+      deleted: new Map<number, number>(),
+    }
+    this.etcds.set(etcd.key, etcd)
+    return etcd
   }
 
   #newMember(machine: number, address: string, learner: boolean): Member {

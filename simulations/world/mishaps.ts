@@ -118,6 +118,12 @@ export class Mishaps {
         return world.accessOperator.rotate(machine, fault.isHasty)
       case 'roll-out':
         return world.releaser.order(machine, fault)
+      case 'command':
+        return world.disasters.rescuer.run(machine, fault)
+      case 'at-step':
+        return world.disasters.await(fault)
+      case 'bad-source':
+        return world.disasters.breakNextSource()
       case 'replace-key':
         return world.accessOperator.replaceKey(machine, fault.isHasty)
     }

@@ -4,6 +4,7 @@ import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { RefusalCode, Write } from '../../src/core/ports.ts'
 import type { Fault } from '../plan/plan.ts'
+import type { Backup } from './backups.ts'
 import type { K3sEvent } from './k3s-parts.ts'
 import type { Machine } from './machine.ts'
 import type { SystemEvent } from './systems.ts'
@@ -31,6 +32,9 @@ export interface Watcher {
   /** A step of k3s is about to be carried out on this machine. */
   stepping?(machine: Machine, step: K3sStep): void
   k3s?(event: K3sEvent): void
+  /** Clients have written to every cluster that answers. */
+  wrote?(): void
+  pruned?(machine: Machine, before: readonly Backup[], after: readonly Backup[]): void
   system?(event: SystemEvent): void
   fault?(event: Fault): void
   healed?(core: readonly number[]): void
@@ -61,6 +65,8 @@ export function together(watchers: readonly Watcher[]): Required<Watcher> {
   const settled = all('settled')
   const stepping = all('stepping')
   const k3s = all('k3s')
+  const wrote = all('wrote')
+  const pruned = all('pruned')
   const system = all('system')
   const fault = all('fault')
   const healed = all('healed')
@@ -107,6 +113,12 @@ export function together(watchers: readonly Watcher[]): Required<Watcher> {
     },
     k3s: (event) => {
       for (const tell of k3s) tell(event)
+    },
+    wrote: () => {
+      for (const tell of wrote) tell()
+    },
+    pruned: (machine, before, after) => {
+      for (const tell of pruned) tell(machine, before, after)
     },
     system: (event) => {
       for (const tell of system) tell(event)

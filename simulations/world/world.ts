@@ -10,6 +10,7 @@ import type { Fault, Plan } from '../plan/plan.ts'
 import { released } from '../releases/versions.ts'
 import type { CoreFactory } from './core.ts'
 import { dateOn } from './dates.ts'
+import { Disasters } from './disasters.ts'
 import { Disk } from './disk.ts'
 import { Driver } from './driver.ts'
 import { hardwareOf } from './hardware.ts'
@@ -56,6 +57,7 @@ export class World {
   readonly keys: OperatorKeys
   readonly operator: Operator
   readonly accessOperator: AccessOperator
+  readonly disasters: Disasters
   readonly liars: Liars
   readonly strangers: Strangers
   readonly #watch: Required<Watcher>
@@ -78,7 +80,8 @@ export class World {
     makeCore: CoreFactory = (init) => new ClusterNode(init),
   ) {
     this.plan = plan
-    this.#watch = together(watchers)
+    this.disasters = new Disasters(this, () => this.#watch)
+    this.#watch = together(plan.hasData === true ? [...watchers, this.disasters.watcher] : watchers)
     this.#makeCore = makeCore
     const keys = new OperatorKeys(plan)
     this.keys = keys
@@ -128,6 +131,9 @@ export class World {
         this.network.reaches(a, b) && overlayPasses(machines[a] as Machine, machines[b] as Machine),
       hangs: (index) => this.#has('k3s hangs', index) || this.systems.breaksK3s(index),
       addressOf: (index) => this.#addressOf(index),
+      backup: (index, id) =>
+        this.disasters.backups.list(machines[index] as Machine).find((one) => one.id === id)?.backup.snapshot,
+      restores: (source) => this.disasters.restores(source),
       tell: (event) => this.#watch.k3s(event),
     })
     this.systems = new Systems({
@@ -192,7 +198,7 @@ export class World {
 
   /** Power on. */
   boot(machine: Machine): void {
-    if (machine.isOn) return
+    if (machine.isOn || this.disasters.dead.has(machine.index)) return
     const hangsMs = machine.hasPower ? 0 : this.systems.start(machine)
     if (hangsMs > 0) return this.bootAfter(machine, hangsMs)
     const { plan } = this
