@@ -1,6 +1,7 @@
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Invariant } from '../run/result.ts'
 import type { Machine } from '../world/machine.ts'
+import { unlikenessOf } from '../world/wishes.ts'
 import type { World } from '../world/world.ts'
 import type { Apart } from './apart.ts'
 import { bannedIn } from './evidence.ts'
@@ -108,7 +109,9 @@ export class Aftermath {
     const needs = (how: 'recover' | 'restore', why: string): Standing =>
       level < 3 || (phase !== 'active' && plan.header.epoch === 0)
         ? { kind: 'excused', why: `${why}, before the cluster was active at level 3` }
-        : { kind: 'needs', how, on, why }
+        : machines.every(({ index }) => unlikenessOf(this.#world.plan, index)?.witness === true)
+          ? { kind: 'excused', why: 'only a witness survived' }
+          : { kind: 'needs', how, on, why }
     const present = voters.filter((id) => machines.some((one) => one.id === id))
     const request = phase === 'active' ? undefined : restoreIn(grantIn(headers))
     const first = machines.find(({ id }) => id === request?.first)

@@ -33,12 +33,15 @@ export function withDisasters(calm: Plan): Plan {
   const lost = nodes < 3 ? [0] : sorted(random.sample(all, majority + random.below(nodes - majority)))
   const stories = nodes === 1 ? [goesBack, goesBack, stolen, newMachines] : everyStory
   const story = pick(random, stories)
-  const isUpgraded = story !== twoClusters && story !== newMachines && random.unit() < 0.08
+  const isUpgraded = story !== twoClusters && story !== newMachines && calm.admission === undefined && random.unit() < 0.08
   const at = formedMs + (isUpgraded ? 20_000 : 0) + random.below(8_000)
   const stage = { random, all, lost, survivors: all.filter((index) => !lost.includes(index)), at }
   const told = story(stage)
   const upgrade = isUpgraded ? upgraded(stage, told.core ?? all) : { faults: [] }
-  const faults = [...told.faults, ...upgrade.faults, ...mishaps(stage, told.faults)].toSorted((a, b) => a.at - b.at)
+  const { core = all } = told
+  const others = calm.faults.flatMap((fault) => ('node' in fault && !core.includes(fault.node) ? [] : { ...fault, at: at + fault.at }))
+  const hasWitness = nodes > 2 && !isUpgraded && story !== twoClusters && random.unit() < 0.1
+  const faults = [...told.faults, ...upgrade.faults, ...mishaps(stage, told.faults), ...others].toSorted((a, b) => a.at - b.at)
   const dateErrors = all.map(() => pick(random, [0, -56 * yearSeconds, 2 * yearSeconds]))
   return {
     ...calm,
@@ -48,10 +51,11 @@ export function withDisasters(calm: Plan): Plan {
     core: all,
     k3s: { ...calm.k3s, startMs: [1_000, 3_000] },
     ...(random.unit() < 0.2 ? { dateErrors } : {}),
+    ...(hasWitness ? { unlike: [{ node: nodes - 1, witness: true }] } : {}),
     ...upgrade,
     ...told,
     faults,
-    horizonMs: Math.max(...faults.map((fault) => fault.at)) + 5_000 + random.below(25_000),
+    horizonMs: Math.max(...faults.map((fault) => fault.at)) + 5_000 + random.below(15_000),
   }
 }
 

@@ -97,10 +97,16 @@ const besideWitness: readonly string[] = [
   'order', 'late', 'long-death', 'leave', 'grown', 'remove', 'ban',
 ] // prettier-ignore
 
+/** What else goes wrong during a disaster. Each is rare, since the disaster has mishaps of its own. */
+const besideDisasters: readonly string[] = [
+  'loss', 'duplicates', 'tails', 'drift', 'cut', 'one-way', 'pause', 'power-cut', 'crash-at-write', 'crash-at-effect', 'stop',
+  'wipe', 'rollback', 'slow-disk', 'full-disk', 'k3s-hang', 'k3s-failure', 'k3s-lost-reply', 'closed',
+] // prettier-ignore
+
 /** The classes of the presets that list their own. `disasters` adds its faults to a site with these. */
 const classesOf: Partial<Record<Preset, readonly string[]>> = {
   witness: besideWitness,
-  disasters: ['loss', 'duplicates', 'tails', 'drift', 'slow-disk', 'k3s-failure', 'k3s-lost-reply'],
+  disasters: besideDisasters,
 }
 
 /** What a preset with one purpose is for: all its sites have it. */
@@ -121,7 +127,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   versions: { fewer: 0.5 },
   releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2, hasty: 0.15 },
   witness: { grown: 0.7, order: 0.4, 'long-death': 0.4, leave: 0.3 },
-  disasters: { loss: 0.15, tails: 0.15, 'slow-disk': 0.3, 'k3s-failure': 0.15, 'k3s-lost-reply': 0.15 },
+  disasters: Object.fromEntries(besideDisasters.map((name) => [name, 0.12])),
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }
