@@ -1,9 +1,10 @@
 import type { Crypto } from '../model/crypto.ts'
-import { arbiterOf, epochRequestOf } from '../model/epoch.ts'
+import { epochRequestOf, minorityOf } from '../model/epoch.ts'
 import { compareIds } from '../model/ids.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Ballot, Certificate, CharterTerms, PlanHeader, Vote, VoteClaim } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
+import type { EpochStatement } from '../model/statement.ts'
 import type { Electorate } from './electorate.ts'
 import { countsAsVoter, quorumOf, voteClaim } from './electorate.ts'
 import { termsViolation } from './terms.ts'
@@ -79,13 +80,10 @@ function violationOf(
   const claim = voteClaim(electorate, planHash(header, crypto), ballot, terms)
   const forged = requestViolation(header, crypto)
   if (forged !== undefined) return forged
-  const arbiter = request && arbiterOf(electorate.voters, request)
-  if (arbiter !== undefined) {
-    const isCertified =
-      votes.length === 1 && votes[0]?.voter === arbiter && voteIsGenuine(claim, votes[0], crypto)
-    // Voters that were declared lost may return in time to certify the same plan.
-    if (isCertified) return undefined
-  }
+  const [only] = votes.length === 1 ? votes : []
+  // Otherwise a quorum counts: voters that were declared lost may return in time to certify the same plan.
+  if (request && only && mayArbitrate(only.voter, electorate, request) && voteIsGenuine(claim, only, crypto))
+    return undefined
   const voters = new Set<NodeId>()
   for (const vote of votes) {
     if (voters.has(vote.voter)) return 'a voter counted twice'
@@ -94,6 +92,12 @@ function violationOf(
     if (!voteIsGenuine(claim, vote, crypto)) return 'a forged vote'
   }
   return voters.size < quorumOf(electorate, terms) ? 'fewer votes than a quorum' : undefined
+}
+
+/** If no voter is left, the arbiter follows from the parent's body. A chain keeps only headers, so any survivor counts. */
+function mayArbitrate(node: NodeId, { voters }: Electorate, request: EpochStatement): boolean {
+  const left = minorityOf(voters, request)
+  return left !== undefined && (left.length > 0 ? left[0] === node : !request.lost.includes(node))
 }
 
 /** Checks the signature of a header's request. Whether its key is an operator's is for the receiver to check (`vet.ts`). */

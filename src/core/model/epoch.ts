@@ -1,6 +1,6 @@
 import type { NodeId } from './ids.ts'
 import { majorityOf } from './majority.ts'
-import type { CertifiedHeader, PlanHeader } from './plan.ts'
+import type { CertifiedHeader, ClusterPlan, PlanHeader } from './plan.ts'
 import type { EpochStatement, HealStatement } from './statement.ts'
 
 // A restore, a recovery from a lost majority, and new keys are one mechanism: a signed request begins a new epoch
@@ -48,16 +48,22 @@ export function restoreRequestOf(headers: readonly CertifiedHeader[]): EpochStat
   return grant === null || grant === undefined ? undefined : epochRequestOf(headers[grant.number]?.header)
 }
 
-/**
- * The one node that certifies a request in place of these voters, if they have lost their majority; undefined if they
- * have not. Operators who name the same lost nodes reach the same arbiter, so only one of their requests succeeds.
- */
-export function arbiterOf(
+/** The voters that a request leaves, if they are no majority; undefined if they are one, and decide the request. */
+export function minorityOf(
   voters: readonly NodeId[],
-  { lost, first }: Pick<EpochStatement, 'lost' | 'first'>,
-): NodeId | undefined {
+  { lost }: Pick<EpochStatement, 'lost'>,
+): readonly NodeId[] | undefined {
   const survivors = voters.filter((id) => !lost.includes(id))
-  return survivors.length >= majorityOf(voters.length) ? undefined : (survivors[0] ?? first)
+  return survivors.length >= majorityOf(voters.length) ? undefined : survivors
+}
+
+/**
+ * The one node that certifies a request on top of this plan, if its voters have lost their majority; undefined if they
+ * have not. It depends only on who is lost, so of two operators who agree on that, only one succeeds.
+ */
+export function arbiterOf({ header, body }: ClusterPlan, request: Pick<EpochStatement, 'lost'>): NodeId | undefined {
+  const voters = minorityOf(header.voters, request)
+  return voters && (voters[0] ?? body.assignments.find(({ nodeId }) => !request.lost.includes(nodeId))?.nodeId)
 }
 
 /** What a server without quorum shows of its etcd database, under the key `database`. */

@@ -98,8 +98,8 @@ export class Epochs {
   }
 
   #arbiterOf({ statement }: HeaderRequest): NodeId | undefined {
-    const voters = this.#parts.history.plan?.header.voters
-    return statement.kind === 'epoch' && voters !== undefined ? arbiterOf(voters, statement) : undefined
+    const { plan } = this.#parts.history
+    return statement.kind === 'epoch' && plan !== undefined ? arbiterOf(plan, statement) : undefined
   }
 
   #refuse(request: HeaderRequest): Refusal | undefined {

@@ -1,6 +1,6 @@
 import { accessOf } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
-import { arbiterOf, historyOf, originDigits } from '../model/epoch.ts'
+import { historyOf, minorityOf, originDigits } from '../model/epoch.ts'
 import { sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -36,7 +36,7 @@ export function planOfRequest(parent: ClusterPlan, request: HeaderRequest, crypt
     epoch: epoch + 1,
     origin: crypto.digest('muster/epoch/1', statement).slice(0, originDigits),
     // The planner adds the other survivors once they have the plan.
-    voters: arbiterOf(voters, statement) === undefined ? voters : [first],
+    voters: minorityOf(voters, statement) === undefined ? voters : [first],
   }
   if (source.kind === 'running') return childPlan(parent, begun, body, crypto)
   const grant = { number: generation + 1, team: [first] }
