@@ -38,6 +38,8 @@ export interface K3sInput {
   readonly removed: ReadonlySet<string>
   /** The request that gave the plan's grant; left out if that dates from the bootstrap. */
   readonly restore?: EpochStatement | undefined
+  /** The last grant that was to replace k3s' keys: data of an earlier one has the old keys. Left out: none. */
+  readonly rekeyedGrant?: number
   /** Why the last step failed, if it did. */
   readonly failure?: string
   readonly record: K3sRecord | undefined

@@ -16,7 +16,9 @@ const failureLengthMax = 330
 export function restoreEtcd(input: SeenInput, record: K3sRecord, request: EpochStatement): K3sDecision {
   if (!input.overlayUp) return wait(record, 'overlay', 'waiting for the overlay network')
   const { header, body } = input.plan
-  const { source, newKeys } = request
+  const { source } = request
+  // This database may date from before a rekey that was interrupted, or that this node has missed (R10).
+  const newKeys = request.newKeys || (source.kind === 'database' && record.grant < (input.rekeyedGrant ?? -1))
   const grant = header.grant?.number ?? 0
   const { address4: address = '' } = assignmentOf(body, input.self) ?? {}
   // The source has the secrets, and only the flags are used.

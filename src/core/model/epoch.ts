@@ -48,6 +48,11 @@ export function restoreRequestOf(headers: readonly CertifiedHeader[]): EpochStat
   return grant === null || grant === undefined ? undefined : epochRequestOf(headers[grant.number]?.header)
 }
 
+/** The last grant of a chain that was to replace k3s' keys; -1 if there is none. */
+export function rekeyedGrantOf(headers: readonly CertifiedHeader[]): number {
+  return headers.findLastIndex(({ header }) => epochRequestOf(header)?.newKeys === true)
+}
+
 /** The voters that a request leaves, if they are no majority; undefined if they are one, and decide the request. */
 export function minorityOf(
   voters: readonly NodeId[],

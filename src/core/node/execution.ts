@@ -10,7 +10,7 @@ import { flagsKeyOf } from '../k3s/restart.ts'
 import type { K3sObservation, K3sSecrets, K3sStepResult, K3sUnseen } from '../k3s/types.ts'
 import type { Chain } from '../consensus/chain.ts'
 import { decodeTree } from '../model/codec.ts'
-import { restoreRequestOf } from '../model/epoch.ts'
+import { rekeyedGrantOf, restoreRequestOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -386,6 +386,7 @@ export class Execution {
         ),
       ),
       restore: restoreRequestOf(around.chain.headers),
+      ...(plan.header.phase === 'granted' && { rekeyedGrant: rekeyedGrantOf(around.chain.headers) }),
       failure: this.#lastFailure,
       record: this.#record,
       observation: this.#fresh ? this.#observation : undefined,
