@@ -154,6 +154,8 @@ export class Consensus {
 
   /** A certified plan was adopted: the next generation begins with an empty register. */
   advance(electorate: Electorate, leader: NodeId, now: Instant): void {
+    const isOnlyVoter = electorate.voters.join() === this.#init.self
+    if (isOnlyVoter && electorate.epoch > this.#electorate.epoch) this.#voteCheck.waive()
     this.#electorate = electorate
     this.#register = emptyRegister(electorate.generation, electorate.parentHash, this.#register)
     this.#tally = new Tally(electorate, this.#init.crypto)
