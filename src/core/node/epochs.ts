@@ -177,7 +177,7 @@ export class Epochs {
 
   /** Whether a chain has taken in this node's history. If each has taken in the other, the later request counts (R9). */
   #isTakenInBy(rival: Chain): boolean {
-    const { history, decisions } = this.#parts
+    const { history } = this.#parts
     const serialOf = (headers: readonly ClusterPlan['header'][], dropped: Chain): number => {
       const drop = historyOf(dropped.newest!.plan.header)
       const requests = headers.flatMap((header) => healRequestOf(header) ?? [])
@@ -185,10 +185,26 @@ export class Epochs {
     }
     const theirs = serialOf(headersOf(rival), history.chain)
     if (theirs < 0) return false
-    // A plan that this node has voted for may be certified without its knowledge.
-    const voted = decisions.accepted === undefined ? [] : [decisions.accepted.header]
-    const ours = serialOf([...headersOf(history.chain), ...voted], rival)
-    return theirs === ours ? rival.hash > history.chain.hash : theirs > ours
+    const ours = serialOf([...headersOf(history.chain), ...this.#mayBeChosen()], rival)
+    if (theirs !== ours) return theirs > ours
+    // Both sides must reach the same result, however their chains have grown.
+    return historyOf(rival.newest!.plan.header) > historyOf(history.plan!.header)
+  }
+
+  /**
+   * The plan that this node has voted for, which may be certified without its knowledge. Its other voters would stay as
+   * well, so it is void once too many have left for a majority.
+   */
+  #mayBeChosen(): readonly ClusterPlan['header'][] {
+    const { history, decisions, membership } = this.#parts
+    if (decisions.accepted === undefined) return []
+    const { header } = history.plan!
+    const hasLeft = (id: NodeId): boolean => {
+      const record = membership.member(id)?.record
+      return record !== undefined && isOnOtherHistory(record, header)
+    }
+    const staying = header.voters.filter((id) => !hasLeft(id))
+    return staying.length >= majorityOf(header.voters.length) ? [decisions.accepted.header] : []
   }
 
   /** This node has moved to a plan under which its etcd data is no longer the cluster's. */
