@@ -547,7 +547,7 @@ export class ClusterNode {
     if (decision === undefined) return
     this.#statements.publishK3s(decision.say)
     const { phase, note } = decision
-    const etcd = this.#execution.members(this.generation) ?? this.#membership.own().record.etcd
+    const etcd = this.#execution.members(this.#history.plan) ?? this.#membership.own().record.etcd
     this.#membership.update({ phase, note, etcd }, this.#moment.now)
   }
 

@@ -140,9 +140,16 @@ export class Execution {
     return this.#observation
   }
 
-  /** etcd's members, if the observation began under this generation. */
-  members(generation: number): readonly EtcdMember[] | undefined {
-    return this.#seenUnder === generation ? this.#observation?.members : undefined
+  /** The members of this plan's etcd, if the observation began under that plan. */
+  members(plan: ClusterPlan | undefined): readonly EtcdMember[] | undefined {
+    const isCurrent = this.#seenUnder === plan?.header.generation && !this.hasOldData(plan)
+    return isCurrent ? this.#observation?.members : undefined
+  }
+
+  /** Whether what k3s has here belongs to an epoch or a cluster that this plan has replaced. */
+  hasOldData({ header }: ClusterPlan): boolean {
+    const record = this.#record
+    return record?.isAbandoned === true || (header.epoch > 0 && record?.grant !== header.grant?.number)
   }
 
   get decision(): K3sDecision | undefined {
@@ -157,10 +164,9 @@ export class Execution {
   }
 
   /** Whether etcd may still run here on data that a new epoch has replaced. Its certificates would be accepted. */
-  mayRunOldServer({ header }: ClusterPlan): boolean {
-    const record = this.#record
-    const isOld = record?.isAbandoned === true || (header.epoch > 0 && record?.grant !== header.grant?.number)
-    if (record === undefined || !isOld || record.role === null || record.role === 'agent') return false
+  mayRunOldServer(plan: ClusterPlan): boolean {
+    const role = this.#record?.role ?? null
+    if (role === null || role === 'agent' || !this.hasOldData(plan)) return false
     return this.#starting || this.#observation === undefined || unitAlive(this.#observation)
   }
 
@@ -171,6 +177,8 @@ export class Execution {
   abandonFrom(generation: number | undefined): Write | undefined {
     this.#secrets = undefined
     this.#joined = { grant: -1, said: new Map() }
+    // The other chain has generations with the same numbers.
+    if (generation !== undefined) this.#seenUnder = -1
     if (this.#record === undefined || generation === undefined || this.#record.grant < generation)
       return undefined
     this.#record = { ...this.#record, isAbandoned: true }
