@@ -500,7 +500,7 @@ export class ClusterNode {
     const write = this.#execution.abandonFrom(common < before.headers.length ? common : undefined)
     if (write !== undefined) this.#outbox.persist(write)
     if (write !== undefined || was.header.grant?.number !== is.header.grant?.number) this.#epochs.leftData()
-    this.#statements.changedHistory(is)
+    this.#statements.changedHistory(was, is)
     this.#outbox.event(
       'warn',
       'EpochChanged',

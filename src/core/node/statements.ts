@@ -333,10 +333,14 @@ export class Statements {
   }
 
   /** The node has moved to another epoch or cluster. Only bans and join tickets still count. */
-  changedHistory({ header }: ClusterPlan): void {
+  changedHistory(before: ClusterPlan, plan: ClusterPlan): void {
+    const { header } = plan
     this.#book.prune(
       (one) => one.kind === 'admit' || (one.kind === 'ban' && one.clusterId === header.clusterId),
     )
+    // The bans of a dropped epoch become requests again.
+    for (const signed of before.body.provenance?.requests ?? [])
+      if (signed.statement.kind === 'ban' && isPending(signed.statement, plan)) this.#book.add(signed, this.#scope())
     this.#context.outbox.persist(keepRequests(this.#book.all()))
     for (const peer of this.#connected) this.#unsynced.add(peer)
   }
