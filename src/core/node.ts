@@ -496,8 +496,7 @@ export class ClusterNode {
   #leaveHistory(before: Chain, after: Chain): void {
     const [was, is] = [before.newest?.plan, after.newest?.plan]
     if (was === undefined || is === undefined || historyOf(was.header) === historyOf(is.header)) return
-    const common = commonLength(before, after)
-    const write = this.#execution.abandonFrom(common < before.headers.length ? common : undefined)
+    const write = this.#execution.abandon(before.headers.slice(commonLength(before, after)), this.#init.self)
     if (write !== undefined) this.#outbox.persist(write)
     if (write !== undefined || was.header.grant?.number !== is.header.grant?.number) this.#epochs.leftData()
     this.#statements.changedHistory(was, is)

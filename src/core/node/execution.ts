@@ -13,7 +13,7 @@ import { decodeTree } from '../model/codec.ts'
 import { rekeyedGrantOf, restoreRequestOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
-import type { ClusterPlan } from '../model/plan.ts'
+import type { CertifiedHeader, ClusterPlan } from '../model/plan.ts'
 import type {
   Message,
   SecretsMessage,
@@ -171,16 +171,19 @@ export class Execution {
   }
 
   /**
-   * The node has changed its history, and given up its plans from this generation on, if any. Returns the write that
-   * marks k3s data as abandoned if it dates from these. It goes to the disk together with the new plan.
+   * The node has changed its history, and given up these plans, if any. Returns the write that marks k3s data as
+   * abandoned if it dates from them. It goes to the disk together with the new plan.
    */
-  abandonFrom(generation: number | undefined): Write | undefined {
+  abandon(dropped: readonly CertifiedHeader[], self: NodeId): Write | undefined {
+    const generation = dropped[0]?.header.generation
     this.#secrets = undefined
     this.#joined = { grant: -1, said: new Map() }
     // The other chain has generations with the same numbers.
     if (generation !== undefined) this.#seenUnder = -1
-    if (this.#record === undefined || generation === undefined || this.#record.grant < generation)
-      return undefined
+    if (this.#record === undefined || generation === undefined) return undefined
+    // A restore replaces the database before the record says so.
+    const mayHaveRestored = dropped.some(({ header }) => header.grant?.number === header.generation && header.grant.team[0] === self)
+    if (this.#record.grant < generation && !mayHaveRestored) return undefined
     this.#record = { ...this.#record, isAbandoned: true }
     this.#written = this.#record
     return { op: 'put', key: 'k3s', value: this.#record }
