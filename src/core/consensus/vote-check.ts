@@ -10,7 +10,7 @@ export class VoteCheck {
   readonly #self: NodeId
   readonly #stamp: VoteStamp
   /** False at the first boot: there is nothing that could have been rolled back. */
-  #needed: boolean
+  readonly #needed: boolean
   readonly #confirmed = new Set<NodeId>()
   #rolledBack = false
   /** Whether this node was allowed to vote in this boot, so that others may remember votes of this boot. */
@@ -27,9 +27,8 @@ export class VoteCheck {
     return this.#rolledBack
   }
 
-  /** This node is the only voter of a new epoch, in which no earlier vote counts, remembered or not. */
+  /** This node is the only voter of a new epoch, in which no earlier vote counts. Voters that join later are asked. */
   waive(): void {
-    this.#needed = false
     this.#rolledBack = false
   }
 
@@ -77,7 +76,6 @@ export class VoteCheck {
   ): string | undefined {
     const mine = this.#stamp
     if (asked.bootCounter !== mine.bootCounter || asked.voteSequence !== mine.voteSequence) return undefined
-    if (!this.#needed) return undefined
     if (!voters.includes(from) || from === this.#self || this.#rolledBack) return undefined
     const earlier = known.bootCounter < mine.bootCounter && known.voteSequence <= mine.voteSequence
     // Repeating an old answer is also a vote of this boot, but does not raise the sequence.

@@ -66,9 +66,14 @@ export function minorityOf(
  * The one node that certifies a request on top of this plan, if its voters have lost their majority; undefined if they
  * have not. It depends only on who is lost, so of two operators who agree on that, only one succeeds.
  */
-export function arbiterOf({ header, body }: ClusterPlan, request: Pick<EpochStatement, 'lost'>): NodeId | undefined {
+export function arbiterOf(
+  { header, body }: ClusterPlan,
+  request: Pick<EpochStatement, 'lost'>,
+): NodeId | undefined {
   const voters = minorityOf(header.voters, request)
-  return voters && (voters[0] ?? body.assignments.find(({ nodeId }) => !request.lost.includes(nodeId))?.nodeId)
+  return (
+    voters && (voters[0] ?? body.assignments.find(({ nodeId }) => !request.lost.includes(nodeId))?.nodeId)
+  )
 }
 
 /** What a server without quorum shows of its etcd database, under the key `database`. */

@@ -217,7 +217,10 @@ export class Epochs {
     const { history, membership, execution } = this.#parts
     const { plan } = history
     if (plan === undefined) return
-    const isServing = plan.header.phase === 'active' && execution.observation?.members !== undefined && !execution.hasOldData(plan)
+    const isServing =
+      plan.header.phase === 'active' &&
+      execution.observation?.members !== undefined &&
+      !execution.hasOldData(plan)
     this.#apart.settle(plan, membership.view(), isServing)
     const isApart = history.rivals.some((rival) => {
       const request = history.continues(rival) ? this.#requestAgainst(rival) : undefined

@@ -182,7 +182,9 @@ export class Execution {
     if (generation !== undefined) this.#seenUnder = -1
     if (this.#record === undefined || generation === undefined) return undefined
     // A restore replaces the database before the record says so.
-    const mayHaveRestored = dropped.some(({ header }) => header.grant?.number === header.generation && header.grant.team[0] === self)
+    const mayHaveRestored = dropped.some(
+      ({ header }) => header.grant?.number === header.generation && header.grant.team[0] === self,
+    )
     if (this.#record.grant < generation && !mayHaveRestored) return undefined
     this.#record = { ...this.#record, isAbandoned: true }
     this.#written = this.#record

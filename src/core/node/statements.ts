@@ -340,7 +340,8 @@ export class Statements {
     )
     // The bans of a dropped epoch become requests again.
     for (const signed of before.body.provenance?.requests ?? [])
-      if (signed.statement.kind === 'ban' && isPending(signed.statement, plan)) this.#book.add(signed, this.#scope())
+      if (signed.statement.kind === 'ban' && isPending(signed.statement, plan))
+        this.#book.add(signed, this.#scope())
     this.#context.outbox.persist(keepRequests(this.#book.all()))
     for (const peer of this.#connected) this.#unsynced.add(peer)
   }

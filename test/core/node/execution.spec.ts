@@ -41,11 +41,11 @@ it('says a list under the plan under which the look began, and no longer when a 
   }
   look(2)
   expect(execution.decide(atGeneration(2), 0).decision?.say.members).toEqual({ generation: 2, members })
-  expect(execution.members(2)).toEqual(members)
+  expect(execution.members(planOf({ phase: 'active', generation: 2 }))).toEqual(members)
 
   look(2)
   expect(execution.decide(atGeneration(3), 1).decision?.say.members).toBeUndefined()
-  expect(execution.members(3)).toBeUndefined()
+  expect(execution.members(planOf({ phase: 'active', generation: 3 }))).toBeUndefined()
 
   look(3)
   expect(execution.decide(atGeneration(3), 2).decision?.say.members).toEqual({ generation: 3, members })
@@ -171,7 +171,7 @@ it('counts nothing any more that it saw of a k3s which nobody can look at, and d
   const blind = execution.decide(around, 1)
   expect(blind).toMatchObject({ effects: [], decision: { phase: 'chartered', steps: [], say: {} } })
   expect(execution.observation).toMatchObject({ unit: 'running', ready: false, detail: 'EIO' })
-  expect(execution.members(2)).toBeUndefined()
+  expect(execution.members(planOf({ phase: 'active', generation: 2 }))).toBeUndefined()
 
   expect(execution.observed(seen, 2)).toBe(true)
   expect(execution.decide(around, 2).decision?.phase).toBe('k3s-outdated')
