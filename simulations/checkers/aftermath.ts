@@ -13,7 +13,12 @@ import { agree, isOut, lacks } from './liveness.ts'
 export type Standing =
   | { readonly kind: 'whole' }
   /** docs/protocol.md asks for a command, on this machine. */
-  | { readonly kind: 'needs'; readonly how: 'recover' | 'restore' | 'heal'; readonly on: Machine; readonly why: string }
+  | {
+      readonly kind: 'needs'
+      readonly how: 'recover' | 'restore' | 'heal'
+      readonly on: Machine
+      readonly why: string
+    }
   /** It must get on without an operator. */
   | { readonly kind: 'owes'; readonly invariant: Invariant; readonly node: number; readonly text: string }
   | { readonly kind: 'excused'; readonly why: string }
@@ -54,18 +59,25 @@ export class Aftermath {
       const invariant = side.plan.header.epoch === 0 ? missing?.invariant : isRestoring ? 'L9' : 'L10'
       if (missing && invariant) return { kind: 'owes', invariant, node: machine.index, text: missing.text }
     }
-    if (!agree(world, core)) return { kind: 'owes', invariant: 'L4', node: -1, text: 'the newest plans differ' }
+    if (!agree(world, core))
+      return { kind: 'owes', invariant: 'L4', node: -1, text: 'the newest plans differ' }
     return this.#lostBan(side) ?? { kind: 'whole' }
   }
 
-  /** A ban that a living node has enforced is in the plan in the end, unless a heal has dropped that node's side. */
-  #lostBan({ machines, plan, headers }: Side): Standing | undefined {
+  /** A ban that a living node has enforced is in the plan in the end, unless a heal has dropped that node's cluster. */
+  #lostBan({ machines, plan }: Side): Standing | undefined {
     for (const machine of machines) {
       const bans = this.#world.disasters.bans.get(machine.id ?? '') ?? []
-      const lost = [...bans].find(([id, under]) => !bannedIn(plan).includes(id) && contains(headers, under))
-      const hasMoved = (machine.disk.document?.chain.length ?? 0) > headers.length
-      if (lost !== undefined && !machine.disk.wasPutBack && !hasMoved)
-        return { kind: 'owes', invariant: 'R7', node: machine.index, text: 'a ban that it knew is in no plan' }
+      const lost = [...bans].find(
+        ([id, under]) => !bannedIn(plan).includes(id) && under === plan.header.clusterId,
+      )
+      if (lost !== undefined && !machine.disk.wasPutBack)
+        return {
+          kind: 'owes',
+          invariant: 'R7',
+          node: machine.index,
+          text: 'a ban that it knew is in no plan',
+        }
     }
     return undefined
   }
@@ -97,7 +109,10 @@ export class Aftermath {
     const request = other.headers.slice(side.headers.length).flatMap((header) => restoreIn(header) ?? [])[0]
     const first = this.#world.machines.find(({ identity }) => identity?.id === request?.first)
     return side.machines.some(
-      (one) => first !== undefined && request?.lost.includes(one.id ?? '') === true && this.#apart.mayStay(one, first),
+      (one) =>
+        first !== undefined &&
+        request?.lost.includes(one.id ?? '') === true &&
+        this.#apart.mayStay(one, first),
     )
   }
 
@@ -116,9 +131,11 @@ export class Aftermath {
     const request = phase === 'active' ? undefined : restoreIn(grantIn(headers))
     const first = machines.find(({ id }) => id === request?.first)
     // `recover` only follows a restore that is in progress.
-    if (2 * present.length <= voters.length) return needs(first ? 'restore' : 'recover', 'the voters have no majority')
+    if (2 * present.length <= voters.length)
+      return needs(first ? 'restore' : 'recover', 'the voters have no majority')
     const isDoubted = (id: string): boolean =>
-      amnesiacs.has(id) && machines.some((one) => one.id === id && one.core?.view().consensus.rolledBack === true)
+      amnesiacs.has(id) &&
+      machines.some((one) => one.id === id && one.core?.view().consensus.rolledBack === true)
     if (voters.length > 1 && 2 * present.filter((id) => !isDoubted(id)).length <= voters.length)
       return { kind: 'excused', why: 'the majority needs a voter with an older disk' }
     if (request !== undefined) {
@@ -131,7 +148,8 @@ export class Aftermath {
     )
     const members = etcd?.members.filter(({ learner }) => !learner) ?? []
     const held = members.filter(
-      ({ id, machine }) => machines.some(({ index }) => index === machine) && k3s.placeOf(machine).etcd?.memberId === id,
+      ({ id, machine }) =>
+        machines.some(({ index }) => index === machine) && k3s.placeOf(machine).etcd?.memberId === id,
     )
     return 2 * held.length > members.length ? undefined : needs('recover', 'etcd has no majority')
   }
@@ -140,10 +158,13 @@ export class Aftermath {
     const { k3s, disasters } = this.#world
     const grant = grantIn(headers)
     const { etcd, built } = k3s.placeOf(first.index)
-    if (built?.grant === grant?.generation || (etcd && !this.#grants.isReplaced(etcd.key, headers))) return true
+    if (built?.grant === grant?.generation || (etcd && !this.#grants.isReplaced(etcd.key, headers)))
+      return true
     const source = restoreIn(grant)?.source
     if (source?.kind !== 'backup') return etcd !== undefined && !disasters.broken.has(etcd.memberId)
-    return !disasters.broken.has(source.id) && disasters.backups.list(first).some(({ id }) => id === source.id)
+    return (
+      !disasters.broken.has(source.id) && disasters.backups.list(first).some(({ id }) => id === source.id)
+    )
   }
 }
 
@@ -152,7 +173,9 @@ function sidesOf(living: readonly Machine[]): readonly Side[] {
   const planned = living.filter((one) => planOn(one) !== undefined)
   return [...Map.groupBy(planned, (one) => historyIn(planOn(one)?.header)).values()]
     .map((machines): Side => {
-      const newest = machines.toSorted((a, b) => planOn(b)!.header.generation - planOn(a)!.header.generation)[0]!
+      const newest = machines.toSorted(
+        (a, b) => planOn(b)!.header.generation - planOn(a)!.header.generation,
+      )[0]!
       return { machines, newest, headers: headersOn(newest), plan: planOn(newest)! }
     })
     .toSorted((a, b) => b.plan.header.epoch - a.plan.header.epoch)

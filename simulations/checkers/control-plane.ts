@@ -33,7 +33,8 @@ export function controlPlaneViolations(before: ClusterPlan, after: ClusterPlan):
   const first = restoreIn(after.header)?.first
   if (first !== undefined && (after.header.phase !== 'granted' || after.header.grant?.team.join() !== first))
     return [['S6', 'a restore is not granted to its first server alone']]
-  if (before.header.phase !== 'active' || first !== undefined) return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
+  if (before.header.phase !== 'active' || first !== undefined)
+    return isTeam(after) ? [] : [['S6', 'its servers are not the team']]
   const step = stepOf(before, after)
   const texts = [rolesViolation(step), endViolation(step), beginningViolation(step)]
   const violations: Finding[] = texts.flatMap((text) => (text === undefined ? [] : [['S6', text]]))

@@ -196,7 +196,11 @@ export function coverageWatcher(coverage: Coverage): Watcher {
             if ((certificate.terms?.without.length ?? 0) > 0) coverage.count('founded without a lost machine')
             coverage.count('charter certified')
           }
-          if (header.phase === 'granted' && header.grant?.number === header.generation && header.epoch === 0) {
+          if (
+            header.phase === 'granted' &&
+            header.grant?.number === header.generation &&
+            header.epoch === 0
+          ) {
             coverage.count(before?.grant === null ? 'grant certified' : 'grant revoked')
             if (ready.has(`${header.clusterId} ${before?.grant?.number}`))
               coverage.count('revocation beat a ready team')

@@ -36,7 +36,8 @@ export function dataChecker(
       source?.kind === 'backup'
         ? world().disasters.backups.all.find(({ id }) => id === source.id)?.snapshot.writes
         : databases.get(machine.index)
-    if (!sameData(etcd.writes, named)) broken('R5', machine, 'the restored etcd differs from the source of the request')
+    if (!sameData(etcd.writes, named))
+      broken('R5', machine, 'the restored etcd differs from the source of the request')
     restored.add(historyIn(grant))
   }
 
@@ -45,7 +46,9 @@ export function dataChecker(
     const { etcd, writes, authority } = k3s.placeOf(machine.index)
     if (etcd === undefined) return
     const headers = headersOn(machine)
-    const isReplaced = [headers, earlier.get(machine.index) ?? headers].every((one) => grants.isReplaced(etcd.key, one))
+    const isReplaced = [headers, earlier.get(machine.index) ?? headers].every((one) =>
+      grants.isReplaced(etcd.key, one),
+    )
     if (step.kind === 'start' && isReplaced) broken('S4', machine, 'starts k3s on the data of another epoch')
     if (step.kind !== 'restore' && step.kind !== 'clear') return
     databases.set(machine.index, writes)
@@ -70,10 +73,15 @@ export function dataChecker(
     const ofCluster = before.filter(({ manifest }) => manifest.clusterId === header?.clusterId)
     const current = ofCluster.filter(({ manifest }) => manifest.origin === (header?.origin ?? ''))
     const older = ofCluster.filter(({ manifest }) => manifest.epoch < (header?.epoch ?? 0))
-    const previous = older.filter(({ manifest }) => older.every((one) => one.manifest.epoch <= manifest.epoch))
+    const previous = older.filter(({ manifest }) =>
+      older.every((one) => one.manifest.epoch <= manifest.epoch),
+    )
     for (const group of [current, previous]) {
       const revision = Math.max(...group.map(({ snapshot }) => snapshot.writes.length))
-      if (group.length > 0 && !after.some((one) => group.includes(one) && one.snapshot.writes.length === revision))
+      if (
+        group.length > 0 &&
+        !after.some((one) => group.includes(one) && one.snapshot.writes.length === revision)
+      )
         broken('R8', machine, `prunes the newest backup of epoch ${group[0]!.manifest.epoch}`)
     }
   }
@@ -92,13 +100,19 @@ export function dataChecker(
       if (what === 'restored' && etcd !== undefined) checkRestored(world().machines[machine]!, etcd)
     },
     persisting: (machine, writes) => {
-      const plan = writes.findLast((write) => write.op === 'put' && write.key === 'plan')?.value as CertifiedPlan | undefined
+      const plan = writes.findLast((write) => write.op === 'put' && write.key === 'plan')?.value as
+        | CertifiedPlan
+        | undefined
       if (plan === undefined || planOn(machine) === undefined) return
       const [before, after] = [headersOn(machine), headersOn(machine, writes)]
       if (!earlier.has(machine.index)) earlier.set(machine.index, before)
       checkAdoption(machine, before, after)
       const grant = grantIn(after)
-      if (plan.plan.header.phase === 'active' && restoreIn(grant) !== undefined && !restored.has(historyIn(grant)))
+      if (
+        plan.plan.header.phase === 'active' &&
+        restoreIn(grant) !== undefined &&
+        !restored.has(historyIn(grant))
+      )
         broken('R5', machine, 'an epoch is active, and its etcd was never restored')
     },
     settled: ({ index }) => earlier.delete(index),

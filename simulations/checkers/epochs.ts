@@ -25,8 +25,10 @@ export function epochChecker(world: () => World, violations: Violations, coverag
   const checkRequest = (machine: Machine, header: PlanHeader, parent: PlanHeader | undefined): void => {
     const { request, epoch } = header
     const isOrdered = world().disasters.rescuer.signed.some((one) => sameData(one, request?.statement))
-    if (request !== undefined && !isOrdered) broken('R1', machine, 'follows a request that no operator has signed')
-    if (request !== undefined && (parent?.level ?? 1) < 3) broken('R1', machine, 'follows a request below level 3')
+    if (request !== undefined && !isOrdered)
+      broken('R1', machine, 'follows a request that no operator has signed')
+    if (request !== undefined && (parent?.level ?? 1) < 3)
+      broken('R1', machine, 'follows a request below level 3')
     const isBeginning = epochIn(header) !== undefined
     if (parent !== undefined && epoch !== parent.epoch + Number(isBeginning))
       broken('R1', machine, `epoch ${epoch} follows epoch ${parent.epoch}`)
@@ -54,7 +56,8 @@ export function epochChecker(world: () => World, violations: Violations, coverag
       const otherLeft = minorityLeft(other.header, parent.voters)
       const isSameLoss =
         sameData(request.lost, epochIn(other.header)?.lost) || (left.length > 0 && sameData(left, otherLeft))
-      if (isSameLoss) broken('R3', machine, 'two requests that name the same lost nodes have each begun an epoch')
+      if (isSameLoss)
+        broken('R3', machine, 'two requests that name the same lost nodes have each begun an epoch')
       if (sameData(signers, theirs)) broken('R2', machine, 'an arbiter has certified two plans on top of one')
     }
   }
@@ -66,7 +69,8 @@ export function epochChecker(world: () => World, violations: Violations, coverag
       if (healsOf(before, is).length > 0) coverage.count('heals crossed')
       return coverage.count(was.clusterId === is.clusterId ? 'epoch given up' : 'cluster given up')
     }
-    if (is.epoch < was.epoch) broken('R1', machine, `falls from epoch ${was.epoch} to ${is.epoch} without a heal`)
+    if (is.epoch < was.epoch)
+      broken('R1', machine, `falls from epoch ${was.epoch} to ${is.epoch} without a heal`)
     if (!contains(after, was)) broken('R3', machine, 'moves to another beginning without a heal')
     if (after.slice(before.length).some((header) => epochIn(header)?.lost.includes(machine.id ?? '')))
       coverage.count('lost node returned')
@@ -76,7 +80,12 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     for (const { statement } of body.evidence) {
       if (!('epoch' in statement) || statement.epoch === header.epoch) continue
       if (statement.kind === 'ban') coverage.count('ban of an earlier epoch applied')
-      else broken('R7', machine, `a statement (${statement.kind}) of epoch ${statement.epoch} takes effect in ${header.epoch}`)
+      else
+        broken(
+          'R7',
+          machine,
+          `a statement (${statement.kind}) of epoch ${statement.epoch} takes effect in ${header.epoch}`,
+        )
     }
   }
 
@@ -84,7 +93,10 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     const own = planOn(machine)?.header
     if (message.kind === 'plan-announce' && !histories.has(message.hash))
       broken('R2', machine, `announces generation ${message.generation}, which is on no disk`)
-    if (message.kind === 'plan-chain' && message.headers.some(({ header }) => !histories.has(hashOf(machine, header))))
+    if (
+      message.kind === 'plan-chain' &&
+      message.headers.some(({ header }) => !histories.has(hashOf(machine, header)))
+    )
       broken('R2', machine, 'sends a plan that is on no disk')
     if (message.kind !== 'promise' && message.kind !== 'accept') return
     // A vote may be sent in the turn in which it completes the certificate of the next epoch.
@@ -103,7 +115,8 @@ export function epochChecker(world: () => World, violations: Violations, coverag
       if (parent !== undefined) checkBeginning(machine, link, parent)
     }
   }
-  const noteHistory = (machine: Machine): void => void historyBefore.set(machine.index, historyIn(planOn(machine)?.header))
+  const noteHistory = (machine: Machine): void =>
+    void historyBefore.set(machine.index, historyIn(planOn(machine)?.header))
 
   return {
     persisting: (machine, writes) => {

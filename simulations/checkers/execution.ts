@@ -134,7 +134,9 @@ export function executionChecker(world: () => World, violations: Violations, gra
     if (grants?.isReplaced(etcd.key, chain) === true) {
       // Data of an earlier epoch stays until the new one is active. That of a dropped side goes immediately.
       const made = grants.of(etcd.key)!
-      const isOver = chain.some(({ phase, grant }) => phase === 'active' && (grant?.number ?? 0) > made.generation)
+      const isOver = chain.some(
+        ({ phase, grant }) => phase === 'active' && (grant?.number ?? 0) > made.generation,
+      )
       if (isOver || !contains(chain, made)) return
     }
     if (hasRestoredElsewhere(machine, chain)) return
@@ -151,7 +153,8 @@ export function executionChecker(world: () => World, violations: Violations, gra
     const { plan, record, chain } = heldBy(machine)
     if (place.role === 'agent') {
       // A worker keeps its pods during a restore, and is stopped after it, or after a heal.
-      const isOfEarlierEpoch = restoreIn(grantIn(chain)) !== undefined && record?.grant !== plan?.header.grant?.number
+      const isOfEarlierEpoch =
+        restoreIn(grantIn(chain)) !== undefined && record?.grant !== plan?.header.grant?.number
       if (isOfEarlierEpoch || record?.isAbandoned === true) return
       if (plan?.header.phase !== 'active') broken('S5', machine.index, 'an agent runs before active')
       else if (place.authority !== plan.body.caHash)
@@ -167,7 +170,9 @@ export function executionChecker(world: () => World, violations: Violations, gra
     })
     if (plan?.header.phase === 'active') return
     judgeEntry(machine, (held) =>
-      held.plan?.header.phase === 'active' ? [] : firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
+      held.plan?.header.phase === 'active'
+        ? []
+        : firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
     )
   }
 
@@ -268,7 +273,9 @@ function hasRestoredElsewhere({ disk, identity }: Machine, chain: Headers): bool
   const { chain: log = [], values = {} } = disk.document ?? {}
   return (
     (values.k3s as K3sRecord | undefined)?.isAbandoned === true &&
-    (log as CertifiedHeader[]).some(({ header }) => restoreIn(header)?.first === identity?.id && !contains(chain, header))
+    (log as CertifiedHeader[]).some(
+      ({ header }) => restoreIn(header)?.first === identity?.id && !contains(chain, header),
+    )
   )
 }
 

@@ -17,7 +17,12 @@ interface Settled {
 }
 
 /** R4 and R10: what passes between histories, and what a stolen disk is still good for. */
-export function fenceChecker(world: () => World, violations: Violations, coverage: Coverage, grants: Grants): Watcher {
+export function fenceChecker(
+  world: () => World,
+  violations: Violations,
+  coverage: Coverage,
+  grants: Grants,
+): Watcher {
   const routes = new Map<number, readonly NodeId[]>()
   const settled = new Map<number, Settled>()
   /** By machine: every history of every chain that it has held. */
@@ -41,29 +46,43 @@ export function fenceChecker(world: () => World, violations: Violations, coverag
         broken('R4', machine, `has an overlay route to machine ${other.index}, which follows another history`)
       const [a, b] = [servedBy(machine), servedBy(other)]
       if (a !== undefined && b !== undefined && a !== b)
-        broken('R4', machine, `its k3s server reaches that of machine ${other.index}, which is of another epoch`)
+        broken(
+          'R4',
+          machine,
+          `its k3s server reaches that of machine ${other.index}, which is of another epoch`,
+        )
     }
   }
 
   /** The stolen machines that this one's chain has replaced the keys for. */
   const lockedOutBy = (machine: Machine): readonly Machine[] => {
-    const rekeys = headersOn(machine).flatMap((header) => (epochIn(header)?.newKeys === true ? [epochIn(header)!] : []))
+    const rekeys = headersOn(machine).flatMap((header) =>
+      epochIn(header)?.newKeys === true ? [epochIn(header)!] : [],
+    )
     const banned = [...bannedIn(planOn(machine)!), ...(machine.core?.view().door.banned ?? [])]
     return world().machines.filter(
-      ({ identity }) => banned.includes(identity?.id ?? '') && rekeys.some(({ lost }) => lost.includes(identity?.id ?? '')),
+      ({ identity }) =>
+        banned.includes(identity?.id ?? '') && rekeys.some(({ lost }) => lost.includes(identity?.id ?? '')),
     )
   }
 
   const checkSend = (from: Machine, to: Machine, message: Message): void => {
     if (message.kind !== 'secrets') return
     const history = historyIn(planOn(from)?.header)
-    if (visited.get(to.index)?.has(history) !== true && visited.get(to.index)?.has(settled.get(from.index)?.history ?? '') !== true)
+    if (
+      visited.get(to.index)?.has(history) !== true &&
+      visited.get(to.index)?.has(settled.get(from.index)?.history ?? '') !== true
+    )
       broken('R4', from, `sends k3s' passwords to machine ${to.index}, which never followed its history`)
   }
 
   return {
     effect: (machine, effect) => {
-      if (effect.kind === 'overlay') routes.set(machine.index, effect.intent.peers.map(({ id }) => id))
+      if (effect.kind === 'overlay')
+        routes.set(
+          machine.index,
+          effect.intent.peers.map(({ id }) => id),
+        )
     },
     stopping: ({ index }) => {
       routes.delete(index)

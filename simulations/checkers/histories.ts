@@ -42,7 +42,9 @@ export function restoreIn(header: PlanHeader | undefined): EpochStatement | unde
 /** The requests of a chain that drop the history of this plan. */
 export function healsOf(headers: Headers, dropped: PlanHeader | undefined): readonly HealStatement[] {
   return headers.flatMap(({ request }) =>
-    request?.statement.kind === 'heal' && request.statement.drop === historyIn(dropped) ? [request.statement] : [],
+    request?.statement.kind === 'heal' && request.statement.drop === historyIn(dropped)
+      ? [request.statement]
+      : [],
   )
 }
 

@@ -134,7 +134,10 @@ export function lineageChecker(world: () => World, violations: Violations): Line
           // Only a heal takes a node off its chain, and only into another history.
           const isHealed = (): boolean => {
             const moved = headersOn(machine, writes)
-            return healsOf(moved, headers.at(-1)).length > 0 && historyIn(moved.at(-1)) !== historyIn(headers.at(-1))
+            return (
+              healsOf(moved, headers.at(-1)).length > 0 &&
+              historyIn(moved.at(-1)) !== historyIn(headers.at(-1))
+            )
           }
           if (generation < headers.length && isHealed()) headers = headers.slice(0, generation)
           checkAppend(machine, link, headers.at(-1))

@@ -1,4 +1,6 @@
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
+import type { EpochRules } from './epochs.ts'
+import { epochMachine } from './epochs.ts'
 import { executionMachine } from './execution/machine.ts'
 import type { ExecutionRules } from './execution/rules.ts'
 import { decisionMachine } from './paxos/machine.ts'
@@ -341,6 +343,45 @@ const rollOuts: readonly (readonly [name: string, expected: string, rules: TurnR
   ['broken: turns that no judge looks at', 'S24', { turns: 2, orders: 0, crashes: 0, without: 'judge' }],
 ]
 
+const budget = { signings: 3, plans: 1, crashes: 1 }
+/** Two operators and a thief on the one surviving voter. */
+const lastVoter: EpochRules = {
+  voters: abc,
+  requests: [
+    { lost: 'bc', first: 'a' },
+    { lost: 'bc', first: 'a' },
+    { lost: 'bc', first: 'a', isForged: true },
+  ],
+  budget,
+}
+/** Each operator wants another first server. */
+const noVoter: EpochRules = {
+  voters: 'a',
+  requests: [
+    { lost: 'a', first: 'b' },
+    { lost: 'a', first: 'c' },
+  ],
+  budget,
+}
+const bothSides: EpochRules = {
+  voters: abc,
+  requests: [
+    { lost: 'bc', first: 'a' },
+    { lost: 'a', first: 'b' },
+    { lost: 'a', first: 'c' },
+  ],
+  budget,
+}
+
+const epochs: readonly (readonly [name: string, expected: string, rules: EpochRules])[] = [
+  ['epoch: two operators on the last voter, while the lost voters decide on', 'safe', lastVoter],
+  ['epoch: two operators, and no voter is left', 'safe', noVoter],
+  ['epoch: operators on both sides of a cut', 'safe', bothSides],
+  ['beyond the bound: operators on both sides begin two epochs', 'R3', { ...bothSides, isOneEpoch: true }],
+  ['broken: an arbiter that sends before it writes', 'R2', { ...lastVoter, without: 'persist-before-send' }],
+  ['broken: each first server is its own arbiter', 'R3', { ...noVoter, without: 'one-arbiter' }],
+]
+
 function counts(some: object | undefined): string[] {
   return Object.entries(some ?? {}).map(([name, count]) => `${name} ${count}`)
 }
@@ -369,5 +410,14 @@ export const scenarios: readonly Scenario[] = [
     slow: slow.has(name),
     bounds: counts({ turns, orders, crashes }).join(', '),
     explore: () => search(turnMachine({ turns, orders, crashes, ...rules })),
+  })),
+  ...epochs.map(([name, expected, rules]) => ({
+    name,
+    expected,
+    slow: slow.has(name),
+    bounds: [`voters ${rules.voters}`, `requests ${rules.requests.length}`, ...counts(rules.budget)].join(
+      ', ',
+    ),
+    explore: () => search(epochMachine(rules)),
   })),
 ]

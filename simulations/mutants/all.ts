@@ -2,6 +2,7 @@ import { accessMutants } from './access.ts'
 import { afterwardsMutants } from './afterwards.ts'
 import { bootstrapMutants } from './bootstrap.ts'
 import { consensusMutants } from './consensus.ts'
+import { epochMutants } from './epochs.ts'
 import { k3sMutants } from './k3s.ts'
 import { liarMutants } from './liars.ts'
 import { membershipMutants } from './membership.ts'
@@ -30,4 +31,5 @@ export const mutants: readonly Mutant[] = [
   ...rollOutMutants,
   ...settingsMutants,
   ...witnessMutants,
+  ...epochMutants,
 ]

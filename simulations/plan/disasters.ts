@@ -33,15 +33,20 @@ export function withDisasters(calm: Plan): Plan {
   const lost = nodes < 3 ? [0] : sorted(random.sample(all, majority + random.below(nodes - majority)))
   const stories = nodes === 1 ? [goesBack, goesBack, stolen, newMachines] : everyStory
   const story = pick(random, stories)
-  const isUpgraded = story !== twoClusters && story !== newMachines && calm.admission === undefined && random.unit() < 0.08
+  const isUpgraded =
+    story !== twoClusters && story !== newMachines && calm.admission === undefined && random.unit() < 0.08
   const at = formedMs + (isUpgraded ? 20_000 : 0) + random.below(8_000)
   const stage = { random, all, lost, survivors: all.filter((index) => !lost.includes(index)), at }
   const told = story(stage)
   const upgrade = isUpgraded ? upgraded(stage, told.core ?? all) : { faults: [] }
   const { core = all } = told
-  const others = calm.faults.flatMap((fault) => ('node' in fault && !core.includes(fault.node) ? [] : { ...fault, at: at + fault.at }))
+  const others = calm.faults.flatMap((fault) =>
+    'node' in fault && !core.includes(fault.node) ? [] : { ...fault, at: at + fault.at },
+  )
   const hasWitness = nodes > 2 && !isUpgraded && story !== twoClusters && random.unit() < 0.1
-  const faults = [...told.faults, ...upgrade.faults, ...mishaps(stage, told.faults), ...others].toSorted((a, b) => a.at - b.at)
+  const faults = [...told.faults, ...upgrade.faults, ...mishaps(stage, told.faults), ...others].toSorted(
+    (a, b) => a.at - b.at,
+  )
   const dateErrors = all.map(() => pick(random, [0, -56 * yearSeconds, 2 * yearSeconds]))
   return {
     ...calm,
@@ -67,7 +72,12 @@ const majorityDies: Story = (stage) => {
   const returns = lost
     .filter((node) => !dead.includes(node) && random.unit() < 0.7)
     .map((node) => ({ ...(together ?? atStep(random, at, node, 'node returns')), node }))
-  const older = { kind: 'rollback', at: at + 1_000, forMs: 1_000, backMs: 2_000 + random.below(25_000) } as const
+  const older = {
+    kind: 'rollback',
+    at: at + 1_000,
+    forMs: 1_000,
+    backMs: 2_000 + random.below(25_000),
+  } as const
   return {
     core: all.filter((node) => !dead.includes(node)),
     faults: [
@@ -75,7 +85,12 @@ const majorityDies: Story = (stage) => {
       ...returns,
       ...(random.unit() < 0.15 ? [{ ...older, node: pick(random, survivors) }] : []),
       ...pendingRequests(stage),
-      ...commands(random, at + 8_000 + random.below(8_000), survivors, ['recover', 'recover', 'recover', 'restore']),
+      ...commands(random, at + 8_000 + random.below(8_000), survivors, [
+        'recover',
+        'recover',
+        'recover',
+        'restore',
+      ]),
     ],
   }
 }
@@ -88,7 +103,9 @@ const majorityCutOff: Story = (stage) => {
   return {
     faults: [
       { kind: 'cut', at, forMs, from: [...lost], to: [...survivors], oneWay: false },
-      ...(random.unit() < 0.3 ? lost.map((node) => ({ ...powerCut(at + random.below(forMs), node), forMs: random.below(30_000) })) : []),
+      ...(random.unit() < 0.3
+        ? lost.map((node) => ({ ...powerCut(at + random.below(forMs), node), forMs: random.below(30_000) }))
+        : []),
       ...pendingRequests(stage),
       ...commands(random, actsAt, survivors, ['recover']),
       ...(random.unit() < 0.3 ? commands(random, actsAt, lost, ['restore', 'rekey']) : []),
@@ -100,7 +117,9 @@ const majorityCutOff: Story = (stage) => {
 /** A living site goes back in time, perhaps while one machine is off. */
 const goesBack: Story = ({ random, all, at }) => ({
   faults: [
-    ...(random.unit() < 0.4 ? [{ ...powerCut(at - 8_000, pick(random, all)), forMs: 10_000 + random.below(30_000) }] : []),
+    ...(random.unit() < 0.4
+      ? [{ ...powerCut(at - 8_000, pick(random, all)), forMs: 10_000 + random.below(30_000) }]
+      : []),
     ...commands(random, at, all, ['restore']),
   ],
 })
@@ -148,10 +167,21 @@ const everyStory: readonly Story[] = [
 ]
 
 /** One command, and perhaps a second one: the same again, or another operator's at the same moment. */
-function commands(random: Random, at: number, where: readonly number[], hows: readonly Command['how'][]): Command[] {
-  const one = (time: number): Command => ({ ...command(time, pick(random, where), pick(random, hows)), age: random.below(3) })
+function commands(
+  random: Random,
+  at: number,
+  where: readonly number[],
+  hows: readonly Command['how'][],
+): Command[] {
+  const one = (time: number): Command => ({
+    ...command(time, pick(random, where), pick(random, hows)),
+    age: random.below(3),
+  })
   const first = one(at)
-  return [first, ...pick(random, [[], [], [one(at + random.below(20))], [{ ...first, at: at + random.below(20_000) }]])]
+  return [
+    first,
+    ...pick(random, [[], [], [one(at + random.below(20))], [{ ...first, at: at + random.below(20_000) }]]),
+  ]
 }
 
 /** None, one for either side, or one for each at about the same time. */
@@ -172,7 +202,9 @@ function pendingRequests({ random, lost, survivors, at }: Stage): Fault[] {
 /** What else may happen to any recovery. */
 function mishaps({ random, all, at }: Stage, told: readonly Fault[]): Fault[] {
   const cuts = ['actor crashes', 'actor loses power', 'actor loses power', 'all lose power'] as const
-  const faults: Fault[] = Array.from({ length: random.below(3) }, () => atStep(random, at, 0, pick(random, cuts)))
+  const faults: Fault[] = Array.from({ length: random.below(3) }, () =>
+    atStep(random, at, 0, pick(random, cuts)),
+  )
   const node = told.find(({ kind }) => kind === 'command') as Command | undefined
   if (random.unit() < 0.1) faults.push({ kind: 'bad-source', at, node: 0 })
   if (random.unit() < 0.1) faults.push(command(at + 7_000, node?.node ?? 0, 'forge'))
@@ -197,7 +229,15 @@ function upgraded({ random, all }: Stage, core: readonly number[]): Pick<Plan, '
 
 function atStep(random: Random, at: number, node: number, what: AtStep['what']): AtStep {
   const afterMs = random.below(pick(random, [1, 300, 300, 4_000]))
-  return { kind: 'at-step', at, node, step: pick(random, recoverySteps), afterMs, what, forMs: 200 + random.below(8_000) }
+  return {
+    kind: 'at-step',
+    at,
+    node,
+    step: pick(random, recoverySteps),
+    afterMs,
+    what,
+    forMs: 200 + random.below(8_000),
+  }
 }
 
 function command(at: number, node: number, how: Command['how']): Command {

@@ -97,7 +97,9 @@ function faultWithout(fault: Fault, gone: number, left: (list: readonly number[]
     return whom.length === 0 ? [] : [{ ...fault, node: moved(fault.node, gone), whom }]
   }
   if (fault.kind === 'command' && fault.stolen !== undefined)
-    return fault.stolen === gone ? [] : [{ ...fault, node: moved(fault.node, gone), stolen: moved(fault.stolen, gone) }]
+    return fault.stolen === gone
+      ? []
+      : [{ ...fault, node: moved(fault.node, gone), stolen: moved(fault.stolen, gone) }]
   if ('node' in fault) return [{ ...fault, node: moved(fault.node, gone) }]
   const [from, to] = [left(fault.from), left(fault.to)]
   return from.length === 0 || to.length === 0 ? [] : [{ ...fault, from, to }]

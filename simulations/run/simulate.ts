@@ -135,7 +135,13 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
   let outcome = healed?.kind === 'core' ? converge(world, healed.machines, lineages, violations) : healed
   if (hasData && !violations.any) {
     const isSplit = (): boolean => lineages.found.split !== undefined
-    outcome = rescue(world, { aftermath: new Aftermath(world, books), violations, coverage, advance, isSplit })
+    outcome = rescue(world, {
+      aftermath: new Aftermath(world, books),
+      violations,
+      coverage,
+      advance,
+      isSplit,
+    })
   }
   const allActiveMs = outcome?.kind === 'formed' ? outcome.at : undefined
   if (allActiveMs !== undefined) coverage.count('healed and formed')

@@ -30,7 +30,10 @@ export class Backups {
   /** All that were ever taken, oldest first. The operator has each as a file. */
   readonly all: Backup[] = []
 
-  constructor(world: World, pruned: (machine: Machine, before: readonly Backup[], after: readonly Backup[]) => void) {
+  constructor(
+    world: World,
+    pruned: (machine: Machine, before: readonly Backup[], after: readonly Backup[]) => void,
+  ) {
     this.#world = world
     this.#pruned = pruned
   }

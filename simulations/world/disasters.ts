@@ -1,5 +1,5 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
-import type { CertifiedHeader, PlanHeader } from '../../src/core/model/plan.ts'
+import type { CertifiedHeader } from '../../src/core/model/plan.ts'
 import type { AtStep } from '../plan/plan.ts'
 import { Backups } from './backups.ts'
 import type { Machine } from './machine.ts'
@@ -23,8 +23,8 @@ export class Disasters {
   readonly broken = new Set<string>()
   /** Machines that never start again. */
   readonly dead = new Set<number>()
-  /** By node: whom it has cut off as banned, and under which plan it first did. */
-  readonly bans = new Map<NodeId, Map<NodeId, PlanHeader | undefined>>()
+  /** By node: whom it has cut off as banned, and in which cluster. */
+  readonly bans = new Map<NodeId, Map<NodeId, string | undefined>>()
 
   constructor(world: World, watch: () => Required<Watcher>) {
     this.#world = world
@@ -53,7 +53,8 @@ export class Disasters {
   get watcher(): Watcher {
     return {
       persisting: (machine, writes) => {
-        const { header } = (writes.findLast(({ op }) => op === 'append')?.value ?? {}) as Partial<CertifiedHeader>
+        const { header } = (writes.findLast(({ op }) => op === 'append')?.value ??
+          {}) as Partial<CertifiedHeader>
         if (header?.request !== undefined) this.#reach('certified', machine)
         else if (header?.phase === 'active' && header.epoch > 0) this.#reach('active', machine)
       },
@@ -64,7 +65,13 @@ export class Disasters {
       effect: ({ id = '', core }, effect) => {
         if (effect.kind !== 'door') return
         const header = core?.glance().chain.newest?.plan.header
-        this.bans.set(id, new Map([...effect.door.banned.map((one) => [one, header] as const), ...(this.bans.get(id) ?? [])]))
+        this.bans.set(
+          id,
+          new Map([
+            ...effect.door.banned.map((one) => [one, header?.clusterId] as const),
+            ...(this.bans.get(id) ?? []),
+          ]),
+        )
       },
       healed: () => {
         this.#waiting = []
@@ -84,7 +91,8 @@ export class Disasters {
         if (world.timeline.now >= world.plan.horizonMs) return
         if (what === 'node returns') world.boot(world.machines[node]!)
         if (what === 'actor loses power') world.powerOff(actor, 'power cut', forMs)
-        if (what === 'all lose power') for (const one of world.machines) world.powerOff(one, 'power cut', forMs)
+        if (what === 'all lose power')
+          for (const one of world.machines) world.powerOff(one, 'power cut', forMs)
         if (what !== 'actor dies') return
         this.dead.add(actor.index)
         world.powerOff(actor, 'dead for good', undefined)

@@ -30,6 +30,8 @@ beforeEach(() => {
     reaches: (a, b) => !off.has(a) && !off.has(b) && !cut(a, b) && !cut(b, a),
     hangs: (machine) => hung.has(machine),
     addressOf: (machine) => `10.0.0.${machine}`,
+    backup: () => undefined,
+    restores: () => true,
     tell: (event) => void events.push(event),
   })
 })

@@ -85,7 +85,10 @@ export class K3sSite {
     const { now } = this.#around.timeline
     etcd.writes = [...etcd.writes, `${etcd.key.slice(0, 8)} ${now}`]
     for (const member of etcd.members)
-      if (this.#reach.runs(member) && (member.machine === machine || this.#around.reaches(machine, member.machine)))
+      if (
+        this.#reach.runs(member) &&
+        (member.machine === machine || this.#around.reaches(machine, member.machine))
+      )
         Object.assign(this.#place(member.machine), { writes: etcd.writes, writtenAt: now })
     return etcd.writes.length
   }
@@ -168,12 +171,14 @@ export class K3sSite {
           ...this.#around,
           stop: () => this.#stop(machine, place),
           newAuthority: () => this.#name(`ca/${machine}/${step.grant}`),
-          newEtcd: (snapshot: Snapshot) => this.#newEtcd(machine, step.address, `restored ${step.grant}`, snapshot),
+          newEtcd: (snapshot: Snapshot) =>
+            this.#newEtcd(machine, step.address, `restored ${step.grant}`, snapshot),
         }
         return restore(machine, place, step, site, until)
       }
       case 'prune-nodes':
-        if (!this.serves(machine)) return { kind: 'failed', step: step.kind, detail: 'the API does not answer' }
+        if (!this.serves(machine))
+          return { kind: 'failed', step: step.kind, detail: 'the API does not answer' }
         place.hasStaleNodes = false
         break
       case 'configure':
@@ -496,9 +501,21 @@ export class K3sSite {
     return this.#around.timeline.now >= place.readyAt && this.#reach.answers(machine)
   }
 
-  #newEtcd(machine: number, address: string, token: string, { authority, writes, hasNewKeys }: Snapshot): Etcd {
+  #newEtcd(
+    machine: number,
+    address: string,
+    token: string,
+    { authority, writes, hasNewKeys }: Snapshot,
+  ): Etcd {
     const etcd = {
-      ...{ key: this.#name(`etcd/${machine}`), token, authority, hasNewKeys, writes, restoredWrites: writes.length },
+      ...{
+        key: this.#name(`etcd/${machine}`),
+        token,
+        authority,
+        hasNewKeys,
+        writes,
+        restoredWrites: writes.length,
+      },
       members: [this.#newMember(machine, address, false)],
       removed: new Set<string>(),
       deleted: new Map<number, number>(),

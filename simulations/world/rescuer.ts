@@ -69,6 +69,8 @@ export class Rescuer {
   *#insist(machine: Machine, command: Parameters<Rescuer['run']>[1]): Script {
     const { how, age = 0, stolen } = command
     for (let tries = 0; tries < triesMax; tries++) {
+      // No operator works on a stolen machine.
+      if (this.#world.accessOperator.ordered.has(machine.identity?.id ?? '')) return
       try {
         if (how === 'recover') return yield* this.#recover(machine)
         if (how === 'restore') return yield* this.#restore(machine, age)
@@ -107,7 +109,10 @@ export class Rescuer {
     const choice = age > 0 && own.length < files.length ? files.filter((one) => !own.includes(one)) : files
     const backup = choice.at(-1 - age) ?? choice[0]
     if (backup === undefined) throw refused('there is no backup file', '')
-    if (runningRestore(site)?.backup === backup.id && backups.list(machine).some(({ id }) => id === backup.id))
+    if (
+      runningRestore(site)?.backup === backup.id &&
+      backups.list(machine).some(({ id }) => id === backup.id)
+    )
       return
     const first = firstServerOf(site, [machine.id ?? ''])
     backups.upload(machine, backup)
@@ -129,13 +134,20 @@ export class Rescuer {
   /** Keeps the side of this machine, and drops another one that it sees. */
   *#heal(machine: Machine): Script {
     const site = read(machine)
-    const others = site.items.filter(({ isReachable, history }) => isReachable && ![site.history, ''].includes(history))
+    const others = site.items.filter(
+      ({ isReachable, history }) => isReachable && ![site.history, ''].includes(history),
+    )
     const drop = others[Math.floor(this.#world.timeline.now / againMs) % others.length]?.history
     if (drop === undefined) throw refused('there is no other side', '')
     if (!hasVotersQuorum(site)) throw refused('the side to keep has lost its majority', '')
-    const isKept = (id: NodeId): boolean => site.items.some((node) => node.nodeId === id && isHere(site, node))
+    const isKept = (id: NodeId): boolean =>
+      site.items.some((node) => node.nodeId === id && isHere(site, node))
     const { banned = [] } = site.rivals.find(({ history }) => history === drop) ?? {}
-    this.#ban(machine, site, banned.filter((id) => !site.banned.includes(id) && !isKept(id)))
+    this.#ban(
+      machine,
+      site,
+      banned.filter((id) => !site.banned.includes(id) && !isKept(id)),
+    )
     yield* this.#submit(machine, site, { kind: 'heal', drop })
   }
 
@@ -159,10 +171,17 @@ export class Rescuer {
     return epochWish(site, source.first, from, newKeys)
   }
 
-  #ban(machine: Machine, { networkId, clusterId, epoch }: RecoveryResource, subjects: readonly NodeId[]): void {
+  #ban(
+    machine: Machine,
+    { networkId, clusterId, epoch }: RecoveryResource,
+    subjects: readonly NodeId[],
+  ): void {
     if (subjects.length === 0) return
     for (const id of subjects) this.#world.accessOperator.ordered.add(id)
-    give(machine, this.#sign(machine, { kind: 'ban', networkId, clusterId, epoch, subjects: subjects.toSorted() }))
+    give(
+      machine,
+      this.#sign(machine, { kind: 'ban', networkId, clusterId, epoch, subjects: subjects.toSorted() }),
+    )
   }
 
   *#submit(machine: Machine, shown: RecoveryResource, wish: Wish): Script {
