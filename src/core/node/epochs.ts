@@ -127,10 +127,11 @@ export class Epochs {
       : { reason: 'NoMajority', message: 'the voters have no majority: use `muster recover`' }
   }
 
+  /** A node without a plan is not: it cannot adopt one before the voters have a majority again. */
   #isHere(id: NodeId, { header }: ClusterPlan): boolean {
     const member = this.#parts.membership.member(id)
     if (id === this.#context.init.self) return true
-    return member?.liveness === 'alive' && !isOnOtherHistory(member.record, header)
+    return member?.liveness === 'alive' && member.record.plan.clusterId === historyOf(header)
   }
 
   /**
