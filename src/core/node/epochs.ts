@@ -2,6 +2,7 @@ import { voteClaim } from '../consensus/electorate.ts'
 import type { Chain } from '../consensus/chain.ts'
 import type { LocalAnswer } from '../effect.ts'
 import type { Membership } from '../membership/membership.ts'
+import { accessOf } from '../model/access.ts'
 import {
   arbiterOf,
   epochRequestOf,
@@ -145,7 +146,10 @@ export class Epochs {
     if (this.#hasServedWithout(request, plan)) return true
     const { self } = this.#context.init
     const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
+    // A banned server never learns of the new epoch.
+    const { banned } = accessOf(offered.newest!.plan.body)
     const isWith = (id: NodeId): boolean => {
+      if (banned.includes(id)) return false
       const generation = this.#parts.membership.member(id)?.record.plan.generation ?? -1
       return request.lost.includes(id) && this.#isHere(id, plan) && generation < chain.headers.length
     }
