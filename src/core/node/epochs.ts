@@ -13,7 +13,7 @@ import {
 } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
-import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
+import type { CertifiedPlan, ClusterPlan, PlanHeader } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 import type { EpochStatement } from '../model/statement.ts'
@@ -183,7 +183,7 @@ export class Epochs {
   /** Whether a chain has taken in this node's history. If each has taken in the other, the later request counts (R9). */
   #isTakenInBy(rival: Chain): boolean {
     const { history } = this.#parts
-    const serialOf = (headers: readonly ClusterPlan['header'][], dropped: Chain): number => {
+    const serialOf = (headers: readonly Pick<PlanHeader, 'request'>[], dropped: Chain): number => {
       const drop = historyOf(dropped.newest!.plan.header)
       const requests = headers.flatMap((header) => healRequestOf(header) ?? [])
       return Math.max(-1, ...requests.flatMap((request) => (request.drop === drop ? request.serial : [])))
@@ -197,19 +197,19 @@ export class Epochs {
   }
 
   /**
-   * The plan that this node has voted for, which may be certified without its knowledge. Its other voters would stay as
-   * well, so it is void once too many have left for a majority.
+   * The plan that this node has voted for, and pending requests: they may be certified without its knowledge. Their
+   * voters would stay as well, so they are void once too many have left for a majority.
    */
-  #mayBeChosen(): readonly ClusterPlan['header'][] {
-    const { history, decisions, membership } = this.#parts
-    if (decisions.accepted === undefined) return []
+  #mayBeChosen(): readonly Pick<PlanHeader, 'request'>[] {
+    const { history, decisions, membership, statements } = this.#parts
     const { header } = history.plan!
     const hasLeft = (id: NodeId): boolean => {
       const record = membership.member(id)?.record
       return record !== undefined && isOnOtherHistory(record, header)
     }
     const staying = header.voters.filter((id) => !hasLeft(id))
-    return staying.length >= majorityOf(header.voters.length) ? [decisions.accepted.header] : []
+    if (staying.length < majorityOf(header.voters.length)) return []
+    return [decisions.accepted?.header ?? {}, ...statements.all().map((request) => ({ request }))]
   }
 
   /** This node has moved to a plan under which its etcd data is no longer the cluster's. */
