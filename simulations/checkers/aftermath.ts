@@ -47,6 +47,11 @@ export class Aftermath {
     const world = this.#world
     const living = core.filter((index) => !isOut(world, index)).map((index) => world.machines[index]!)
     if (living.length === 0) return { kind: 'excused', why: 'no machine survived' }
+    const isForgotten = (id = ''): boolean =>
+      world.accessOperator.banned.has(id) &&
+      living.every(({ core: node }) => node?.view().door.banned.includes(id) === false)
+    if (core.some((index) => isForgotten(world.machines[index]?.id)))
+      return { kind: 'excused', why: 'every node that knew of a ban is gone' }
     const sides = sidesOf(living)
     const [side] = sides
     if (side === undefined) return { kind: 'excused', why: 'no survivor has a plan' }

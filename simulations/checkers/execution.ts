@@ -8,7 +8,7 @@ import type { Watcher } from '../world/watcher.ts'
 import { premiseOf } from '../run/premise.ts'
 import type { Invariant } from '../run/result.ts'
 import type { Grants, Headers } from './histories.ts'
-import { contains, grantIn, headersOn, restoreIn } from './histories.ts'
+import { contains, grantIn, headersOn, healsOf, restoreIn } from './histories.ts'
 import type { Finding, Violations } from './violations.ts'
 
 /** How long a machine may take to stop a start of k3s that a newer plan forbids: two looks at k3s, and a step. */
@@ -139,7 +139,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
       )
       if (isOver || !contains(chain, made)) return
     }
-    if (hasRestoredElsewhere(machine, chain)) return
+    if (wasDropped(machine, chain)) return
     const wasActive = chain.some(
       (header) => header.phase === 'active' && header.grant?.number === record?.grant,
     )
@@ -268,14 +268,19 @@ export function executionChecker(world: () => World, violations: Violations, gra
   }
 }
 
-/** Whether the machine was the first server of an epoch that a heal has dropped. Its disk may hold either database. */
-function hasRestoredElsewhere({ disk, identity }: Machine, chain: Headers): boolean {
+/**
+ * Whether a heal has made the machine give up its data, although its etcd is this chain's: it was the first server of a
+ * dropped epoch, so that its disk may hold either database, or it had left this chain before a crossing heal kept it.
+ */
+function wasDropped({ disk, identity }: Machine, chain: Headers): boolean {
   const { chain: log = [], values = {} } = disk.document ?? {}
+  const left = (log as CertifiedHeader[])
+    .map(({ header }) => header)
+    .filter((header) => !contains(chain, header))
+  const isCrossed = chain.some((header) => healsOf(left, header).length > 0)
   return (
     (values.k3s as K3sRecord | undefined)?.isAbandoned === true &&
-    (log as CertifiedHeader[]).some(
-      ({ header }) => restoreIn(header)?.first === identity?.id && !contains(chain, header),
-    )
+    (isCrossed || left.some((header) => restoreIn(header)?.first === identity?.id))
   )
 }
 

@@ -59,10 +59,11 @@ export function fenceChecker(
     const rekeys = headersOn(machine).flatMap((header) =>
       epochIn(header)?.newKeys === true ? [epochIn(header)!] : [],
     )
-    const banned = [...bannedIn(planOn(machine)!), ...(machine.core?.view().door.banned ?? [])]
-    return world().machines.filter(
-      ({ identity }) =>
-        banned.includes(identity?.id ?? '') && rekeys.some(({ lost }) => lost.includes(identity?.id ?? '')),
+    const { machines, disasters } = world()
+    const isLockedOut = (id = ''): boolean =>
+      disasters.rescuer.stolen.has(id) && rekeys.some(({ lost }) => lost.includes(id))
+    return machines.filter(
+      ({ identity }) => isLockedOut(identity?.id) && bannedIn(planOn(machine)!).includes(identity!.id),
     )
   }
 

@@ -29,7 +29,7 @@ const offDuringAnOrder: Exposure = {
 /** Nobody reads in a record which plan its node holds: that would make up for a missing announcement. */
 const recordsNameNoPlan: Edit = {
   file: 'src/core/node/history.ts',
-  find: 'if (!newer || !this.#connected.has(nodeId)) return false',
+  find: 'if (!this.#connected.has(nodeId) || !(newer || this.#isAside(plan))) return false',
   replace: 'if (!newer || this.#connected.size > 0) return false',
 }
 

@@ -44,6 +44,8 @@ export class Rescuer {
   #running = 0
   /** Every request for an epoch or a heal that was signed with an operator key. */
   readonly signed: Statement[] = []
+  /** The nodes that a rekey was to lock out. */
+  readonly stolen = new Set<NodeId>()
   /** Why the last command was refused. */
   refusal = ''
 
@@ -125,6 +127,7 @@ export class Rescuer {
     const site = { ...reported, banned: [...reported.banned, ...toBan] }
     if (runningRestore(site)?.newKeys !== true || toBan.length > 0) {
       const wish = this.#fromSurvivors(machine, site, true)
+      for (const id of toBan) this.stolen.add(id)
       this.#ban(machine, site, toBan)
       yield* this.#submit(machine, site, wish)
     }
