@@ -496,11 +496,10 @@ export class ClusterNode {
   #leaveHistory(before: Chain, after: Chain): void {
     const [was, is] = [before.newest?.plan, after.newest?.plan]
     if (was === undefined || is === undefined || historyOf(was.header) === historyOf(is.header)) return
-    const common = commonLength(before, after)
-    const write = this.#execution.abandonFrom(common < before.headers.length ? common : undefined)
+    const write = this.#execution.abandon(before.headers.slice(commonLength(before, after)), this.#init.self)
     if (write !== undefined) this.#outbox.persist(write)
     if (write !== undefined || was.header.grant?.number !== is.header.grant?.number) this.#epochs.leftData()
-    this.#statements.changedHistory(is)
+    this.#statements.changedHistory(was, is)
     this.#outbox.event(
       'warn',
       'EpochChanged',
@@ -547,7 +546,7 @@ export class ClusterNode {
     if (decision === undefined) return
     this.#statements.publishK3s(decision.say)
     const { phase, note } = decision
-    const etcd = this.#execution.members(this.generation) ?? this.#membership.own().record.etcd
+    const etcd = this.#execution.members(this.#history.plan) ?? this.#membership.own().record.etcd
     this.#membership.update({ phase, note, etcd }, this.#moment.now)
   }
 

@@ -27,6 +27,11 @@ export class VoteCheck {
     return this.#rolledBack
   }
 
+  /** This node is the only voter of a new epoch, in which no earlier vote counts. Voters that join later are asked. */
+  waive(): void {
+    this.#rolledBack = false
+  }
+
   /** Whether this node may vote and propose among these voters. */
   mayVote(voters: readonly NodeId[]): boolean {
     if (this.#rolledBack) return false

@@ -2,6 +2,7 @@ import { voteClaim } from '../consensus/electorate.ts'
 import type { Chain } from '../consensus/chain.ts'
 import type { LocalAnswer } from '../effect.ts'
 import type { Membership } from '../membership/membership.ts'
+import { accessOf } from '../model/access.ts'
 import {
   arbiterOf,
   epochRequestOf,
@@ -12,7 +13,7 @@ import {
 } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
-import type { CertifiedPlan, ClusterPlan } from '../model/plan.ts'
+import type { CertifiedPlan, ClusterPlan, PlanHeader } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 import type { EpochStatement } from '../model/statement.ts'
@@ -98,8 +99,8 @@ export class Epochs {
   }
 
   #arbiterOf({ statement }: HeaderRequest): NodeId | undefined {
-    const voters = this.#parts.history.plan?.header.voters
-    return statement.kind === 'epoch' && voters !== undefined ? arbiterOf(voters, statement) : undefined
+    const { plan } = this.#parts.history
+    return statement.kind === 'epoch' && plan !== undefined ? arbiterOf(plan, statement) : undefined
   }
 
   #refuse(request: HeaderRequest): Refusal | undefined {
@@ -127,10 +128,11 @@ export class Epochs {
       : { reason: 'NoMajority', message: 'the voters have no majority: use `muster recover`' }
   }
 
+  /** A node without a plan is not: it cannot adopt one before the voters have a majority again. */
   #isHere(id: NodeId, { header }: ClusterPlan): boolean {
     const member = this.#parts.membership.member(id)
     if (id === this.#context.init.self) return true
-    return member?.liveness === 'alive' && !isOnOtherHistory(member.record, header)
+    return member?.liveness === 'alive' && member.record.plan.clusterId === historyOf(header)
   }
 
   /**
@@ -144,7 +146,10 @@ export class Epochs {
     if (this.#hasServedWithout(request, plan)) return true
     const { self } = this.#context.init
     const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
+    // A banned server never learns of the new epoch.
+    const { banned } = accessOf(offered.newest!.plan.body)
     const isWith = (id: NodeId): boolean => {
+      if (banned.includes(id)) return false
       const generation = this.#parts.membership.member(id)?.record.plan.generation ?? -1
       return request.lost.includes(id) && this.#isHere(id, plan) && generation < chain.headers.length
     }
@@ -177,18 +182,34 @@ export class Epochs {
 
   /** Whether a chain has taken in this node's history. If each has taken in the other, the later request counts (R9). */
   #isTakenInBy(rival: Chain): boolean {
-    const { history, decisions } = this.#parts
-    const serialOf = (headers: readonly ClusterPlan['header'][], dropped: Chain): number => {
+    const { history } = this.#parts
+    const serialOf = (headers: readonly Pick<PlanHeader, 'request'>[], dropped: Chain): number => {
       const drop = historyOf(dropped.newest!.plan.header)
       const requests = headers.flatMap((header) => healRequestOf(header) ?? [])
       return Math.max(-1, ...requests.flatMap((request) => (request.drop === drop ? request.serial : [])))
     }
     const theirs = serialOf(headersOf(rival), history.chain)
     if (theirs < 0) return false
-    // A plan that this node has voted for may be certified without its knowledge.
-    const voted = decisions.accepted === undefined ? [] : [decisions.accepted.header]
-    const ours = serialOf([...headersOf(history.chain), ...voted], rival)
-    return theirs === ours ? rival.hash > history.chain.hash : theirs > ours
+    const ours = serialOf([...headersOf(history.chain), ...this.#mayBeChosen()], rival)
+    if (theirs !== ours) return theirs > ours
+    // Both sides must reach the same result, however their chains have grown.
+    return historyOf(rival.newest!.plan.header) > historyOf(history.plan!.header)
+  }
+
+  /**
+   * The plan that this node has voted for, and pending requests: they may be certified without its knowledge. Their
+   * voters would stay as well, so they are void once too many have left for a majority.
+   */
+  #mayBeChosen(): readonly Pick<PlanHeader, 'request'>[] {
+    const { history, decisions, membership, statements } = this.#parts
+    const { header } = history.plan!
+    const hasLeft = (id: NodeId): boolean => {
+      const record = membership.member(id)?.record
+      return record !== undefined && isOnOtherHistory(record, header)
+    }
+    const staying = header.voters.filter((id) => !hasLeft(id))
+    if (staying.length < majorityOf(header.voters.length)) return []
+    return [decisions.accepted?.header ?? {}, ...statements.all().map((request) => ({ request }))]
   }
 
   /** This node has moved to a plan under which its etcd data is no longer the cluster's. */
@@ -201,7 +222,10 @@ export class Epochs {
     const { history, membership, execution } = this.#parts
     const { plan } = history
     if (plan === undefined) return
-    const isServing = plan.header.phase === 'active' && execution.observation?.members !== undefined
+    const isServing =
+      plan.header.phase === 'active' &&
+      execution.observation?.members !== undefined &&
+      !execution.hasOldData(plan)
     this.#apart.settle(plan, membership.view(), isServing)
     const isApart = history.rivals.some((rival) => {
       const request = history.continues(rival) ? this.#requestAgainst(rival) : undefined

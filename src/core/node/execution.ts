@@ -10,10 +10,10 @@ import { flagsKeyOf } from '../k3s/restart.ts'
 import type { K3sObservation, K3sSecrets, K3sStepResult, K3sUnseen } from '../k3s/types.ts'
 import type { Chain } from '../consensus/chain.ts'
 import { decodeTree } from '../model/codec.ts'
-import { restoreRequestOf } from '../model/epoch.ts'
+import { rekeyedGrantOf, restoreRequestOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView } from '../model/member.ts'
-import type { ClusterPlan } from '../model/plan.ts'
+import type { CertifiedHeader, ClusterPlan } from '../model/plan.ts'
 import type {
   Message,
   SecretsMessage,
@@ -140,9 +140,16 @@ export class Execution {
     return this.#observation
   }
 
-  /** etcd's members, if the observation began under this generation. */
-  members(generation: number): readonly EtcdMember[] | undefined {
-    return this.#seenUnder === generation ? this.#observation?.members : undefined
+  /** The members of this plan's etcd, if the observation began under that plan. */
+  members(plan: ClusterPlan | undefined): readonly EtcdMember[] | undefined {
+    const isCurrent = this.#seenUnder === plan?.header.generation && !this.hasOldData(plan)
+    return isCurrent ? this.#observation?.members : undefined
+  }
+
+  /** Whether what k3s has here belongs to an epoch or a cluster that this plan has replaced. */
+  hasOldData({ header }: ClusterPlan): boolean {
+    const record = this.#record
+    return record?.isAbandoned === true || (header.epoch > 0 && record?.grant !== header.grant?.number)
   }
 
   get decision(): K3sDecision | undefined {
@@ -157,22 +164,28 @@ export class Execution {
   }
 
   /** Whether etcd may still run here on data that a new epoch has replaced. Its certificates would be accepted. */
-  mayRunOldServer({ header }: ClusterPlan): boolean {
-    const record = this.#record
-    const isOld = record?.isAbandoned === true || (header.epoch > 0 && record?.grant !== header.grant?.number)
-    if (record === undefined || !isOld || record.role === null || record.role === 'agent') return false
+  mayRunOldServer(plan: ClusterPlan): boolean {
+    const role = this.#record?.role ?? null
+    if (role === null || role === 'agent' || !this.hasOldData(plan)) return false
     return this.#starting || this.#observation === undefined || unitAlive(this.#observation)
   }
 
   /**
-   * The node has changed its history, and given up its plans from this generation on, if any. Returns the write that
-   * marks k3s data as abandoned if it dates from these. It goes to the disk together with the new plan.
+   * The node has changed its history, and given up these plans, if any. Returns the write that marks k3s data as
+   * abandoned if it dates from them. It goes to the disk together with the new plan.
    */
-  abandonFrom(generation: number | undefined): Write | undefined {
+  abandon(dropped: readonly CertifiedHeader[], self: NodeId): Write | undefined {
+    const generation = dropped[0]?.header.generation
     this.#secrets = undefined
     this.#joined = { grant: -1, said: new Map() }
-    if (this.#record === undefined || generation === undefined || this.#record.grant < generation)
-      return undefined
+    // The other chain has generations with the same numbers.
+    if (generation !== undefined) this.#seenUnder = -1
+    if (this.#record === undefined || generation === undefined) return undefined
+    // A restore replaces the database before the record says so.
+    const mayHaveRestored = dropped.some(
+      ({ header }) => header.grant?.number === header.generation && header.grant.team[0] === self,
+    )
+    if (this.#record.grant < generation && !mayHaveRestored) return undefined
     this.#record = { ...this.#record, isAbandoned: true }
     this.#written = this.#record
     return { op: 'put', key: 'k3s', value: this.#record }
@@ -386,6 +399,7 @@ export class Execution {
         ),
       ),
       restore: restoreRequestOf(around.chain.headers),
+      ...(plan.header.phase === 'granted' && { rekeyedGrant: rekeyedGrantOf(around.chain.headers) }),
       failure: this.#lastFailure,
       record: this.#record,
       observation: this.#fresh ? this.#observation : undefined,
