@@ -116,10 +116,11 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     },
     delivered: (_serial, from, to, message) => {
       if (message.kind !== 'statement' || message.signed.statement.kind !== 'ban') return
-      const { statement, signer } = message.signed
+      const { statement, signer, signature } = message.signed
       const { subjects, clusterId } = statement
-      // Only what an operator did order counts.
+      // Only what an operator did order counts. A liar may forge the same ban.
       if (!subjects.every((id) => world().accessOperator.ordered.has(id))) return
+      if (to.identity?.crypto.verifyOperator(signer, 'muster/order/1', statement, signature) !== true) return
       // A node without a plan cannot verify it, even if the plan is the next message.
       if ((to.core?.generation ?? -1) < 0) return
       // A pending node changes nothing (S19), not even by forwarding a ban.
