@@ -1,7 +1,7 @@
 import type { K3sRecord } from '../../src/core/k3s/record.ts'
-import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { Machine } from '../world/machine.ts'
+import { overlayKeyOf } from '../world/overlay.ts'
 import type { Watcher } from '../world/watcher.ts'
 import type { World } from '../world/world.ts'
 import type { Coverage } from './coverage.ts'
@@ -13,7 +13,8 @@ import type { Violations } from './violations.ts'
 /** A machine after its last turn. */
 interface Settled {
   readonly history: string
-  readonly routes: readonly NodeId[]
+  /** The overlay keys of its peers. Each start has a new one. */
+  readonly routes: readonly string[]
 }
 
 /** R4 and R10: what passes between histories, and what a stolen disk is still good for. */
@@ -23,7 +24,7 @@ export function fenceChecker(
   coverage: Coverage,
   grants: Grants,
 ): Watcher {
-  const routes = new Map<number, readonly NodeId[]>()
+  const routes = new Map<number, readonly string[]>()
   const settled = new Map<number, Settled>()
   /** By machine: every history of every chain that it has held. */
   const visited = new Map<number, Set<string>>()
@@ -41,7 +42,11 @@ export function fenceChecker(
   const checkRoutes = (machine: Machine, own: Settled): void => {
     for (const other of world().machines) {
       const theirs = settled.get(other.index)
-      if (!own.routes.includes(other.id ?? '') || theirs?.routes.includes(machine.id ?? '') !== true) continue
+      if (
+        !own.routes.includes(overlayKeyOf(other)) ||
+        theirs?.routes.includes(overlayKeyOf(machine)) !== true
+      )
+        continue
       if (theirs.history !== own.history)
         broken('R4', machine, `has an overlay route to machine ${other.index}, which follows another history`)
       const [a, b] = [servedBy(machine), servedBy(other)]
@@ -82,7 +87,7 @@ export function fenceChecker(
       if (effect.kind === 'overlay')
         routes.set(
           machine.index,
-          effect.intent.peers.map(({ id }) => id),
+          effect.intent.peers.map(({ key }) => key),
         )
     },
     stopping: ({ index }) => {

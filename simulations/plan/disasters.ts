@@ -83,6 +83,7 @@ const majorityDies: Story = (stage) => {
     faults: [
       ...lost.map((node) => ({ ...powerCut(at + random.below(1_500), node), forMs: foreverMs })),
       ...returns,
+      ...(random.unit() < 0.15 ? lastPlan(stage) : []),
       ...(random.unit() < 0.15 ? [{ ...older, node: pick(random, survivors) }] : []),
       ...pendingRequests(stage),
       ...commands(random, at + 8_000 + random.below(8_000), survivors, [
@@ -189,6 +190,15 @@ function heals({ random, lost, survivors }: Stage, at: number): Command[] {
   const sides = random.sample([lost, survivors], pick(random, [0, 1, 2, 2]))
   const spreadMs = pick(random, [1, 30, 400])
   return sides.map((side) => command(at + random.below(spreadMs), pick(random, side), 'heal'))
+}
+
+/** Just before the disaster, the majority decides a plan that the survivors hear of, but cannot fetch. */
+function lastPlan({ random, lost, survivors, at }: Stage): Fault[] {
+  return [
+    { kind: 'cut', at: at - 4_000, forMs: 6_000, from: [...survivors], to: [...lost], oneWay: true },
+    { kind: 'cut', at: at - 4_000, forMs: 1_000, from: [...lost], to: [...survivors], oneWay: true },
+    { kind: 'order', at: at - 3_900, node: pick(random, lost), controlPlane: 3, serial: 2, flags: true },
+  ]
 }
 
 /** Requests that the survivors accept without a majority. */
