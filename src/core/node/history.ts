@@ -68,6 +68,8 @@ export class History {
   readonly #forks = new Map<string, ForkReport>()
   /** Connected peers that said they hold a newer plan, and its generation. */
   readonly #ahead = new Map<NodeId, number>()
+  /** Connected peers whose plan is not on our chain, and that have not sent theirs yet. */
+  readonly #aside = new Set<NodeId>()
   /** Generations that connected peers said they hold: they need no announcement of these. */
   readonly #holds = new Map<NodeId, number>()
   /** By cluster: from which generation on plans were requested, and from how many peers. */
@@ -191,6 +193,7 @@ export class History {
 
   peerDown(peer: NodeId): void {
     this.#connected.delete(peer)
+    this.#aside.delete(peer)
     this.#ahead.delete(peer)
     this.#holds.delete(peer)
     this.#requested.delete(peer)
@@ -266,7 +269,7 @@ export class History {
       this.#forgetsAt = Number.POSITIVE_INFINITY
     }
     const peers = this.#peersToAsk()
-    const rivals = this.#rivals.due
+    const rivals = [...this.#rivals.due, ...[...this.#aside].map((peer) => [peer, 0] as const)]
     if (peers.length + rivals.length === 0) {
       this.#askedAt = undefined
       return
@@ -370,6 +373,7 @@ export class History {
 
   #compare(from: NodeId, announced: { clusterId: string; generation: number; hash: Hash }): void {
     const mine = this.plan?.header
+    this.#aside.delete(from)
     if (announced.hash === this.#refused?.hash) return
     if (hashAt(this.#chain, announced.generation) === announced.hash) this.#rivals.forget(from)
     if (this.#rivals.claims(from, announced.hash)) return this.#askRivals()
@@ -381,11 +385,18 @@ export class History {
     if (mine === undefined) return this.#ask(from, announced.clusterId, 0)
     if (!comparable) {
       const isNew = !this.#forks.has(announced.clusterId) && this.#forks.size < candidatesMax
-      if (isNew || (levelOf(mine) > 2 && this.#rivals.hasRoom)) this.#request(from, 0)
+      if (isNew || (levelOf(mine) > 2 && this.#rivals.hasRoom)) this.#askForFork(from)
     } else if (announced.generation > mine.generation)
       this.#ask(from, announced.clusterId, this.#chain.headers.length)
     else if (announced.generation < mine.generation && !this.#isAside(announced)) this.#announceTo(from)
-    else if (announced.hash !== this.#chain.hash) this.#request(from, 0)
+    else if (announced.hash !== this.#chain.hash) this.#askForFork(from)
+  }
+
+  /** From level 3 on, the request is repeated until it is answered: that chain may hold a heal. */
+  #askForFork(peer: NodeId): void {
+    const isWanted = levelOf(this.plan?.header) > 2 && this.#connected.has(peer)
+    if (isWanted && this.#aside.size < candidatesMax) this.#aside.add(peer)
+    this.#request(peer, 0)
   }
 
   #askRivals(): void {
@@ -399,6 +410,8 @@ export class History {
       return undefined
     }
     const extension = this.#follow.offered(from, message, this.#chain)
+    const isWhole = message.newest !== null && extension.kind !== 'gap'
+    if (isWhole || extension.kind === 'fork') this.#aside.delete(from)
     // A peer that sends a plan holds it, even if its announcement was lost.
     if (this.#follow.isAnnounced) this.#forgetsAt = Number.POSITIVE_INFINITY
     switch (extension.kind) {
