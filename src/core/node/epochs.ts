@@ -110,10 +110,12 @@ export class Epochs {
     if (plan === undefined) return { reason: 'NoPlan', message: 'there is no cluster yet' }
     const found = judgeRequest(plan, request, init.crypto)
     if (found !== undefined) return found
-    if (!isNewestKnown(plan, membership.view()))
+    const lost = request.statement.kind === 'epoch' ? request.statement.lost : []
+    // A plan that only lost nodes hold is lost with them.
+    const members = membership.view().members.filter(({ record }) => !lost.includes(record.nodeId))
+    if (!isNewestKnown(plan, { self: init.self, members }))
       return { reason: 'PlanChanged', message: 'another node has a newer plan' }
-    const { statement } = request
-    const back = statement.kind === 'epoch' ? statement.lost.find((id) => this.#isHere(id, plan)) : undefined
+    const back = lost.find((id) => this.#isHere(id, plan))
     if (back !== undefined) {
       const name = assignmentOf(plan.body, back)?.name ?? back
       return { reason: 'NotLost', message: `${name} is not lost: it is reachable` }
