@@ -53,10 +53,7 @@ function vetGap(
 ): Violation | undefined {
   const { headers, newest } = offered
   const { plan } = newest as CertifiedPlan
-  const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
-  if (first !== plan.header.baseline)
-    return violation('ProvenanceChanged', "the plan's baseline differs from that of the earlier plans")
-  const unsigned = vetRequests(held, offered, held.headers.length)
+  const unsigned = vetBaseline(offered) ?? vetRequests(held, offered, held.headers.length)
   if (unsigned !== undefined || held.newest === undefined) return unsigned
   const { header, body } = held.newest.plan
   if (levelOf(plan.header) < levelOf(header))
@@ -72,6 +69,13 @@ function vetGap(
   if (body.provenance === undefined && !isTainted) return undefined
   const requests = requestsAfter(body, plan.body.provenance?.requests ?? plan.body.evidence)
   return judgeReplay({ baseline: baselineOf(body, crypto), requests }, plan, crypto)
+}
+
+function vetBaseline({ headers, newest }: Chain): Violation | undefined {
+  const first = headers.find(({ header }) => header.baseline !== undefined)?.header.baseline
+  return first === newest?.plan.header.baseline
+    ? undefined
+    : violation('ProvenanceChanged', "the plan's baseline differs from that of the earlier plans")
 }
 
 function isRestore(header: PlanHeader): boolean {
@@ -109,7 +113,7 @@ export function vetRival(held: Chain, rival: Chain, crypto: Crypto): Violation |
   const healed = rival.headers.findLastIndex((link) => healRequestOf(link.header)?.drop === historyOf(header))
   const signer = rival.headers[healed]?.header.request?.signer ?? ''
   return accessOf(body).operators.includes(signer)
-    ? vetRequests(held, rival, healed)
+    ? (vetBaseline(rival) ?? vetRequests(held, rival, healed))
     : violation('EpochForged', 'no operator key of this cluster signed the request to give it up')
 }
 

@@ -6,14 +6,20 @@ import { planHash } from '../../../src/core/model/plan-hash.ts'
 import type { ClusterSpec } from '../../../src/core/model/spec.ts'
 import { planCharter } from '../../../src/core/planner/charter.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
+import { planOfRequest } from '../../../src/core/planner/epoch.ts'
 import { networkId, VirtualCluster, virtualCrypto } from '../../support/virtual-cluster.ts'
 
 const operatorKey = 'f0'.repeat(32)
 const crypto = virtualCrypto('')
 
 /** What a majority of these voters can certify, whatever the plan says. */
-function certified(plan: ClusterPlan, voters: readonly string[], terms: CharterTerms | null): Certificate {
-  const { epoch, generation, parentHash } = plan.header
+function certified(
+  plan: ClusterPlan,
+  voters: readonly string[],
+  terms: CharterTerms | null,
+  epoch = plan.header.epoch,
+): Certificate {
+  const { generation, parentHash } = plan.header
   const ballot = { number: 1_000, proposer: voters[0]! }
   const electorate = { networkId, epoch, generation, parentHash, voters }
   const claim = voteClaim(electorate, planHash(plan.header, crypto), ballot, terms)
@@ -36,6 +42,31 @@ function offer(
 }
 
 describe('a follower', () => {
+  it.each([
+    ['the operator', operatorKey, 1, undefined],
+    ['another key', 'e0'.repeat(32), 0, 'EpochForged'],
+  ])('that has missed plans checks who began the epoch among them: %s', (_, signer, epoch, reason) => {
+    const cluster = new VirtualCluster({ count: 3, operatorKey, bootstrap: { mode: 'expect', expect: 3 } })
+    expect(cluster.run(120_000, () => cluster.isActive())).toBe(true)
+    const { newest, hash: parentHash } = cluster.view(0).chain
+    const { clusterId, generation, voters } = newest!.plan.header
+    const first = cluster.hosts[1]!.id
+    const lost = voters.filter((id) => id !== first)
+    const wish = { kind: 'epoch', first, lost, source: { kind: 'database' }, newKeys: false } as const
+    const statement = { ...wish, networkId, clusterId, epoch: 0, generation, parentHash, serial: 1 }
+    const signature = virtualCrypto(signer).sign('muster/order/1', statement)
+    const begun = planOfRequest(newest!.plan, { statement, signer, signature }, crypto)
+    const next = childPlan(begun, {}, begun.body, crypto)
+    // The votes for an epoch's first plan are cast in the epoch before it.
+    const links = [
+      { header: begun.header, certificate: certified(begun, [first], null, 0) },
+      { header: next.header, certificate: certified(next, [first], null) },
+    ]
+    offer(cluster, 0, first, links, next)
+    expect(cluster.view(0).chain.newest?.plan.header.epoch).toBe(epoch)
+    expect(cluster.view(0).refusedPlan?.reason).toBe(reason)
+  })
+
   it('refuses flags of k3s that the operator did not order, although all voters signed the plan', () => {
     const cluster = new VirtualCluster({ count: 4, operatorKey, bootstrap: { mode: 'expect', expect: 3 } })
     expect(cluster.run(120_000, () => cluster.isActive())).toBe(true)
