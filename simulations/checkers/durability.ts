@@ -8,6 +8,7 @@ import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
+import { planOn } from './histories.ts'
 import type { Violations } from './violations.ts'
 
 /**
@@ -34,16 +35,16 @@ export function durabilityChecker(world: () => World, violations: Violations): W
     const register = document?.values.register as Register | undefined
     switch (message.kind) {
       case 'prepare':
-        if (isPast(message, register)) return
+        if (isPast(message, register) || hasLeft(machine, message)) return
         if ((register?.proposedNumber ?? -1) < message.ballot.number)
           broken(machine, 'asks with a ballot that is not on its disk')
         return
       case 'promise':
-        if (isPast(message, register)) return
+        if (isPast(message, register) || hasLeft(machine, message)) return
         if (!covers(register?.promised, message.ballot)) broken(machine, 'promises what is not on its disk')
         return
       case 'accept':
-        if (isPast(message, register)) return
+        if (isPast(message, register) || hasLeft(machine, message)) return
         if (!covers(register?.accepted?.ballot, message.ballot))
           broken(machine, 'accepts what is not on its disk')
         return
@@ -100,6 +101,13 @@ export function durabilityChecker(world: () => World, violations: Violations): W
 /** Whether the generation of a message is decided by now: the register on the disk is that of a later one. */
 function isPast({ generation }: { readonly generation: number }, register: Register | undefined): boolean {
   return register !== undefined && register.generation > generation
+}
+
+/** Whether a heal has taken the node off the chain that a message is about. R2 allows that only in the same turn. */
+function hasLeft(machine: Machine, { parentHash }: { readonly parentHash: string }): boolean {
+  const header = planOn(machine)?.header
+  const isHealed = header !== undefined && (machine.disk.document?.chain.length ?? 0) > header.generation + 1
+  return isHealed && parentHash !== planHash(header, machine.identity!.crypto)
 }
 
 function covers(held: Ballot | null | undefined, ballot: Ballot): boolean {

@@ -84,6 +84,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
       'healed and formed',
     ],
   },
+  disasters: { seeds: 300, names: disasterNames },
   'beyond-premise': { seeds: 60, names: forks },
 }
 

@@ -19,7 +19,7 @@ it('no worker takes over, and nobody is removed, while most voters are lost: als
   expect(condition(reset, 'EtcdRedundant')?.status).toBe('false')
   expect(tell(reset)).not.toContain('promoted')
   expect(tell(reset)).not.toContain('muster remove')
-  expect(tell(reset)).toContain('permanently lost, muster does not replace it')
+  expect(tell(reset)).toContain('permanently lost, run `muster recover')
 })
 
 /** What is told an hour later. */
