@@ -26,7 +26,16 @@ import { measureSimulator } from './bench/simulator.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
-const measurements = [...always, 'overlay', 'pieces', 'roll-out', 'backups', 'recovery', 'image', 'machines'] as const
+const measurements = [
+  ...always,
+  'overlay',
+  'pieces',
+  'roll-out',
+  'backups',
+  'recovery',
+  'image',
+  'machines',
+] as const
 
 const { values: flags } = parseArgs({
   options: {

@@ -18,7 +18,12 @@ export async function measureRecovery(runs: number, program: string, k3s?: strin
   for (let run = 1; run <= runs; run++) {
     const name = `bench-recovery-${run}`
     const dismiss = reapAfterThisProcess(labHome.directoryOf(name))
-    const lab = await createLab({ name, nodes: 3, program: [process.execPath, program], ...(k3s === undefined ? {} : { k3s }) })
+    const lab = await createLab({
+      name,
+      nodes: 3,
+      program: [process.execPath, program],
+      ...(k3s === undefined ? {} : { k3s }),
+    })
     try {
       const start = lastStart(lab)
       await until(lab, ({ phase, items }) => phase === 'active' && items.some(({ isReady }) => isReady))
@@ -40,7 +45,9 @@ export async function measureRecovery(runs: number, program: string, k3s?: strin
 async function timeOfRecovery(lab: Lab): Promise<number> {
   await Promise.all([lab.cutPower('h2'), lab.cutPower('h3')])
   // An operator comes later than the survivor notices.
-  await until(lab, ({ items }) => items.every(({ self, isReachable, isReady }) => (self ? !isReady : !isReachable)))
+  await until(lab, ({ items }) =>
+    items.every(({ self, isReachable, isReady }) => (self ? !isReady : !isReachable)),
+  )
   const start = uptime()
   const command = ['muster', 'recover', '--lost', 'h2,h3', '--yes', '--key', operatorKeyOf(lab.state)]
   const { code, stderr } = await lab.exec('h1', command, '', { timeoutMs: giveUpMs })
@@ -50,7 +57,9 @@ async function timeOfRecovery(lab: Lab): Promise<number> {
 
 async function until(lab: Lab, holds: (site: RecoveryResource) => boolean): Promise<void> {
   for (const end = performance.now() + giveUpMs; performance.now() < end; await sleep(200)) {
-    const site = await callAgent<RecoveryResource>(lab.socket('h1'), 'GET', '/v1/recovery').catch(() => undefined)
+    const site = await callAgent<RecoveryResource>(lab.socket('h1'), 'GET', '/v1/recovery').catch(
+      () => undefined,
+    )
     if (site !== undefined && holds(site)) return
   }
   throw new Error(`not after ${giveUpMs / 1_000} s\n${lab.log('h1', 10)}`)

@@ -27,14 +27,36 @@ const off = { isReachable: false }
 const database = (revision: number, epoch = 0) => ({ database: { epoch, revision, writtenAt: 1 } })
 
 function node(name: string, more: Partial<RecoveryNode> = {}): RecoveryNode {
-  const usual = { role: 'control-plane', isReachable: true, canServe: true, isReady: false, database: null } as const
-  return { ...usual, nodeId: idOf(name), name, self: name === 'a', history: clusterId, note: '', k3sVersion: 'v1.36.3+k3s1', ...more }
+  const usual = {
+    role: 'control-plane',
+    isReachable: true,
+    canServe: true,
+    isReady: false,
+    database: null,
+  } as const
+  return {
+    ...usual,
+    nodeId: idOf(name),
+    name,
+    self: name === 'a',
+    history: clusterId,
+    note: '',
+    k3sVersion: 'v1.36.3+k3s1',
+    ...more,
+  }
 }
 
 function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> = {}): RecoveryResource {
   return {
     ...{ apiVersion: 'muster/v1', kind: 'Recovery', now: 0, networkId: 'e'.repeat(64), clusterId, epoch: 0 },
-    ...{ history: clusterId, histories: [clusterId], generation: 4, hash: 'f'.repeat(64), phase: 'active', level: 3 },
+    ...{
+      history: clusterId,
+      histories: [clusterId],
+      generation: 4,
+      hash: 'f'.repeat(64),
+      phase: 'active',
+      level: 3,
+    },
     ...{ operators: [key.publicKey], banned: [], spec: defaultSpec, encryptsSecrets: true, rekeyedIn: 0 },
     ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items },
     voters: items.flatMap(({ role, nodeId }) => (role === 'control-plane' ? nodeId : [])),
@@ -43,8 +65,23 @@ function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> 
 }
 
 function backup(revision: number, more: Partial<BackupItem> = {}): BackupItem {
-  const usual = { clusterId, epoch: 0, history: clusterId, takenAt: 1, bytes: 1, isPinned: false, k3sVersion: '' }
-  return { ...usual, id: `${revision}`.padStart(64, '0'), revision, holders: [idOf('d')], signer: idOf('b'), ...more }
+  const usual = {
+    clusterId,
+    epoch: 0,
+    history: clusterId,
+    takenAt: 1,
+    bytes: 1,
+    isPinned: false,
+    k3sVersion: '',
+  }
+  return {
+    ...usual,
+    id: `${revision}`.padStart(64, '0'),
+    revision,
+    holders: [idOf('d')],
+    signer: idOf('b'),
+    ...more,
+  }
 }
 
 const majorityLost = [node('a', database(50)), node('b', off), node('c', off), node('d', { role: 'worker' })]
@@ -59,14 +96,31 @@ describe('the source of a recovery', () => {
     ['a database that is as new as the backups', majorityLost, [backup(49), backup(50)], 'database on a'],
     ['a newer backup, for a server to restore', majorityLost, [backup(49), backup(51)], 'backup 51 on a'],
     ['never a pinned backup', majorityLost, [backup(90, { isPinned: true })], 'database on a'],
-    ['never one of a side that was dropped', majorityLost, [backup(90, { epoch: 1, history: `${clusterId}ab` })], 'database on a'],
+    [
+      'never one of a side that was dropped',
+      majorityLost,
+      [backup(90, { epoch: 1, history: `${clusterId}ab` })],
+      'database on a',
+    ],
     ['never one that no node has', majorityLost, [backup(90, { holders: [] })], 'database on a'],
-    ['the later epoch, whatever its revision', [node('a', database(90)), node('b', database(5, 1))], [], 'database on b'],
-    ['a worker, but no witness', [node('a', { ...database(90), canServe: false }), majorityLost[3]!], [backup(7)], 'backup 7 on d'],
+    [
+      'the later epoch, whatever its revision',
+      [node('a', database(90)), node('b', database(5, 1))],
+      [],
+      'database on b',
+    ],
+    [
+      'a worker, but no witness',
+      [node('a', { ...database(90), canServe: false }), majorityLost[3]!],
+      [backup(7)],
+      'backup 7 on d',
+    ],
   ])('is %s', (_, items, backups, expected) => expect(chosen(items, backups)).toBe(expected))
 
   it('is refused if there is none', () => {
-    expect(() => chosen([node('a', off), majorityLost[3]!], [])).toThrow('no surviving node has an etcd database or a backup')
+    expect(() => chosen([node('a', off), majorityLost[3]!], [])).toThrow(
+      'no surviving node has an etcd database or a backup',
+    )
   })
 })
 
@@ -85,7 +139,10 @@ describe('the lost nodes', () => {
 
 describe('a backup', () => {
   const opened = (manifest: object, spec = defaultSpec) =>
-    ({ plan: { body: { spec } }, manifest: { k3sVersion: 'v1.36.9+k3s1', encryptsSecrets: true, ...manifest } }) as OpenedBackup
+    ({
+      plan: { body: { spec } },
+      manifest: { k3sVersion: 'v1.36.9+k3s1', encryptsSecrets: true, ...manifest },
+    }) as OpenedBackup
   const check = (file: OpenedBackup) => () => checkFit(siteOf(majorityLost), node('a'), file)
 
   it('fits with other addresses, and with a newer patch release', () => {
@@ -96,7 +153,10 @@ describe('a backup', () => {
   it.each([
     [opened({ k3sVersion: 'v1.37.0+k3s1' }), 'taken with k3s v1.37.0+k3s1, and a has v1.36.3+k3s1'],
     [opened({ encryptsSecrets: false }), 'secrets-encryption'],
-    [opened({}, { ...defaultSpec, k3s: { ...defaultSpec.k3s, serviceCidr: '10.99.0.0/16' } }), '10.99.0.0/16 in the backup'],
+    [
+      opened({}, { ...defaultSpec, k3s: { ...defaultSpec.k3s, serviceCidr: '10.99.0.0/16' } }),
+      '10.99.0.0/16 in the backup',
+    ],
   ])('does not fit: %#', (file, cause) => expect(check(file)).toThrow(cause))
 })
 
@@ -135,18 +195,27 @@ class Reporter extends Session {
 describe('muster recover', () => {
   const lost = ['b', 'c']
   const begun = { epoch: 1, history: `${clusterId}01`, hash: '1'.repeat(64), phase: 'granted' } as const
-  const inEpoch = (more: Partial<RecoveryNode>) => [node('a', { history: begun.history, ...more }), node('b', { ...off, role: 'worker' })]
+  const inEpoch = (more: Partial<RecoveryNode>) => [
+    node('a', { history: begun.history, ...more }),
+    node('b', { ...off, role: 'worker' }),
+  ]
   const request = { serial: 7, first: idOf('a'), backup: '', newKeys: false }
 
   it('signs nothing that the operator has not confirmed', async () => {
     const session = new Reporter(siteOf(majorityLost), false)
     await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
-    expect(session.reviews[0]?.text).toMatch(/Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z/)
+    expect(session.reviews[0]?.text).toMatch(
+      /Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z/,
+    )
     expect(session.requests).toEqual([])
   })
 
   it('leaves etcd alone if only the voters are lost', async () => {
-    const items = [node('a', { isReady: true }), node('b', { ...off, role: 'worker' }), node('c', { ...off, role: 'worker' })]
+    const items = [
+      node('a', { isReady: true }),
+      node('b', { ...off, role: 'worker' }),
+      node('c', { ...off, role: 'worker' }),
+    ]
     const session = new Reporter(siteOf(items, { voters: items.map(({ nodeId }) => nodeId) }), false)
     await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
     expect(session.reviews[0]?.text).toContain('etcd has its quorum and keeps running')

@@ -24,7 +24,7 @@ import {
   writeSecret,
 } from './support/disasters.ts'
 import { oneEtcd } from './support/etcd.ts'
-import { hostsOf } from './support/kubernetes.ts'
+import { eventually, hostsOf } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
 
 const all = ['h1', 'h2', 'h3']
@@ -80,6 +80,12 @@ describe('a site of three servers', () => {
     await Promise.all([lab.start('h2'), lab.start('h3')])
     await works(lab, ['first', 'after-the-backup', 'while-alone'])
     expect((await backupsOf(lab)).filter(({ isPinned }) => isPinned)).toHaveLength(3)
+    await eventually(
+      lab,
+      () => 'no backup of the new epoch is on all nodes',
+      90,
+      async () => (await backupsOf(lab)).find(({ epoch, holders }) => epoch === 1 && holders.length === 3),
+    )
   })
 
   scenario('stays apart from servers that were only cut off, until it is healed', async (lab) => {

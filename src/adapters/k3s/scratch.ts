@@ -75,7 +75,11 @@ export class Scratch {
   async restore(snapshot: string, secrets: K3sSecrets, address: string): Promise<void> {
     const result = this.pathOf('restore.log')
     await this.setPasswords(secrets)
-    const k3s = this.#server(['--cluster-reset', `--cluster-reset-restore-path=${snapshot}`, '--flannel-iface=lo'])
+    const k3s = this.#server([
+      '--cluster-reset',
+      `--cluster-reset-restore-path=${snapshot}`,
+      '--flannel-iface=lo',
+    ])
     await this.#start(['unshare', '--net', 'sh', '-c', isolated, 'sh', address, result, ...k3s], result)
     await this.until('k3s to restore the snapshot', () => exists(result))
     await this.stop()

@@ -101,7 +101,10 @@ export function checkLost(site: RecoveryResource, words: readonly string[]): voi
   if (unnamed.length > 0)
     throw refused(
       `the cluster has lost its quorum, and ${namesOf(unnamed)} cannot be reached`,
-      `Bring them back if you can. If they are permanently gone, pass --lost ${needed.map(({ name }) => name).toSorted().join(',')}.`,
+      `Bring them back if you can. If they are permanently gone, pass --lost ${needed
+        .map(({ name }) => name)
+        .toSorted()
+        .join(',')}.`,
     )
 }
 

@@ -1,3 +1,4 @@
+import { historyOf } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
@@ -36,7 +37,7 @@ export function surveyOf({ header, body }: ClusterPlan, view: MembershipView, ow
   const nodes = body.assignments
     .map(({ nodeId: id, name, role }): SurveyedNode => {
       const { record, liveness } = members.get(id) ?? {}
-      const isHere = record !== undefined && record.plan.clusterId === header.clusterId
+      const isHere = record !== undefined && record.plan.clusterId === historyOf(header)
       const shown = id === view.self ? own : isHere ? shownBackups(record) : {}
       const isServer = role === 'control-plane'
       const isAlive = id === view.self || liveness === 'alive'

@@ -1,3 +1,4 @@
+import { isOnOtherHistory } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
 import { membersById } from '../model/member.ts'
@@ -29,7 +30,9 @@ export function votingServers(
   const added = newServerOf(header)
   const joining = servers.find(({ nodeId }) => nodeId === added)
   if (joining === undefined) return servers
-  const lists = view.members.filter(({ record }) => record.plan.generation >= header.generation)
+  const lists = view.members.filter(
+    ({ record }) => record.plan.generation >= header.generation && !isOnOtherHistory(record, header),
+  )
   const isVoter = lists.some(({ record }) => voterOf(record.etcd, joining) !== undefined)
   return isVoter ? servers : servers.filter((one) => one !== joining)
 }

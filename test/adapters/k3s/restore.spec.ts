@@ -14,7 +14,15 @@ const ca = 'the CA of the backup'
 const secrets = { caHash: hashOfCa(ca), serverPassword: 'server', agentPassword: 'agent' }
 const before = { clusterId: 'c', epoch: 0, secrets: { ...secrets, serverPassword: 'old' } }
 const source = { kind: 'backup', id: 'b'.repeat(64), key: '00' } as const
-const step = { kind: 'restore', grant: 9, source, newKeys: false, address: '10.144.0.1', config: '', before } as const
+const step = {
+  kind: 'restore',
+  grant: 9,
+  source,
+  newKeys: false,
+  address: '10.144.0.1',
+  config: '',
+  before,
+} as const
 
 function put(path: string, text: string): void {
   mkdirSync(dirname(path), { recursive: true })
@@ -58,7 +66,11 @@ function serverWith(...faults: string[]) {
       },
       sealAside: async (snapshot) => {
         await reach('seal')
-        sealed.push(Buffer.concat(await Array.fromAsync(snapshot)).subarray(0, -32).toString())
+        sealed.push(
+          Buffer.concat(await Array.fromAsync(snapshot))
+            .subarray(0, -32)
+            .toString(),
+        )
         return 'a'.repeat(64)
       },
     }),
@@ -92,7 +104,8 @@ it('restores once, however often it is told to', async () => {
 it('encrypts Secrets with a new key, and then forgets the old one', () => {
   const providers = [{ aescbc: { keys: [{ name: 'old', secret: 'stolen' }] } }, { identity: {} }]
   const { during, after } = withNewKey({ resources: [{ providers }] }, new Date(0))
-  const keysOf = (text: string): readonly string[] => [...text.matchAll(/"secret":"([^"]+)"/g)].map(([, key]) => key!)
+  const keysOf = (text: string): readonly string[] =>
+    [...text.matchAll(/"secret":"([^"]+)"/g)].map(([, key]) => key!)
   expect(keysOf(after)).toEqual([expect.stringMatching(/^.{44}$/)])
   expect(keysOf(during)).toEqual([...keysOf(after), 'stolen'])
 })

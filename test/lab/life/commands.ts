@@ -157,13 +157,24 @@ function noteToken(site: Site, { stdout }: Finished): void {
 async function recover(site: Site, said: Said): Promise<string> {
   const { lab, script } = site
   const lost = site.random.sample(hostsOf(said, 'control-plane'), Math.ceil(script.servers / 2))
-  const survivor = pick(site, [...said.keys()].filter((host) => !lost.includes(host)))
+  const survivor = pick(
+    site,
+    [...said.keys()].filter((host) => !lost.includes(host)),
+  )
   const client = new MusterClient({ socket: lab.socket(survivor) })
-  await eventually(lab, () => 'no backup has a second copy', 60, async () =>
-    (await client.backups()).items.find(({ holders }) => holders.length > 1),
+  await eventually(
+    lab,
+    () => 'no backup has a second copy',
+    60,
+    async () => (await client.backups()).items.find(({ holders }) => holders.length > 1),
   )
   await Promise.all(lost.map((host) => lab.cutPower(host)))
-  await until(lab, `${survivor} misses them`, 60, (now) => now.get(survivor)?.members.alive === said.size - lost.length)
+  await until(
+    lab,
+    `${survivor} misses them`,
+    60,
+    (now) => now.get(survivor)?.members.alive === said.size - lost.length,
+  )
   const names = lost.map((host) => said.get(host)!.assignment!.name).join(',')
   await succeed(site, survivor, ['recover', '--lost', names, '--yes', '--key', operatorKeyOf(lab.state)])
   site.etcdId = undefined

@@ -81,10 +81,15 @@ export async function writeSecret(lab: Lab, name: string): Promise<void> {
 
 /** The values of all Secrets, which the API has to decrypt. */
 export async function secretsOf(lab: Lab): Promise<readonly string[]> {
-  const items = await eventually(lab, () => 'the API lists no Secrets', 60, async () => {
-    const { body } = await kube(lab, 'GET', secrets)
-    return (body as { readonly items?: readonly { readonly data: { readonly value: string } }[] }).items
-  })
+  const items = await eventually(
+    lab,
+    () => 'the API lists no Secrets',
+    60,
+    async () => {
+      const { body } = await kube(lab, 'GET', secrets)
+      return (body as { readonly items?: readonly { readonly data: { readonly value: string } }[] }).items
+    },
+  )
   return items.map(({ data }) => atob(data.value)).toSorted()
 }
 
