@@ -1,13 +1,21 @@
+import type { Chain } from '../consensus/chain.ts'
 import { historyOf } from '../model/epoch.ts'
-import type { NodeView } from '../node.ts'
+import type { MembershipView } from '../model/member.ts'
 import type { OtherCluster } from './types.ts'
+
+interface Sides {
+  readonly chain: Chain
+  /** The chains that peers follow instead. */
+  readonly rivals: readonly Chain[]
+  readonly membership: MembershipView
+}
 
 /** Another epoch of this node's cluster that goes on running, until an operator chooses between the two. */
 export function otherEpochOf({
   chain,
   rivals,
   membership,
-}: Pick<NodeView, 'chain' | 'rivals' | 'membership'>): OtherCluster | undefined {
+}: Sides): OtherCluster | undefined {
   const header = chain.newest?.plan.header
   if (header === undefined) return undefined
   const { clusterId, epoch } = header

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
 import { hashOfCa } from '../../../src/adapters/k3s/authority.ts'
 import { databasePath } from '../../../src/adapters/k3s/etcd-database.ts'
@@ -67,7 +68,7 @@ function serverWith(...faults: string[]) {
       sealAside: async (snapshot) => {
         await reach('seal')
         sealed.push(
-          Buffer.concat(await Array.fromAsync(snapshot))
+          (await buffer(snapshot))
             .subarray(0, -32)
             .toString(),
         )
