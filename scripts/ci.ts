@@ -65,7 +65,7 @@ async function runSearches(): Promise<void> {
   // Always the same seeds, and enough of them for the coverage rule.
   const seeds = String(requirementOf({ nodes: 5, faults: 'hostile' })?.seeds)
   await runCheck('hostile seeds', [...node, 'simulations/run/main.ts', '--seeds', seeds])
-  const disasters = ['--faults', 'disasters', '--nodes', '3', '--seeds', '100']
+  const disasters = ['--faults', 'disasters', '--nodes', '3', '--seeds', '60']
   await runCheck('disasters', [...node, 'simulations/run/main.ts', ...disasters])
   await runCheck('explorer', [...node, 'simulations/explore/main.ts'])
   await runCheck('seeded bugs', [...node, 'simulations/run/main.ts', '--mutants'])

@@ -1,7 +1,7 @@
 import type { K3sRecord } from '../../src/core/k3s/record.ts'
 import type { CertifiedHeader, CertifiedPlan } from '../../src/core/model/plan.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
-import type { K3sEvent } from '../world/k3s-parts.ts'
+import type { Etcd, K3sEvent } from '../world/k3s-parts.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
 import type { Watcher } from '../world/watcher.ts'
@@ -126,6 +126,18 @@ export function executionChecker(world: () => World, violations: Violations, gra
     broken('S6', machine.index, 'joins while another server of the team is a learner')
   }
 
+  /** A first server with an older disk has restored etcd a second time, and no client has written to that one. */
+  const isRestoredAgain = ({ identity }: Machine, { key, writes, restoredWrites }: Etcd): boolean => {
+    const grant = grants?.of(key)
+    const [original] = [...world().k3s.etcds.keys()].filter(
+      (one) => grants?.of(one)?.origin === grant?.origin,
+    )
+    const isUnused = writes.length === restoredWrites
+    return (
+      grant?.origin !== undefined && original !== key && isUnused && world().amnesiacs.has(identity?.id ?? '')
+    )
+  }
+
   const checkCleared = ({ etcd }: K3sEvent, machine: Machine): void => {
     const { plan, record, chain } = heldBy(machine)
     const member = world().k3s.placeOf(machine.index).etcd
@@ -139,7 +151,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
       )
       if (isOver || !contains(chain, made)) return
     }
-    if (wasDropped(machine, chain)) return
+    if (wasDropped(machine, chain) || isRestoredAgain(machine, etcd)) return
     const wasActive = chain.some(
       (header) => header.phase === 'active' && header.grant?.number === record?.grant,
     )
