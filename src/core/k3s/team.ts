@@ -60,11 +60,11 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
   return conclude(input, persisted, next === undefined ? [] : [next])
 }
 
-function pruneNodes({ observation, plan, self }: SeenInput): K3sDecision['steps'][number] | undefined {
+function pruneNodes({ observation, plan }: SeenInput): K3sDecision['steps'][number] | undefined {
   if (observation.hasStaleNodes !== true || !observation.apiAnswers || observation.members === undefined)
     return undefined
   const keep = plan.body.assignments.map(({ name, address4 }) => ({ name, address: address4 }))
-  return { kind: 'prune-nodes', keep, own: assignmentOf(plan.body, self)?.name ?? '' }
+  return { kind: 'prune-nodes', keep }
 }
 
 /**

@@ -72,11 +72,10 @@ export type K3sStep =
       /** Of the database that is here now, which becomes a backup. Null: this node was no server. */
       readonly before: DataOrigin | null
     }
-  /** Delete the Node objects that are not in this list, and all node passwords: they date from the source. */
+  /** Delete the Node objects that are not in this list, the old addresses of the others, and all node passwords: they date from the source. */
   | {
       readonly kind: 'prune-nodes'
       readonly keep: readonly { readonly name: string; readonly address: string }[]
-      readonly own: string
     }
   /**
    * Close the API to all but `allow`, and k3s to `barred`, write these files, remove other files of ours, and start the unit of the role. A

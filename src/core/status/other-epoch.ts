@@ -11,11 +11,7 @@ interface Sides {
 }
 
 /** Another epoch of this node's cluster that goes on running, until an operator chooses between the two. */
-export function otherEpochOf({
-  chain,
-  rivals,
-  membership,
-}: Sides): OtherCluster | undefined {
+export function otherEpochOf({ chain, rivals, membership }: Sides): OtherCluster | undefined {
   const header = chain.newest?.plan.header
   if (header === undefined) return undefined
   const { clusterId, epoch } = header

@@ -67,11 +67,7 @@ function serverWith(...faults: string[]) {
       },
       sealAside: async (snapshot) => {
         await reach('seal')
-        sealed.push(
-          (await buffer(snapshot))
-            .subarray(0, -32)
-            .toString(),
-        )
+        sealed.push((await buffer(snapshot)).subarray(0, -32).toString())
         return 'a'.repeat(64)
       },
     }),
