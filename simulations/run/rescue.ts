@@ -50,7 +50,8 @@ export function rescue(
     if (standing.kind === 'needs' && now >= since + watchMs) {
       if (++commands > commandsMax) {
         const text = `${standing.why}, and ${standing.how} does not help: ${rescuer.refusal}`
-        return void violations.add(standing.how === 'heal' ? 'R9' : 'L9', now, standing.on.index, text)
+        violations.add(standing.how === 'heal' ? 'R9' : 'L9', now, standing.on.index, text)
+        break
       }
       coverage.count(`${standing.how} after the faults`)
       // If the survivors have no source, the operator has a file.
@@ -60,7 +61,7 @@ export function rescue(
       since = now
     }
     if (standing.kind === 'owes' && now >= since + limitOf(standing, plan.patienceMs))
-      return void violations.add(standing.invariant, now, standing.node, standing.text)
+      violations.add(standing.invariant, now, standing.node, standing.text)
   }
   return undefined
 }

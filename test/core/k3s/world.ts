@@ -137,6 +137,9 @@ export class World {
   carryOut(node: NodeId, machine: Machine, step: K3sStep): void {
     const { disk } = machine
     switch (step.kind) {
+      case 'restore':
+      case 'prune-nodes':
+        throw new Error('this world has one epoch')
       case 'make-authority': {
         invariant(this.grant.team[0] === node, 'S3: only the initialiser makes the CA')
         disk.ca = step.grant
