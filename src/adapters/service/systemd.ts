@@ -171,9 +171,9 @@ export function unitText(unit: ServiceUnit, environmentPath: string): string {
   ].join('\n')
 }
 
-/** Quotes one word of a command: spaces, `%` and `$` have a meaning for systemd. */
+/** Quotes one word of a command: spaces, line breaks, `%` and `$` have a meaning for systemd. */
 function quote(word: string): string {
-  return `"${escaped(word).replaceAll('%', '%%').replaceAll('$', '$$$$')}"`
+  return `"${escaped(word).replaceAll('\n', '\\n').replaceAll('%', '%%').replaceAll('$', '$$$$')}"`
 }
 
 function escaped(text: string): string {

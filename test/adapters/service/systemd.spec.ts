@@ -68,6 +68,11 @@ describe('the unit', () => {
     expect(environmentText(unit)).toBe(String.raw`K3S_DEBUG="a \"b\""` + '\n')
   })
 
+  it('keeps a script on one line, or systemd would not load the unit', () => {
+    const text = unitText({ ...unit, command: ['sh', '-c', 'a=$1\necho "$a"\n'] }, environmentPath)
+    expect(text.split('\n').at(-2)).toBe(String.raw`ExecStart="sh" "-c" "a=$$1\necho \"$$a\"\n"`)
+  })
+
   it('shows its environment to root alone, and restarts when it changed', async () => {
     const services = systemdServices({ exec }, { directory })
     const secret = { ...unit, environment: { HTTPS_PROXY: 'http://me:secret@192.0.2.1' } }
