@@ -92,11 +92,11 @@ async function save(invocation: Invocation): Promise<void> {
   if (existsSync(path) && !flags.isSet('force'))
     throw usage(`${path} exists: choose another name, or pass --force`)
   const client = await clientOf(invocation)
-  const { id, revision, bytes, takenAt } = await client.saveBackup(path, {
+  const { id, revision, bytes, takenAt, isPinned } = await client.saveBackup(path, {
     ...optionsOf(invocation),
     id: flags.text('id'),
   })
-  const facts = `revision ${revision}, ${sizeText(bytes)}, taken ${dateText(takenAt)}`
+  const facts = `${isPinned ? 'pinned' : `revision ${revision}`}, ${sizeText(bytes)}, taken ${dateText(takenAt)}`
   terminal.stdout.write(`Saved backup ${id.slice(0, 12)} to ${path} (${facts}).\n`)
   terminal.stderr.write(`${volumesNote}\n`)
 }

@@ -334,7 +334,7 @@ function clusterActive(input: StatusInput): ConditionDraft {
         'ClusterActive',
         'false',
         'Initialising',
-        `${namesOf(input)(initialiser)} is creating the k3s cluster.`,
+        `${namesOf(input)(initialiser)} is ${header.epoch === 0 ? 'creating' : 'restoring'} the k3s cluster.`,
       )
 }
 

@@ -19,7 +19,7 @@ it('no worker takes over, and nobody is removed, while most voters are lost: als
   expect(condition(reset, 'EtcdRedundant')?.status).toBe('false')
   expect(tell(reset)).not.toContain('promoted')
   expect(tell(reset)).not.toContain('muster remove')
-  expect(tell(reset)).toContain('permanently lost, muster does not replace it')
+  expect(tell(reset)).toContain('permanently lost, run `muster recover')
 })
 
 /** What is told an hour later. */
@@ -97,4 +97,12 @@ it('a removed server says that it joins again, and not that its k3s is stopped',
   const view = edited(site.view(), node(1), { phase: 'k3s-joining', note })
   const stopped = { ...k3s, unit: 'stopped', ready: false, apiAnswers: false, tombstone: true } as const
   expect(tell(inputOf(site, { view, k3s: stopped }))).toContain(`as control-plane: ${note}.`)
+})
+
+it('a restore is not called the creation of a cluster', () => {
+  const input = inputOf(running(3))
+  const { plan } = input.plan!
+  const header = { ...plan.header, epoch: 1, phase: 'granted' as const }
+  const restoring = { ...input, plan: { ...input.plan!, plan: { ...plan, header } } }
+  expect(condition(restoring, 'ClusterActive')?.message).toContain('is restoring the k3s cluster')
 })
