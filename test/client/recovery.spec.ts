@@ -2,12 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 import type { BackupItem, RecoveryNode, RecoveryResource } from '../../src/api/resources.ts'
 import type { OpenedBackup } from '../../src/client/backups.ts'
 import { KeyFile, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
-import { recover } from '../../src/client/recovery/epoch.ts'
-import { checkFit } from '../../src/client/recovery/fit.ts'
+import { recover, rekey, restore } from '../../src/client/recovery/epoch.ts'
+import { checkFit, mayHaveReplacedKeys } from '../../src/client/recovery/fit.ts'
 import { heal } from '../../src/client/recovery/heal.ts'
 import { checkLost } from '../../src/client/recovery/site.ts'
 import { newestSource } from '../../src/client/recovery/source.ts'
@@ -15,6 +15,12 @@ import { Session } from '../../src/client/session.ts'
 import type { SigningReview } from '../../src/client/types.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import { MusterError } from '../../src/errors/index.ts'
+
+const file = vi.hoisted(() => ({ id: 'ab'.repeat(32), opened: {} }))
+vi.mock('../../src/client/backups.ts', async (original) => ({
+  ...(await original<object>()),
+  openBackup: async () => file.opened,
+}))
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-recovery-'))
 afterAll(() => rmSync(directory, { recursive: true }))
@@ -117,6 +123,11 @@ describe('the source of a recovery', () => {
     ],
   ])('is %s', (_, items, backups, expected) => expect(chosen(items, backups)).toBe(expected))
 
+  it('is no backup that only a banned node has', () => {
+    const site = siteOf(majorityLost, { banned: [idOf('d')] })
+    expect(newestSource(site, [backup(90)]).kind).toBe('database')
+  })
+
   it('is refused if there is none', () => {
     expect(() => chosen([node('a', off), majorityLost[3]!], [])).toThrow(
       'no surviving node has an etcd database or a backup',
@@ -158,6 +169,20 @@ describe('a backup', () => {
       '10.99.0.0/16 in the backup',
     ],
   ])('does not fit: %#', (file, cause) => expect(check(file)).toThrow(cause))
+
+  it.each([
+    ['from before it', { origin: '', epoch: 0 }, true],
+    ['of another cluster', { clusterId: 'd'.repeat(32) }, true],
+    ['of a side that was dropped', { origin: '02' }, true],
+    ['that a dropped side has pinned', { origin: '', isPinned: true }, true],
+    ['from after it', {}, false],
+    ['that was pinned after it', { origin: '', isPinned: true, caHash: 'present' }, false],
+  ])('gets new keys after a rekey if it is one %s', (_, manifest, expected) => {
+    const site = siteOf([], { histories: [clusterId, `${clusterId}01`], rekeyedIn: 1 })
+    const saved = opened({ clusterId, origin: '01', epoch: 1, caHash: 'other', ...manifest })
+    expect(mayHaveReplacedKeys(site, 'present', saved)).toBe(expected)
+    expect(mayHaveReplacedKeys({ ...site, rekeyedIn: 0 }, 'present', saved)).toBe(false)
+  })
 })
 
 /** A node that reports `site`, which `onRequest` may replace. */
@@ -187,7 +212,11 @@ class Reporter extends Session {
       this.requests.push(body)
       this.onRequest()
     }
-    const answers = { 'GET /v1/status': { plan: this.site }, 'GET /v1/backups': { items: [] } }
+    const answers = {
+      'GET /v1/status': { plan: this.site },
+      'GET /v1/backups': { items: [] },
+      'GET /v1/access': { banned: this.site.banned.map((nodeId) => ({ nodeId, name: nodeId.at(-1) })) },
+    }
     return (answers[route as keyof typeof answers] ?? this.site) as never
   }
 }
@@ -232,6 +261,57 @@ describe('muster recover', () => {
     const session = new Reporter(siteOf(inEpoch({ note: 'No space left on device' }), { ...begun, request }))
     await expect(recover(session, { lost, timeoutMs: 0 })).rejects.toThrow('a: No space left on device')
     expect([session.reviews, session.requests]).toEqual([[], []])
+  })
+
+  it('only waits when it is given again with the same --backup', async () => {
+    const session = new Reporter(siteOf(inEpoch({}), { ...begun, request: { ...request, backup: file.id } }))
+    await expect(recover(session, { lost, backup: 'abab', timeoutMs: 0 })).rejects.toThrow('waiting for a')
+  })
+
+  it('begins again if the voters are lost during a restore, which could never end', async () => {
+    const items = [...inEpoch(database(50)), node('c', { ...off, role: 'worker' })]
+    const voters = items.map(({ nodeId }) => nodeId)
+    const session = new Reporter(siteOf(items, { ...begun, request, voters }), false)
+    await expect(recover(session, { timeoutMs: 0 })).rejects.toThrow('b, c cannot be reached')
+    await expect(recover(session, { lost, timeoutMs: 0 })).rejects.toMatchObject({
+      code: 'ERR_NOT_CONFIRMED',
+    })
+  })
+})
+
+describe('muster restore', () => {
+  const manifest = { clusterId, epoch: 0, takenAt: 1, k3sVersion: '', encryptsSecrets: true, isPinned: true }
+  file.opened = { id: file.id, manifest, plan: { body: { spec: defaultSpec } } }
+  const request = { serial: 7, first: idOf('a'), backup: file.id, newKeys: false }
+
+  it('does not ignore --rekey while the same backup is restored without it', async () => {
+    const session = new Reporter(siteOf([node('a')], { epoch: 1, phase: 'granted', request }), false)
+    await expect(restore(session, '', { timeoutMs: 0 })).rejects.toMatchObject({ code: 'ERR_TIMEOUT' })
+    await expect(restore(session, '', { rekey: true, timeoutMs: 0 })).rejects.toMatchObject({
+      code: 'ERR_NOT_CONFIRMED',
+    })
+    expect(session.reviews[0]?.text).toContain('New keys:')
+  })
+
+  it('says so if the restore that it would resume has finished', async () => {
+    const session = new Reporter(siteOf([node('a', { isReady: true })], { epoch: 1, request }), false)
+    await expect(restore(session, '', {})).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/, pinned, .*It has finished, and this repeats it/s)
+  })
+
+  it('says how to add the key to a cluster with another token', async () => {
+    const session = new Reporter(siteOf([node('a')], { operators: ['0'.repeat(64)] }))
+    await expect(restore(session, '', {})).rejects.toMatchObject({
+      hint: expect.stringContaining('muster operator add'),
+    })
+  })
+})
+
+describe('muster rekey', () => {
+  it('accepts the name of a node that a ban has already removed from the plan', async () => {
+    const session = new Reporter(siteOf([node('a', { isReady: true })], { banned: [idOf('x')] }), false)
+    await expect(rekey(session, { stolen: ['x'] })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    await expect(rekey(session, { stolen: ['y'] })).rejects.toThrow('unknown node y')
   })
 })
 

@@ -8,7 +8,7 @@ import { formatAge } from '../../core/status/phrases.ts'
 import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import { namedNode, printable } from '../review.ts'
-import type { Session } from '../session.ts'
+import { hasCode, type Session } from '../session.ts'
 import type {
   RecoverOptions,
   RecoveryResult,
@@ -18,7 +18,7 @@ import type {
   WaitOptions,
 } from '../types.ts'
 import { waitFor } from '../wait.ts'
-import { checkFit } from './fit.ts'
+import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import {
   absentNodes,
   checkLost,
@@ -26,6 +26,9 @@ import {
   hasEtcdQuorum,
   hasVotersQuorum,
   isHere,
+  lostFlagOf,
+  matching,
+  missingVoters,
   namesOf,
   readSite,
   refused,
@@ -60,8 +63,10 @@ export async function restore(
   const { plan } = await session.call('GET /v1/status')
   if (plan === null || (plan.epoch === 0 && plan.phase !== 'active'))
     await waitFor(session, 'active', options)
-  const site = await readSite(session)
-  if (runningRestore(site)?.backup === backup.id) return followRestore(session, site, options)
+  const site = await readSite(session).catch(explainOtherKey)
+  const running = runningRestore(site)
+  if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
+    return followRestore(session, site, options)
   checkLost(site, options.lost ?? [])
   const first = firstServerOf(
     site,
@@ -69,7 +74,10 @@ export async function restore(
   )
   const known = [...site.banned, ...site.items.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))]
   const banned = accessOf(backup.plan.body).banned.filter((id) => !known.includes(id))
-  const intent = { ...fromBackup(site, first, backup, options.rekey), action: 'restore' as const }
+  const intent = {
+    ...(await fromBackup(session, site, first, backup, options.rekey)),
+    action: 'restore' as const,
+  }
   const bans = new Map(banned.map((id) => [id, []]))
   await review(session, site, { ...intent, bans })
   await uploadBackup(session, path)
@@ -78,7 +86,7 @@ export async function restore(
 
 export async function recover(session: Session, options: RecoverOptions): Promise<RecoveryResult> {
   let site = await readSite(session)
-  if (runningRestore(site) !== undefined && options.backup === undefined)
+  if (runningRestore(site)?.backup.startsWith(options.backup ?? '') === true)
     return followRestore(session, site, options)
   checkLost(site, options.lost ?? [])
   if (hasEtcdQuorum(site) && hasVotersQuorum(site))
@@ -100,7 +108,12 @@ export async function rekey(
   options: RekeyOptions,
 ): Promise<RecoveryResult & { readonly token: string }> {
   const reported = await readSite(session)
-  const stolen = (options.stolen ?? []).map((word) => findNode(reported, word).nodeId)
+  const { banned } = await session.call('GET /v1/access')
+  const members = reported.items.filter(({ role }) => role !== '')
+  // A banned node leaves the plan.
+  const stolen = (options.stolen ?? [])
+    .filter((word) => matching(word, members).length > 0 || matching(word, banned).length === 0)
+    .map((word) => findNode(reported, word).nodeId)
   if (reported.items.some(({ self, nodeId }) => self && stolen.includes(nodeId)))
     throw refused('this node cannot ban itself', 'Run the command on a node that you trust.')
   const toBan = stolen.filter((id) => !reported.banned.includes(id))
@@ -119,6 +132,15 @@ export async function rekey(
   const { token } = await rotateToken(session)
   session.emit({ type: 'token-rotated', token })
   return { ...(await followRestore(session, site, options)), token }
+}
+
+/** The key has opened the backup, so the cluster is a new one with a key of its own. */
+function explainOtherKey(error: unknown): never {
+  if (!hasCode(error, 'ERR_OPERATOR_KEY')) throw error
+  throw refused(
+    "the key opens the backup, but is not one of this cluster's operator keys",
+    'Add it with a key of this cluster, and try again: `muster operator add OLD_KEY --key NEW_KEY`.',
+  )
 }
 
 async function untilServersNotice(session: Session): Promise<RecoveryResource> {
@@ -142,23 +164,19 @@ async function fromSurvivors(
     ? ({ kind: 'backup', first: firstServerOf(site, named.holders), backup: named } as const)
     : newestSource(site, (await listBackups(session)).items)
   if (source.kind === 'database') return { first: source.first, source: 'database', newKeys }
-  return fromBackup(site, source.first, await openBackup(session, { id: source.backup.id }), newKeys)
+  return fromBackup(session, site, source.first, await openBackup(session, { id: source.backup.id }), newKeys)
 }
 
-function fromBackup(
+async function fromBackup(
+  session: Session,
   site: RecoveryResource,
   first: RecoveryNode,
   backup: OpenedBackup,
   newKeys = false,
-): Omit<Intent, 'action'> {
+): Promise<Omit<Intent, 'action'>> {
   checkFit(site, first, backup)
-  const { clusterId, epoch } = backup.manifest
-  // The backup would bring back the keys that were replaced since.
-  return {
-    first,
-    source: backup,
-    newKeys: newKeys || (clusterId === site.clusterId && epoch < site.rekeyedIn),
-  }
+  const { caHash } = await session.call('GET /v1/plan')
+  return { first, source: backup, newKeys: newKeys || mayHaveReplacedKeys(site, caHash, backup) }
 }
 
 /** Has the operator confirm everything that the request takes from the node. Throws ERR_NOT_CONFIRMED. */
@@ -167,6 +185,8 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
   const absent = absentNodes(site).filter(({ nodeId }) => !site.banned.includes(nodeId))
   const nameOf = (id: NodeId): string => site.items.find(({ nodeId }) => nodeId === id)?.name ?? id
   const addresses = [...bans.values()].flat()
+  const isRepeated =
+    typeof source !== 'string' && site.phase === 'active' && site.request?.backup === source.id
   const lines: readonly (readonly [string, string] | false)[] = [
     [
       'Cluster',
@@ -178,6 +198,7 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
       `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
     ],
     ...describeSource(intent),
+    isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
     newKeys && [
       'New keys',
       `CAs, passwords, and the keys of service accounts and Secrets${action === 'rekey' ? ', and the network token' : ''}. Every kubeconfig stops working.`,
@@ -201,11 +222,11 @@ function describeSource({ first, source }: Intent): readonly (readonly [string, 
   if (source === 'running')
     return [['Source', 'None: etcd has its quorum and keeps running. Only the voters are replaced.']]
   if (source !== 'database') {
-    const { clusterId, revision, takenAt } = source.manifest
+    const { clusterId, revision, takenAt, isPinned } = source.manifest
     return [
       [
         'Source',
-        `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, revision ${revision}, restored on ${first.name}`,
+        `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, ${isPinned ? 'pinned' : `revision ${revision}`}, restored on ${first.name}`,
       ],
       [
         'Lost',
@@ -258,6 +279,9 @@ async function followRestore(
     if (hasEtcdQuorum(site)) return undefined
     if (first?.isReachable !== true)
       return `waiting for ${first?.name}, which is unreachable. If it is gone, run \`muster recover --lost ${first?.name}\``
+    const voters = missingVoters(site)
+    if (voters.length > 0)
+      return `waiting for the voters ${namesOf(voters)}, which are unreachable. If they are gone, run this again with ${lostFlagOf(voters)}`
     return first.history === site.history && first.note !== ''
       ? `${first.name}: ${first.note}`
       : `waiting for ${first.name}`

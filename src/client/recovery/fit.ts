@@ -1,4 +1,5 @@
 import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
+import { historyOf } from '../../core/model/epoch.ts'
 import type { ClusterSpec } from '../../core/model/spec.ts'
 import { checkSpecChange } from '../../core/planner/spec-change.ts'
 import type { OpenedBackup } from '../backups.ts'
@@ -29,6 +30,21 @@ export function checkFit(
       `the backup was taken with k3s ${manifest.k3sVersion}, and ${first.name} has ${first.k3sVersion}`,
       'Kubernetes cannot be downgraded. Upgrade the nodes first: `muster upgrade --site SOURCE`.',
     )
+}
+
+/**
+ * Whether a backup could bring back keys that this cluster has replaced. After a rekey, that is any backup that does not
+ * descend from it: this cluster may have had the keys of another one, through a restore.
+ * @param caHash that of the cluster's present CA
+ */
+export function mayHaveReplacedKeys(
+  site: RecoveryResource,
+  caHash: string,
+  { manifest }: Pick<OpenedBackup, 'manifest'>,
+): boolean {
+  // A pinned backup does not name its history, and the plan has no CA during a restore.
+  const descends = site.histories.includes(historyOf(manifest)) && manifest.epoch >= site.rekeyedIn
+  return site.rekeyedIn > 0 && manifest.caHash !== caHash && (manifest.isPinned || !descends)
 }
 
 /** The spec with what the cluster's age implies about the encryption of Secrets. */

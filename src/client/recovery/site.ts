@@ -57,10 +57,17 @@ export function hasEtcdQuorum(site: RecoveryResource): boolean {
   )
 }
 
-/** The restore that is in progress on a reachable node; undefined if there is none. */
+/** The restore that is in progress; undefined if there is none, or if it cannot end without nodes that are unreachable. */
 export function runningRestore(site: RecoveryResource): RecoveryResource['request'] | undefined {
   const first = site.items.find(({ nodeId }) => nodeId === site.request?.first)
-  return site.phase !== 'active' && first !== undefined && isHere(site, first) ? site.request : undefined
+  const isRunning = site.phase !== 'active' && first !== undefined && isHere(site, first)
+  return isRunning && missingVoters(site).length === 0 ? site.request : undefined
+}
+
+/** The unreachable voters, if the others are no majority. One that has yet to learn of a new epoch is not missing. */
+export function missingVoters({ items, voters }: RecoveryResource): readonly RecoveryNode[] {
+  const missing = items.filter(({ nodeId, isReachable }) => voters.includes(nodeId) && !isReachable)
+  return voters.length - missing.length >= majorityOf(voters.length) ? [] : missing
 }
 
 /** The nodes that a word can mean: by name, by id, or by the last six or more characters of the id. */
@@ -101,11 +108,13 @@ export function checkLost(site: RecoveryResource, words: readonly string[]): voi
   if (unnamed.length > 0)
     throw refused(
       `the cluster has lost its quorum, and ${namesOf(unnamed)} cannot be reached`,
-      `Bring them back if you can. If they are permanently gone, pass --lost ${needed
-        .map(({ name }) => name)
-        .toSorted()
-        .join(',')}.`,
+      `Bring them back if you can. If they are permanently gone, pass ${lostFlagOf(needed)}.`,
     )
+}
+
+export function lostFlagOf(nodes: readonly RecoveryNode[]): string {
+  const names = nodes.map(({ name }) => name).toSorted()
+  return `--lost ${names.join(',')}`
 }
 
 export function namesOf(nodes: readonly Pick<RecoveryNode, 'name' | 'nodeId'>[]): string {

@@ -19,9 +19,8 @@ export function newestSource(site: RecoveryResource, backups: readonly BackupIte
     .filter(({ database }) => database !== null)
     .toSorted((a, b) => newer(a.database!, b.database!))
   const [backup] = backups
-    .filter(
-      ({ history, isPinned, holders }) => site.histories.includes(history) && !isPinned && holders.length > 0,
-    )
+    .filter(({ history, isPinned }) => site.histories.includes(history) && !isPinned)
+    .filter(({ holders }) => holders.some((id) => !site.banned.includes(id)))
     .toSorted(newer)
   if (first !== undefined && (backup === undefined || newer(first.database!, backup) <= 0))
     return { kind: 'database', first }
