@@ -108,10 +108,11 @@ async function list(invocation: Invocation): Promise<void> {
   const isForPeople = format === 'table' || format === 'wide'
   const nodes = isForPeople ? (await client.nodes(optionsOf(invocation))).items : []
   const nameOf = (id: string): string => nodes.find(({ nodeId }) => nodeId === id)?.name || shortId(id)
+  const isOneCluster = new Set(backups.items.map(({ clusterId }) => clusterId)).size === 1
   const columns: readonly Column<BackupItem>[] = [
     { title: 'ID', of: ({ id }) => id.slice(0, 12) },
     { title: 'TAKEN', of: ({ takenAt }) => dateText(takenAt) },
-    { title: 'CLUSTER', of: ({ clusterId }) => clusterId.slice(0, 12), wide: true },
+    { title: 'CLUSTER', of: ({ clusterId }) => clusterId.slice(0, 12), wide: isOneCluster },
     { title: 'EPOCH', of: ({ epoch }) => String(epoch) },
     { title: 'REVISION', of: ({ revision, isPinned }) => (isPinned ? 'pinned' : String(revision)) },
     { title: 'SIZE', of: ({ bytes }) => sizeText(bytes) },

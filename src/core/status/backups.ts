@@ -31,6 +31,12 @@ export function backedUp(input: BackedUpInput): ConditionDraft {
     return draft('BackedUp', 'unknown', 'NoOperatorKey', message, 'Use `k3s etcd-snapshot` on a server.')
   }
   if (survey.latest === undefined) {
+    // A server does not count these, but they are all that is left if it has lost its disk.
+    const workers = survey.nodes.filter(({ isAlive, shown }) => isAlive && shown.latest !== undefined)
+    if (workers.length > 0) {
+      const message = `No server has a backup, but there is one on ${listed(workers.map(({ name }) => name))}. ${whyNone(survey)}`
+      return draft('BackedUp', 'false', 'NoBackup', message, '`muster backup list` shows it.')
+    }
     return ageMs < graceMs
       ? draft('BackedUp', 'unknown', 'FirstPending', 'Waiting for the first backup.')
       : draft('BackedUp', 'false', 'NoBackup', `There is no backup. ${whyNone(survey)}`, takeHint)

@@ -1,7 +1,8 @@
 import { isHalt } from '../k3s/decision.ts'
 import { offTexts } from '../k3s/types.ts'
 import { fullMeshMax } from '../membership/contacts.ts'
-import { shortId } from '../model/ids.ts'
+import { type NodeId, shortId } from '../model/ids.ts'
+import { serversOf } from '../planner/evidence.ts'
 import { waitSentence } from '../planner/sentences.ts'
 import { majorityOf } from '../model/majority.ts'
 import { membersById } from '../model/member.ts'
@@ -256,12 +257,22 @@ function tooMany(input: StatusInput): ConditionDraft | undefined {
   )
 }
 
+/** What names a node in a command. The nodes of another cluster are not in the plan, and may have the names of ours. */
+function wordFor(id: NodeId, { plan, view }: StatusInput): string {
+  const names = new Map(view.members.map(({ record }) => [record.nodeId, record.facts.hostname]))
+  for (const { nodeId, name } of plan?.plan.body.assignments ?? []) names.set(nodeId, name)
+  const name = names.get(id)
+  return name !== undefined && [...names.values()].filter((one) => one === name).length === 1
+    ? name
+    : shortId(id)
+}
+
 function noFork(input: StatusInput): ConditionDraft {
   const { fork, plan } = input
   if (fork === undefined)
     return draft('NoFork', 'true', 'OneCluster', 'No other cluster with this token is known.')
   const name = namesOf(input)
-  const [here, there] = [name(input.self), name(fork.holders[0] ?? '')]
+  const [here, there] = [input.self, fork.holders[0] ?? ''].map((id) => wordFor(id, input))
   const hint = `Choose the side whose Kubernetes objects you keep. For this one, run \`muster heal --keep ${here} --drop ${there} --key FILE\` here. For the other, swap the names and run it on ${there}.`
   if (fork.epoch !== undefined) {
     const others = listed(fork.holders.map(name))
@@ -398,6 +409,9 @@ export function k3sHalt({ k3s, k3sCondition }: StatusInput): StatusInput['k3sCon
     : undefined
 }
 
+const onlyServerHint =
+  "This is the only server. Run `muster recover --key FILE` to restore a worker's backup, or `muster restore` with a backup file (docs/recovery.md)."
+
 function k3sReady(input: StatusInput): ConditionDraft {
   const { k3s, k3sFailure, plan, self } = input
   if (k3s === undefined) return draft('K3sReady', 'unknown', 'NotObserved', 'k3s has not been checked yet.')
@@ -407,8 +421,11 @@ function k3sReady(input: StatusInput): ConditionDraft {
   }
   const halt = k3sHalt(input)
   // Comes before `ready`: the k3s that runs here may be ready, but not belong to this cluster.
-  if (halt !== undefined)
-    return relayed('K3sReady', halt.reason, `k3s has halted: ${halt.message}.`, halt.hint)
+  if (halt !== undefined) {
+    const isAlone = serversOf(plan?.plan.body.assignments ?? []).every(({ nodeId }) => nodeId === self)
+    const hint = halt.reason === 'EtcdDataLost' && isAlone ? onlyServerHint : halt.hint
+    return relayed('K3sReady', halt.reason, `k3s has halted: ${halt.message}.`, hint)
+  }
   // Before its start, the role is not known here, and k3s halts if it matters.
   const hasStarted = k3s.unit !== 'absent' && k3s.unit !== 'stopped'
   const conflict = hasStarted ? k3s.conflicts?.[k3s.runsAgent ? 'agent' : 'server'] : undefined
