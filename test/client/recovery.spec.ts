@@ -299,6 +299,12 @@ describe('muster restore', () => {
     expect(session.reviews[0]?.text).toMatch(/, pinned, .*It has finished, and this repeats it/s)
   })
 
+  it("says that another cluster's backup replaces everything", async () => {
+    const session = new Reporter(siteOf([node('a', { isReady: true })], { clusterId: 'd'.repeat(32) }), false)
+    await expect(restore(session, '', {})).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/Lost: +All objects of this cluster/)
+  })
+
   it('says how to add the key to a cluster with another token', async () => {
     const session = new Reporter(siteOf([node('a')], { operators: ['0'.repeat(64)] }))
     await expect(restore(session, '', {})).rejects.toMatchObject({

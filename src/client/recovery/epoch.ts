@@ -197,7 +197,7 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
       'Unreachable',
       `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
     ],
-    ...describeSource(intent),
+    ...describeSource(site, intent),
     isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
     newKeys && [
       'New keys',
@@ -216,22 +216,29 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
   await session.confirm({ action, nodes, addresses, settings: {}, text })
 }
 
-function describeSource({ first, source }: Intent): readonly (readonly [string, string])[] {
+function describeSource(
+  site: RecoveryResource,
+  { first, source }: Intent,
+): readonly (readonly [string, string])[] {
   const when = (seconds: number): string =>
     `${new Date(seconds * 1_000).toISOString().replace(/\.\d+/, '')} (${formatAge(Math.max(0, Date.now() - seconds * 1_000))} ago)`
   if (source === 'running')
     return [['Source', 'None: etcd has its quorum and keeps running. Only the voters are replaced.']]
   if (source !== 'database') {
     const { clusterId, revision, takenAt, isPinned } = source.manifest
+    const own = isPinned
+      ? `Every change that is not in that database, which was put aside at ${when(takenAt)}`
+      : `Every change since ${when(takenAt)}`
+    const lost =
+      clusterId === site.clusterId
+        ? own
+        : `All objects of this cluster: the backup is from another one, saved at ${when(takenAt)}`
     return [
       [
         'Source',
         `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, ${isPinned ? 'pinned' : `revision ${revision}`}, restored on ${first.name}`,
       ],
-      [
-        'Lost',
-        `Every change since ${when(takenAt)}. Servers keep their present database as an encrypted backup.`,
-      ],
+      ['Lost', `${lost}. Servers keep their present database as an encrypted backup.`],
     ]
   }
   const { name, database } = first
