@@ -11,6 +11,7 @@ import { checkFit, mayHaveReplacedKeys } from '../../src/client/recovery/fit.ts'
 import { heal } from '../../src/client/recovery/heal.ts'
 import { checkLost } from '../../src/client/recovery/site.ts'
 import { newestSource } from '../../src/client/recovery/source.ts'
+import { follow } from '../../src/client/recovery/submit.ts'
 import { Session } from '../../src/client/session.ts'
 import type { SigningReview } from '../../src/client/types.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
@@ -234,7 +235,7 @@ describe('muster recover', () => {
     const session = new Reporter(siteOf(majorityLost), false)
     await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
     expect(session.reviews[0]?.text).toMatch(
-      /Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z/,
+      /Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z.*If a was off/,
     )
     expect(session.requests).toEqual([])
   })
@@ -261,6 +262,12 @@ describe('muster recover', () => {
     const session = new Reporter(siteOf(inEpoch({ note: 'No space left on device' }), { ...begun, request }))
     await expect(recover(session, { lost, timeoutMs: 0 })).rejects.toThrow('a: No space left on device')
     expect([session.reviews, session.requests]).toEqual([[], []])
+  })
+
+  it('keeps waiting while the machine of --host reboots', async () => {
+    const session = new Reporter(siteOf([]))
+    session.call = () => Promise.reject(new MusterError('ERR_SSH', { host: 'a', detail: 'no route to host' }))
+    await expect(follow(session, () => undefined, { timeoutMs: 0 })).rejects.toThrow('waiting for the agent')
   })
 
   it('only waits when it is given again with the same --backup', async () => {

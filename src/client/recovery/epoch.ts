@@ -249,7 +249,11 @@ function describeSource(
     ]
   return [
     ['Source', `The database of ${name}, revision ${database.revision}`],
-    ['Lost', `Whatever the other servers wrote after ${when(database.writtenAt)}.`],
+    [
+      'Lost',
+      // etcd also writes to its file when it starts without a quorum.
+      `Whatever the other servers wrote after ${when(database.writtenAt)}. If ${name} was off or cut off before that, also what they wrote meanwhile.`,
+    ],
   ]
 }
 

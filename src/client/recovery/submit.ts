@@ -63,8 +63,8 @@ export async function banAll(
 }
 
 /**
- * Polls until `missing` returns nothing, and reports each new text. An agent that restarts meanwhile is waited for. Throws
- * ERR_TIMEOUT.
+ * Polls until `missing` returns nothing, and reports each new text. An agent or a machine that restarts meanwhile is waited
+ * for. Throws ERR_TIMEOUT.
  */
 export async function follow(
   session: Session,
@@ -74,7 +74,7 @@ export async function follow(
   const giveUpAt = performance.now() + timeoutMs
   for (let last = ''; ; await session.sleep(500)) {
     const site = await session.call('GET /v1/recovery').catch((error: unknown) => {
-      if (!hasCode(error, 'ERR_AGENT_UNREACHABLE')) throw error
+      if (!hasCode(error, 'ERR_AGENT_UNREACHABLE', 'ERR_SSH')) throw error
     })
     const message = site === undefined ? 'waiting for the agent' : missing(site)
     if (message === undefined) return site!
