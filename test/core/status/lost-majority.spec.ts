@@ -98,3 +98,11 @@ it('a removed server says that it joins again, and not that its k3s is stopped',
   const stopped = { ...k3s, unit: 'stopped', ready: false, apiAnswers: false, tombstone: true } as const
   expect(tell(inputOf(site, { view, k3s: stopped }))).toContain(`as control-plane: ${note}.`)
 })
+
+it('a restore is not called the creation of a cluster', () => {
+  const input = inputOf(running(3))
+  const { plan } = input.plan!
+  const header = { ...plan.header, epoch: 1, phase: 'granted' as const }
+  const restoring = { ...input, plan: { ...input.plan!, plan: { ...plan, header } } }
+  expect(condition(restoring, 'ClusterActive')?.message).toContain('is restoring the k3s cluster')
+})
