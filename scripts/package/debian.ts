@@ -85,7 +85,7 @@ Maintainer: The authors of muster <muster@invalid>
 Section: admin
 Priority: optional
 Depends: libc6 (>= 2.28), libstdc++6, iproute2, kmod, nftables
-Suggests: etcd-server, keepalived, openssh-client
+Suggests: etcd-client, etcd-server, keepalived, openssh-client
 Description: peer-to-peer k3s cluster bootstrapper
  Machines that share one token discover each other, agree on their roles and
  overlay addresses by consensus, and start k3s.

@@ -9,7 +9,7 @@ const [tree] = process.argv.slice(2)
 if (tree === undefined) throw new Error('usage: node image-tree.ts DIR')
 
 /** The double needs a real etcd as its datastore. */
-const packages = ['etcd-server', 'openssl']
+const packages = ['etcd-client', 'etcd-server', 'openssl']
 /** The double starts etcd itself, so the service of the package must not. */
 const masked = ['etcd.service']
 

@@ -23,10 +23,11 @@ import { timeFactor } from './site.ts'
 /** Its `nodejs` is Node 20. */
 const release = 'trixie'
 
-/** `git` is for npm, `etcd-server` and `iputils-ping` for labs. All else is what muster depends on. */
+/** `git` is for npm, etcd and `iputils-ping` for labs. All else is what muster depends on. */
 const packages = [
   'ca-certificates',
   'dbus',
+  'etcd-client',
   'etcd-server',
   'git',
   'iproute2',
