@@ -47,9 +47,12 @@ export class Aftermath {
     const world = this.#world
     const living = core.filter((index) => !isOut(world, index)).map((index) => world.machines[index]!)
     if (living.length === 0) return { kind: 'excused', why: 'no machine survived' }
+    const knows = (one: Machine, id: string): boolean =>
+      one.id !== id &&
+      (one.core?.view().door.banned.includes(id) === true ||
+        (world.disasters.bans.get(one.id ?? '')?.has(id) === true && !one.disk.wasPutBack))
     const isForgotten = (id = ''): boolean =>
-      world.accessOperator.banned.has(id) &&
-      living.every(({ core: node }) => node?.view().door.banned.includes(id) === false)
+      world.accessOperator.ordered.has(id) && !living.some((one) => knows(one, id))
     if (core.some((index) => isForgotten(world.machines[index]?.id)))
       return { kind: 'excused', why: 'every node that knew of a ban is gone' }
     const sides = sidesOf(living)

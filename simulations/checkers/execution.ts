@@ -182,7 +182,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
     })
     if (plan?.header.phase === 'active') return
     judgeEntry(machine, (held) =>
-      held.plan?.header.phase === 'active'
+      isActive(held)
         ? []
         : firewallViolations(place.access?.allow, held.plan, teamOf(held.record, held.chain, held.plan)),
     )
@@ -262,9 +262,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
       if (step.kind === 'start') startedWith.set(machine.index, states)
       judge(machine, states, (held) => [
         ...(step.kind === 'start' ? secretsViolations(machine, held) : []),
-        ...(step.role === 'agent' || held.plan?.header.phase === 'active'
-          ? []
-          : firewallViolations(step.allow, held.plan)),
+        ...(step.role === 'agent' || isActive(held) ? [] : firewallViolations(step.allow, held.plan)),
       ])
     },
     settled: (machine) => heldBefore.delete(machine.index),
@@ -293,6 +291,15 @@ function wasDropped({ disk, identity }: Machine, chain: Headers): boolean {
   return (
     (values.k3s as K3sRecord | undefined)?.isAbandoned === true &&
     (isCrossed || left.some((header) => restoreIn(header)?.first === identity?.id))
+  )
+}
+
+/** Whether the machine's k3s belongs to a cluster that has become active. It may adopt that and a restore in one turn. */
+function isActive({ plan, record, chain }: Held): boolean {
+  return (
+    plan?.header.phase === 'active' ||
+    (restoreIn(grantIn(chain)) !== undefined &&
+      chain.some(({ phase, grant }) => phase === 'active' && grant?.number === record?.grant))
   )
 }
 

@@ -90,8 +90,8 @@ const requirements: Partial<Record<Preset, Requirement>> = {
 
 /**
  * How many machines each of these needs; the others need three. To replace a server, or to let a machine leave, needs a
- * fourth machine, and without one there is hardly ever a worker; two sides that each found a cluster, and the replacement
- * of two servers, or of a successor, need five.
+ * fourth machine, and without one there is hardly ever a worker; two sides that each found a cluster, the replacement
+ * of two servers, or of a successor, and an etcd that outlives the voters' majority need five.
  */
 const machinesFor: Partial<Record<CoverageName, number>> = {
   'dead server replaced': 4,
@@ -102,6 +102,7 @@ const machinesFor: Partial<Record<CoverageName, number>> = {
   'goodbye taken back': 4,
   'revocation beat a ready team': 4,
   'banned node out of the plan': 4,
+  'epoch from running': 5,
   'two leavers replaced': 5,
   'halted successor replaced': 5,
   'fork by surplus machines': 5,
