@@ -48,6 +48,8 @@ export function rescue(
     if (standing.kind === 'whole') return { kind: 'formed', at: timeline.now }
     if (standing.kind === 'excused' && now >= since + watchMs) return standing
     if (standing.kind === 'needs' && now >= since + watchMs) {
+      if (rescuer.refusal.includes('there is no backup file'))
+        return { kind: 'excused', why: 'no backup can be restored' }
       if (++commands > commandsMax) {
         const text = `${standing.why}, and ${standing.how} does not help: ${rescuer.refusal}`
         violations.add(standing.how === 'heal' ? 'R9' : 'L9', now, standing.on.index, text)
