@@ -48,7 +48,8 @@ for directory in /etc/rancher/node /etc/cni /var/lib/rancher /var/lib/kubelet /v
   mkdir -p "$directory" "$2$directory"
   mount --bind "$2$directory" "$directory"
 done
-mkdir -p "$2/sys/fs/cgroup"
+mkdir -p "$2/sys/fs/cgroup" "$2/run"
+ln -sfn /run/flannel "$2/run/flannel"
 mount --rbind /sys/fs/cgroup "$2/sys/fs/cgroup"
 
 # The kubelet changes these for the whole machine. A new boot id tells it of the power loss.

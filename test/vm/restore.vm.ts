@@ -27,7 +27,9 @@ it.skipIf(isSkipped)(
       expect(restored).toContain('The Kubernetes API is ready')
       expect(await shell(`cat ${ca}`)).not.toBe(before)
       expect(await shell('muster backup list')).toContain('pinned')
-      expect(await shell('systemctl --failed --no-legend; systemctl list-units --no-legend "k3s-restore*"')).toBe('')
+      expect(
+        await shell('systemctl --failed --no-legend; systemctl list-units --no-legend "k3s-restore*"'),
+      ).toBe('')
     })
   },
   3_600_000 * timeFactor,

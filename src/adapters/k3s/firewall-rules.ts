@@ -2,6 +2,7 @@ import { parseAddress } from '../../core/addresses/ip.ts'
 import { formatPrefix, parseNetwork } from '../../core/addresses/prefix.ts'
 import { apiPort, overlayDeviceName } from '../../core/k3s/files.ts'
 import type { AccessRule } from '../../core/k3s/types.ts'
+import { flannelDevices, podBridgeName } from './pod-network.ts'
 
 // The rules of the three chains that protect k3s, as text for nftables.
 //
@@ -18,9 +19,6 @@ const vxlanPort = 8472
 /** Ports of flannel's WireGuard, which accepts a banned node's key from any address until its Node is deleted. */
 const wireguardPorts: readonly number[] = [51_820, 51_821]
 const portsOfK3s = [apiPort, kubeletPort, ...etcdPorts, vxlanPort]
-/** The bridge of this machine's own pods. Traffic of other pods arrives through the overlay. */
-const podBridgeName = 'cni0'
-const flannelDevices = ['flannel.1', 'flannel-v6.1', 'flannel-wg', 'flannel-wg-v6']
 const clusterDevices = ['lo', overlayDeviceName, podBridgeName, ...flannelDevices]
 const fromCluster = `iifname { ${clusterDevices.map((name) => `"${name}"`).join(', ')} }`
 

@@ -38,6 +38,7 @@ import { askLocal } from './local-https.ts'
 import type { NodeJudgement } from './node-judgement.ts'
 import { nodePasswordPath } from './node-password.ts'
 import { NodeWatch } from './node-watch.ts'
+import { removePodNetwork } from './pod-network.ts'
 import { endPods, isAnythingLeft } from './pods.ts'
 import type { Restorer, RestorerInit } from './restore.ts'
 import { dropAgentBalancer, removeRoleData } from './role-data.ts'
@@ -197,7 +198,7 @@ class K3sDriver implements Distribution {
         await this.#stop()
         return done
       case 'clear':
-        await this.#stop()
+        await this.#leaveCluster()
         if (step.sealAs !== undefined) await (await this.#restorer()).putAside(step.sealAs)
         await removeRoleData(this.#layout, step.byPlan, this.#components.wallClock())
         return done
@@ -219,7 +220,7 @@ class K3sDriver implements Distribution {
     return new Restorer({
       ...{ services, exec, wallClock, backups, own: this.#layout, binary: this.#init.binary },
       environment: this.#unit('server', []).environment,
-      stopK3s: () => this.#stop(),
+      stopK3s: () => this.#leaveCluster(),
       closeFirewall: (address) => this.#firewall.set({ allow: [address], barred: [] }),
     })
   }
@@ -272,6 +273,11 @@ class K3sDriver implements Distribution {
     await endPods(this.#init.root, Object.values(units))
     // Last, once nothing of ours is listening. Left in place, the rules would silently block another k3s.
     await this.#firewall.set(undefined)
+  }
+
+  async #leaveCluster(): Promise<void> {
+    await this.#stop()
+    await removePodNetwork(this.#init.root, this.#components.exec)
   }
 
   async observe(): Promise<K3sObservation> {

@@ -1,10 +1,14 @@
-// Proves what a restored cluster forgets of its nodes. k3s exits on a Node with another address, and removes the etcd member
+// Proves what a restored cluster forgets of its nodes and their pod subnets. k3s exits on a Node with another address, and removes the etcd member
 // of a Node that is being deleted, so a Node whose name is still in use is never deleted.
-import { expect, it } from 'vitest'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
 import type { KubeApi } from '../../../src/adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../../../src/adapters/k3s/layout.ts'
+import { removePodNetwork } from '../../../src/adapters/k3s/pod-network.ts'
 import { pruneNodes } from '../../../src/adapters/k3s/stale-nodes.ts'
-import type { KubeNodes } from '../../../src/core/ports.ts'
+import type { KubeNodes, RunProgram } from '../../../src/core/ports.ts'
 
 it('deletes the Nodes that are gone, and the addresses of those that have moved', async () => {
   const changes: string[] = []
@@ -28,5 +32,26 @@ it('deletes the Nodes that are gone, and the addresses of those that have moved'
     'moved/status {"status":{"addresses":null}}',
     'delete gone',
     'gone {"metadata":{"finalizers":null}}',
+  ])
+})
+
+it("removes flannel's bridge and its routes of both families, once", async () => {
+  const root = mkdtempSync(join(tmpdir(), 'muster-flannel-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  mkdirSync(join(root, 'run/flannel'), { recursive: true })
+  const settings =
+    'FLANNEL_NETWORK=10.42.0.0/16\nFLANNEL_SUBNET=10.42.3.1/24\nFLANNEL_IPV6_NETWORK=fd42::/56\n'
+  writeFileSync(join(root, 'run/flannel/subnet.env'), settings)
+  const commands: string[] = []
+  const exec: RunProgram = async (argv) => {
+    commands.push(argv.join(' '))
+    return { exitCode: 0, stdout: '', stderr: '' }
+  }
+  await removePodNetwork(root, exec)
+  await removePodNetwork(root, exec)
+  expect(commands.filter((line) => !line.includes('flannel'))).toEqual([
+    'ip link delete cni0',
+    'ip -4 route flush root 10.42.0.0/16 dev muster0',
+    'ip -6 route flush root fd42::/56 dev muster0',
   ])
 })
