@@ -167,6 +167,8 @@ export interface RestoreOptions extends EpochOptions {
 export interface RecoverOptions extends EpochOptions {
   /** The id of a backup that a surviving node holds, or its beginning. Default: the newest database or backup. */
   readonly backup?: string | undefined
+  /** Uses the newest database of a server, even if a backup is newer or is being restored. */
+  readonly database?: boolean
 }
 
 /** Options of `rekey`. */

@@ -68,7 +68,7 @@ function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> 
     ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items },
     voters: items.flatMap(({ role, nodeId }) => (role === 'control-plane' ? nodeId : [])),
     ...more,
-  } as RecoveryResource
+  }
 }
 
 function backup(revision: number, more: Partial<BackupItem> = {}): BackupItem {
@@ -251,6 +251,13 @@ describe('muster recover', () => {
     expect(session.reviews[0]?.text).toContain('etcd has its quorum and keeps running')
   })
 
+  it('falls back from a backup to a database, and says that one from before a rekey gets new keys', async () => {
+    const failing = { ...begun, request: { ...request, backup: 'b'.repeat(64) }, rekeyedIn: 1 }
+    const session = new Reporter(siteOf(inEpoch(database(50)), failing), false)
+    await expect(recover(session, { database: true })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/The database of a.*New keys:/s)
+  })
+
   it('does not sign again after another operator came first', async () => {
     const session = new Reporter(siteOf(majorityLost))
     session.onRequest = () => void (session.site = siteOf(inEpoch({}), { ...begun, request }))
@@ -330,6 +337,13 @@ describe('muster rekey', () => {
 
 describe('muster heal', () => {
   const site = siteOf([node('a'), node('b'), node('c', { history: `${clusterId}01` })])
+
+  it("shows the dropped epoch's ban of a node that is kept", async () => {
+    const rivals = [{ history: `${clusterId}01`, banned: [idOf('b')], nodes: [] }]
+    const session = new Reporter({ ...site, rivals }, false)
+    await expect(heal(session, { keep: 'a', drop: 'c' })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toContain('Bans:    b, as the other side has')
+  })
 
   it.each([
     ['a', 'b', 'a and b are on the same side'],

@@ -88,6 +88,9 @@ export class VirtualK3s {
       case 'clear':
         this.#disks.delete(place.host)
         break
+      case 'restore':
+      case 'prune-nodes':
+        throw new Error('only the simulator plays disasters')
       case 'confirm-removal':
         // Nobody removes members by hand here.
         break

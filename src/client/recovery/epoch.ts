@@ -7,6 +7,7 @@ import { addressesIn } from '../../core/node/blocked-addresses.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
+import { usage } from '../input.ts'
 import { namedNode, printable } from '../review.ts'
 import { hasCode, type Session } from '../session.ts'
 import type {
@@ -86,7 +87,10 @@ export async function restore(
 
 export async function recover(session: Session, options: RecoverOptions): Promise<RecoveryResult> {
   let site = await readSite(session)
-  if (runningRestore(site)?.backup.startsWith(options.backup ?? '') === true)
+  const { backup, database = false } = options
+  if (backup !== undefined && database) throw usage('choose one source: --backup or --database')
+  const running = runningRestore(site)?.backup
+  if (running !== undefined && (database ? running === '' : running.startsWith(backup ?? '')))
     return followRestore(session, site, options)
   checkLost(site, options.lost ?? [])
   if (hasEtcdQuorum(site) && hasVotersQuorum(site))
@@ -95,10 +99,10 @@ export async function recover(session: Session, options: RecoverOptions): Promis
       'A dead server is replaced automatically, and `muster remove` frees its name. To go back in time, run `muster restore FILE`.',
     )
   if (!hasEtcdQuorum(site)) site = await untilServersNotice(session)
-  const isIntact = hasEtcdQuorum(site) && options.backup === undefined
+  const isIntact = hasEtcdQuorum(site) && backup === undefined
   const intent = isIntact
     ? { first: firstServerOf(site, []), source: 'running' as const, newKeys: false }
-    : await fromSurvivors(session, site, false, options.backup)
+    : await fromSurvivors(session, site, false, options)
   await review(session, site, { ...intent, action: 'recover' })
   return followRestore(session, await begin(session, site, intent), options)
 }
@@ -157,13 +161,16 @@ async function fromSurvivors(
   session: Session,
   site: RecoveryResource,
   newKeys: boolean,
-  wanted?: string,
+  { backup: wanted, database }: Pick<RecoverOptions, 'backup' | 'database'> = {},
 ): Promise<Omit<Intent, 'action'>> {
   const named = wanted === undefined ? undefined : await findBackup(session, wanted)
   const source = named
     ? ({ kind: 'backup', first: firstServerOf(site, named.holders), backup: named } as const)
-    : newestSource(site, (await listBackups(session)).items)
-  if (source.kind === 'database') return { first: source.first, source: 'database', newKeys }
+    : newestSource(site, database === true ? [] : (await listBackups(session)).items)
+  if (source.kind === 'database') {
+    const hasReplacedKeys = (source.first.database?.epoch ?? site.epoch) < site.rekeyedIn
+    return { first: source.first, source: 'database', newKeys: newKeys || hasReplacedKeys }
+  }
   return fromBackup(session, site, source.first, await openBackup(session, { id: source.backup.id }), newKeys)
 }
 

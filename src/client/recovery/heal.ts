@@ -35,9 +35,11 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
     )
   const isOurs = (id: string): boolean => site.items.some(({ nodeId, role }) => nodeId === id && role !== '')
   const rival = site.rivals.find(({ history }) => history === drop.history)
-  const bans = (rival?.banned ?? []).filter(
-    (id) => !site.banned.includes(id) && !keep.nodes.some(({ nodeId }) => nodeId === id),
-  )
+  // A ban holds in every epoch of its cluster. Another cluster cannot ban this one's nodes.
+  const holds = (id: string): boolean =>
+    drop.history.startsWith(site.clusterId) || !keep.nodes.some(({ nodeId }) => nodeId === id)
+  const bans = (rival?.banned ?? []).filter((id) => !site.banned.includes(id) && holds(id))
+  const nameOf = (id: string): string => site.items.find(({ nodeId }) => nodeId === id)?.name || id
   const newcomers = drop.nodes.filter(
     ({ nodeId }) => !isOurs(nodeId) && ![...bans, ...site.banned].includes(nodeId),
   )
@@ -47,7 +49,7 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
     `Drops:   The objects of ${namesOf(drop.nodes)}. Nothing is merged. Servers keep their database as an encrypted backup.`,
     `Then:    Those nodes stop their pods and join this side. Volumes are not touched.`,
     ...nodes.map(({ name, fingerprint }) => `Admits:  ${name} (${fingerprint})`),
-    ...bans.map((id) => `Bans:    ${id}, as the other side has`),
+    ...bans.map((id) => `Bans:    ${nameOf(id)}, as the other side has`),
   ]
   const text = lines.map((line) => `${printable(line)}\n`).join('')
   await session.confirm({ action: 'heal', nodes, addresses: [], settings: {}, text })
