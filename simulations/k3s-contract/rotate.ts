@@ -18,9 +18,14 @@ export async function rotate(words: readonly string[]): Promise<void> {
   const store = new Store(
     new Etcd({ directory: '', tls, nodeName: '', nodeIp: loopback, loopback, args: [] }),
   )
-  const { password } = parseToken(process.env['K3S_TOKEN'] ?? '', 'server')
+  const password = /^(.*?),server,/m.exec(read(join(server, 'cred/passwd')) ?? '')?.[1] ?? ''
   const kept = await loadBootstrap(store, password)
   if (words[0] === 'certificate') {
+    // The command reads the token file, and the server reads its passwords only when it starts.
+    if (
+      parseToken((read(join(server, 'token')) ?? '').trim(), 'server').password !== process.env['K3S_TOKEN']
+    )
+      throw new Fatal('see server log for details: not authorized')
     // The new CAs go to etcd alone (k3s pkg/server/handlers/cert.go).
     if (!words.includes('--force')) throw new Fatal('failed to validate new CA certificates and keys')
     return saveBootstrap(store, password, { ...kept, files: readBootstrap(join(valueOf('--path'), 'tls')) })

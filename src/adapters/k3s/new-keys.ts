@@ -64,6 +64,8 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
     throw restoreError('k3s kept its old token')
   const fresh = scratch.pathOf('authorities')
   const caHash = await writeAuthorities(join(fresh, 'tls'), now)
+  // This command reads the token file, and the server still expects the password that it started with.
+  await scratch.setPasswords({ ...old, agentPassword })
   await scratch.command(['certificate', 'rotate-ca', '--force', '--path', fresh])
   await scratch.stop()
   await cp(join(fresh, 'tls'), layout.tls, { recursive: true })

@@ -99,7 +99,7 @@ export class Scratch {
 
   /** Runs a command of k3s against that server. Throws ERR_RESTORE. */
   async command(words: readonly string[]): Promise<void> {
-    const token = ((await readIfThere(join(this.layout.server, 'token'))) ?? '').trim()
+    const token = ((await readIfThere(this.pathOf('token'))) ?? '').trim()
     const argv = [
       this.#init.binary,
       ...words,
