@@ -146,6 +146,7 @@ describe('a site of three servers', () => {
       'etcd certificate',
       'server password',
       'agent password',
+      'serving key',
       'service account key',
       // The double does not encrypt Secrets.
       ...(realK3s === undefined ? [] : ['Secrets key']),

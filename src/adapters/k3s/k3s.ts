@@ -42,6 +42,7 @@ import { removePodNetwork } from './pod-network.ts'
 import { endPods, isAnythingLeft } from './pods.ts'
 import type { Restorer, RestorerInit } from './restore.ts'
 import { dropAgentBalancer, removeRoleData } from './role-data.ts'
+import { moveServingSecret } from './serving-secret.ts'
 import { pruneNodes } from './stale-nodes.ts'
 import { StorageWatch } from './storage-watch.ts'
 import type { Readiness } from './diagnosis.ts'
@@ -167,7 +168,14 @@ class K3sDriver implements Distribution {
         return { kind: 'authority', grant: step.grant, secrets: await (await this.#restorer()).restore(step) }
       case 'prune-nodes': {
         const nodes = createKubeNodes(this.#init.root, this.#loopback)
-        const isDone = await pruneNodes(step, { layout: this.#layout, api: this.#api, nodes })
+        const layout = this.#layout
+        const isDone =
+          (await moveServingSecret(
+            layout,
+            this.#loopback,
+            layout.tls,
+            this.#components.wallClock().getTime(),
+          )) && (await pruneNodes(step, { layout, api: this.#api, nodes }))
         return isDone ? done : { kind: 'failed', step: step.kind, detail: 'the API is not responding yet' }
       }
       case 'configure':

@@ -8,6 +8,7 @@ import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
 import type { Scratch } from './scratch.ts'
 import { restoreError } from './scratch.ts'
+import { moveServingSecret } from './serving-secret.ts'
 
 // Replaces everything of k3s that a stolen server knows, in one run of a restored server that nobody else can reach.
 // Nothing trusts the old and the new keys at the same time. If it is interrupted, the result is thrown away.
@@ -67,6 +68,8 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
   // This command reads the token file, and the server still expects the password that it started with.
   await scratch.setPasswords({ ...old, agentPassword })
   await scratch.command(['certificate', 'rotate-ca', '--force', '--path', fresh])
+  // This server may sign it again with the old CA, so the restored one checks too.
+  await moveServingSecret(layout, '127.0.0.1', join(fresh, 'tls'), now.getTime())
   await scratch.stop()
   await cp(join(fresh, 'tls'), layout.tls, { recursive: true })
   return { caHash, serverPassword, agentPassword }
