@@ -103,7 +103,8 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   world.boot(absent)
   const secret = world.accessOperator.secrets.get(accessOf(site.plan!.body).secret)
   const hasIt = ({ core }: Machine): boolean => core?.view().secrets.join() === secret
-  const members = site.members
+  // A node that has left may still run, and must not get it.
+  const members = site.members.filter(({ id = '' }) => assignmentOf(plan.body, id) !== undefined)
   if (waitUntil(time, handedOutWithinMs, () => members.every(hasIt)))
     return { kind: 'well', seen: 'new secret everywhere' }
   return broken(
