@@ -22,15 +22,16 @@ Change the cluster:
   upgrade       Roll out a new image to every node, or upgrade this machine
   rollout       Show, pause, resume or abort a rollout
   spec          Show or change the cluster-wide settings
-  leave         Drain this node and remove it from the cluster
-  remove        Remove a dead node
+  leave, remove Drain this node and remove it; remove a dead node
   start         Bootstrap the cluster without nodes that are missing
   identity      Release this node from quarantine
   backup        Save a backup of the cluster to a file; list or verify backups
+  restore       Restore the cluster from a backup file
+  recover, heal Recover from a lost majority; reunite two clusters
 
 Control access:
-  access        Show the admission policy, pending nodes and bans
-  admit         Admit pending nodes
+  access, admit Show the admission policy, pending nodes and bans; admit nodes
+  rekey         Replace all keys after a server was stolen
   ban, unblock  Ban nodes permanently; unblock their addresses
   admission     Set the admission policy
   voucher       Create a voucher that lets machines join unattended
@@ -41,8 +42,7 @@ Set up a site:
   token         Create, inspect, show or rotate the network token
   key           Create operator keys and change their passphrases
   image         Build or inspect the OS image and its ISO
-  lab           Try muster: run a cluster in namespaces on this computer
-  vm            Try the OS: run a cluster of virtual machines
+  lab, vm       Try a cluster on this computer, in namespaces or in VMs
 
 Manage this machine:
   install       Install the OS to a disk

@@ -54,7 +54,7 @@ function filesBelow(folder: string, ending: string): readonly string[] {
 it.each([
   ['status --watch', undefined],
   ['get members|plan  what they say', undefined],
-  ['recover --plan-only', "'recover' is not a command"],
+  ['repair --plan-only', "'repair' is not a command"],
   ['reset --forget', 'has no --forget'],
 ])('a call `%s` is judged rightly', (call, flaw) => {
   if (flaw === undefined) expect(flawOf(call)).toBeUndefined()
