@@ -40,6 +40,8 @@ const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   ...rollOuts,
   ...upgrades,
   ...disasterNames,
+  // Hostile sites have no witness.
+  'API outlived each server beside a witness',
   'used up voucher refused',
   'expired voucher refused',
   'both requests applied',
