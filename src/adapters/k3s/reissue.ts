@@ -10,7 +10,7 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as con
 const keyIdentifiers: readonly string[] = ['2.5.29.14', '2.5.29.35']
 
 /**
- * The same certificate with new dates, as PEM. Throws unless this CA signed it: whoever can write a Secret must not get
+ * The same certificate with new dates, as PEM. Throws unless this CA signed it: anyone who can write a Secret must not get
  * names of their choice signed.
  * @param newKey a public key in DER, for a certificate that moves to this CA from the one that it has replaced
  */
