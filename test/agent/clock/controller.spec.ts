@@ -77,9 +77,10 @@ it('k3s does not wait on a machine with a good clock, even if all others are off
 it('a machine in 1970 that is alone waits a minute, and continues from the time that it remembers', async () => {
   const machine: Machine = { offsetMs: -rightMs, remembered: yesterday }
   const controller = boot('a', machine)
-  const waiting = waited(controller)
-  await vi.waitFor(() => expect(controller.holdsK3sSince).toBeDefined())
-  expect(await waiting).toBeCloseTo(60, 0)
+  let heldSince: number | undefined
+  setTimeout(() => (heldSince = controller.holdsK3sSince), 30_000)
+  expect(await waited(controller)).toBeCloseTo(60, 0)
+  expect([heldSince, controller.holdsK3sSince]).toEqual([0, undefined])
   expect(machine.offsetMs).toBe(-dayMs)
   expect(reasonOf(controller)).toBe('Estimated')
 })
