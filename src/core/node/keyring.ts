@@ -12,6 +12,9 @@ import type { NodeContext } from './outbox.ts'
 const resendMs = 3_000
 const batchMax = 16
 
+/** How many secrets are kept in memory that came before the request that names them. */
+const earlyMax = 4
+
 /** Digits of a secret's digest that a record shows. */
 const shownDigits = 16
 
@@ -25,6 +28,8 @@ export class Keyring {
   readonly #digests = new Map<string, Hash>()
   #secrets: readonly string[]
   #published: readonly string[]
+  /** The sender may be the only node that has one of these, and may be gone before it sends it again. */
+  #early: readonly string[] = []
   #sentAt: Instant = Number.NEGATIVE_INFINITY
   #isDistributing = false
   /** Whether the secrets are in the node's own state. A rollout may replace the file that has the token. */
@@ -62,9 +67,13 @@ export class Keyring {
 
   /** Stores a secret if the plan or a signed request names it. Returns whether it is new. */
   take(secret: string, plan: ClusterPlan | undefined, statements: readonly SignedStatement[]): boolean {
-    const digest = this.#digestOf(secret)
-    const isNamed = plan !== undefined && namedBy(plan, statements).includes(digest)
-    if (!isNamed || this.#secrets.includes(secret)) return false
+    if (plan === undefined || this.#secrets.includes(secret)) return false
+    const isNamed = namedBy(plan, statements).includes(this.#digestOf(secret))
+    this.#early = [...(isNamed ? [] : [secret]), ...this.#early.filter((one) => one !== secret)].slice(
+      0,
+      earlyMax,
+    )
+    if (!isNamed) return false
     // Until the plan names it, the others know only the current one: a restart must begin with that.
     this.#keep(this.#secrets[0] ?? secret, withSecret(secret, this.#secrets))
     return true
@@ -97,6 +106,8 @@ export class Keyring {
     if (plan === undefined || this.#secrets.length === 0) return
     const named = namedBy(plan, statements)
     if (named.length === 0) return
+    for (const early of this.#early)
+      if (named.includes(this.#digestOf(early))) this.take(early, plan, statements)
     const members = membersById(view)
     const [newest = ''] = named
     const lacks = (id: NodeId): boolean =>
