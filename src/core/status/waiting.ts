@@ -1,7 +1,9 @@
 import type { NodeId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
+import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
+import { hasHalted } from '../planner/context.ts'
 import type { Wait } from '../planner/notes.ts'
 import { waitSentence } from '../planner/sentences.ts'
 import { admissionWait } from './admission.ts'
@@ -91,7 +93,21 @@ function shortcomings(input: StatusInput, plan: ClusterPlan): readonly WaitingDr
   const servers = votingServers(input, plan).map(({ nodeId }) => nodeId)
   const reported = input.planning.filter(isReported)
   const message = reported.map(waitSentence).join(' ')
-  return [...majority(input, 'servers', servers), ...(message === '' ? [] : [waitFor('next plan', message)])]
+  return [
+    ...majority(input, 'servers', servers),
+    ...haltedServers(input, servers),
+    ...(message === '' ? [] : [waitFor('next plan', message)]),
+  ]
+}
+
+/** Servers that are reachable and have halted, if etcd has no majority without them. A halted one reports itself. */
+function haltedServers(input: StatusInput, servers: readonly NodeId[]): readonly WaitingDraft[] {
+  const members = membersById(input.view)
+  const halted = servers.filter((id) => input.connected.includes(id) && hasHalted(members.get(id)))
+  if (halted.length === 0 || servers.length - halted.length >= majorityOf(servers.length)) return []
+  const missing = halted.map(namesOf(input))
+  const message = `Waiting for k3s on ${listed(missing)}: it has halted. Run \`muster why\` there.`
+  return [waitFor('servers', message, { missing })]
 }
 
 /** What the cluster as a whole waits for. */

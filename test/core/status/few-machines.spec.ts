@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import type { StatusInput } from '../../../src/core/status/types.ts'
 import { why } from '../../../src/core/status/why.ts'
 import { node, Site } from '../planner/site.ts'
-import { condition, edited, inputOf, statusOf } from './support.ts'
+import { condition, edited, inputOf, running, statusOf } from './support.ts'
 
 const wait = (machines: number, change: Partial<StatusInput>): string =>
   statusOf(inputOf(new Site(machines), change)).waiting[0]?.message ?? ''
@@ -52,4 +52,16 @@ it('a restarted voter counts who has confirmed its disk', () => {
   expect(wait(3, { voteCheck: { have: 0, need: 1 } })).toBe(
     'This node has restarted. It votes again once 1 other voter has confirmed that its disk was not restored from an old copy (0 so far).',
   )
+})
+
+it('a worker waits for its only server if that has halted', () => {
+  const site = running(2)
+  const idOf = (role: string): string => site.plan!.body.assignments.find((one) => one.role === role)!.nodeId
+  const waits = (): string =>
+    JSON.stringify(
+      statusOf(inputOf(site, { self: idOf('worker'), connected: [idOf('control-plane')] })).waiting,
+    )
+  expect(waits()).not.toContain('has halted')
+  site.set(idOf('control-plane'), { phase: 'stopped' })
+  expect(waits()).toContain('it has halted. Run `muster why` there.')
 })
