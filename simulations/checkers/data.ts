@@ -67,7 +67,7 @@ export function dataChecker(
       broken('R6', machine, `gives up data that it has served without machine ${first.index}`)
   }
 
-  /** The newest backup of the node's history stays, and so does that of the epoch before it. */
+  /** A good backup of the node's history stays, the newest, and so does one of the epoch before it. */
   const checkPruned = (machine: Machine, before: readonly Backup[], after: readonly Backup[]): void => {
     const header = machine.core?.glance().chain.newest?.plan.header
     const ofCluster = before.filter(({ manifest }) => manifest.clusterId === header?.clusterId)

@@ -173,6 +173,16 @@ export const epochMutants: readonly Mutant[] = [
     seedsMax: 3,
   },
   {
+    name: 'damaged-backup-displaces-a-good-one',
+    bug: 'older backups are pruned without a check of the one that stays',
+    file: 'src/core/backups/retention.ts',
+    find: 'staying.has(backup) && victims',
+    replace: '!staying.has(backup) && victims',
+    breaks: ['R8'],
+    exposure: site(recovered),
+    seedsMax: 10,
+  },
+  {
     name: 'crossing-heals-block-each-other',
     bug: 'a side that has dropped the other never yields to it',
     file: 'src/core/node/epochs.ts',

@@ -1,9 +1,11 @@
 import type { BackupItem } from '../../src/api/resources.ts'
 import type { BackupManifest, KnownBackup } from '../../src/core/backups/manifest.ts'
-import { expired } from '../../src/core/backups/retention.ts'
+import { expired, heirsOf } from '../../src/core/backups/retention.ts'
 import { historyOf } from '../../src/core/model/epoch.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
+import type { Random } from '../../src/core/model/random.ts'
 import { serversOf } from '../../src/core/planner/evidence.ts'
+import { stream } from '../kernel/streams.ts'
 import type { Snapshot } from './k3s-parts.ts'
 import { databaseOf } from './k3s-data.ts'
 import type { Machine } from './machine.ts'
@@ -14,16 +16,21 @@ import type { World } from './world.ts'
 const holdersMax = 4
 /** Every backup has one byte. The disks are so small that they are pruned all the time. */
 const budgetBytes = 1
+/** The share of copies that the disk damages. */
+const damagedShare = 0.05
 
 /** A snapshot of etcd's list of writes, with as much of a manifest as retention and the client read. */
 export interface Backup extends KnownBackup {
   readonly snapshot: Snapshot
+  /** Of one node's copy. The node finds that out only when it hashes the file. */
+  readonly isDamaged?: boolean
 }
 
 /** The backups of a site. Taking and copying are modelled; pruning is the production function. */
 export class Backups {
   readonly #world: World
   readonly #pruned: (machine: Machine, before: readonly Backup[], after: readonly Backup[]) => void
+  readonly #random: Random
   /** By node, so that a wiped disk has none. */
   readonly #held = new Map<string, readonly Backup[]>()
   readonly #uploaded = new Map<string, readonly Backup[]>()
@@ -36,6 +43,7 @@ export class Backups {
   ) {
     this.#world = world
     this.#pruned = pruned
+    this.#random = stream(world.plan.seed, 'backups')
   }
 
   /** This server takes a backup, and the nodes of its history that it reaches copy it. */
@@ -55,8 +63,10 @@ export class Backups {
       const theirs = planOf(one)?.header
       return one !== server && theirs !== undefined && historyOf(theirs) === historyOf(header)
     }
-    for (const holder of [server, ...this.#around(server).filter(isOurs)].slice(0, holdersMax))
-      this.#held.set(nodeOf(holder), [...(this.#held.get(nodeOf(holder)) ?? []), backup])
+    for (const holder of [server, ...this.#around(server).filter(isOurs)].slice(0, holdersMax)) {
+      const copy = this.#random.unit() < damagedShare ? { ...backup, isDamaged: true } : backup
+      this.#held.set(nodeOf(holder), [...(this.#held.get(nodeOf(holder)) ?? []), copy])
+    }
   }
 
   prune(machine: Machine): void {
@@ -64,11 +74,14 @@ export class Backups {
     const held = this.#held.get(nodeOf(machine))
     if (plan === undefined || held === undefined) return
     const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
-    const gone = expired(held, { ...plan.header, servers }, budgetBytes)
-    if (gone.length === 0) return
+    const context = { ...plan.header, servers }
+    const victims = expired(held, context, budgetBytes)
+    if (victims.length === 0) return
+    const damaged = heirsOf(victims, held, context).filter(({ isDamaged }) => isDamaged)
+    const gone = damaged.length > 0 ? damaged : victims
     const kept = held.filter((one) => !gone.includes(one))
     this.#held.set(nodeOf(machine), kept)
-    this.#pruned(machine, held, kept)
+    this.#pruned(machine, held.filter(isGood), kept.filter(isGood))
   }
 
   /** The operator's file stays on this node for longer than any run. */
@@ -96,6 +109,10 @@ export class Backups {
     const linked = network.linksOf(machine.index).filter((index) => network.reaches(machine.index, index))
     return machines.filter((one) => one === machine || (one.isOn && linked.includes(one.index)))
   }
+}
+
+function isGood({ isDamaged }: Backup): boolean {
+  return isDamaged !== true
 }
 
 function planOf({ core, release }: Machine): ClusterPlan | undefined {

@@ -3,7 +3,7 @@ import { sha256 } from '../../components/backups.ts'
 import { encodeCatalogue } from '../../core/backups/catalogue.ts'
 import type { KnownBackup } from '../../core/backups/manifest.ts'
 import type { RetentionContext } from '../../core/backups/retention.ts'
-import { essential, expired } from '../../core/backups/retention.ts'
+import { expired, heirsOf } from '../../core/backups/retention.ts'
 import type { Hash } from '../../core/model/ids.ts'
 
 const dayMs: number = 24 * 3_600_000
@@ -106,11 +106,7 @@ export class Holdings {
       const { own } = this
       const gone = new Set<KnownBackup>(expired(own, context, budgetBytes))
       const victims = own.filter((backup) => gone.has(backup) && isIdle(backup))
-      const staying = essential(own, context)
-      const heirs = own.filter(
-        (backup) => staying.has(backup) && victims.some((one) => isSameKind(one, backup)),
-      )
-      if (!(await this.#areGood(heirs))) continue
+      if (!(await this.#areGood(heirsOf(victims, own, context)))) continue
       for (const victim of victims) await this.#store.remove(victim)
       return
     }
@@ -138,11 +134,4 @@ export class Holdings {
   #isWithin(at: number | undefined, ms: number): boolean {
     return at !== undefined && this.#now() - at < ms
   }
-}
-
-function isSameKind({ manifest: a }: KnownBackup, { manifest: b }: KnownBackup): boolean {
-  return (
-    a.isPinned === b.isPinned &&
-    (a.isPinned || (a.clusterId === b.clusterId && a.epoch === b.epoch && a.origin === b.origin))
-  )
 }

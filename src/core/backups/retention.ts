@@ -60,6 +60,23 @@ export function expired(
   return held.filter((backup) => !kept.has(backup))
 }
 
+/** The backups that take the place of these. They must be verified before these are deleted. */
+export function heirsOf<Backup extends KnownBackup>(
+  victims: readonly KnownBackup[],
+  held: readonly Backup[],
+  context: RetentionContext,
+): readonly Backup[] {
+  const staying = essential(held, context)
+  return held.filter((backup) => staying.has(backup) && victims.some((one) => isSameKind(one, backup)))
+}
+
+function isSameKind({ manifest: a }: KnownBackup, { manifest: b }: KnownBackup): boolean {
+  return (
+    a.isPinned === b.isPinned &&
+    (a.isPinned || (a.clusterId === b.clusterId && a.epoch === b.epoch && a.origin === b.origin))
+  )
+}
+
 /** Whether a backup counts as one of the cluster's current epoch. */
 export function isCurrent(manifest: BackupManifest, context: Omit<RetentionContext, 'servers'>): boolean {
   return !manifest.isPinned && manifest.epoch === context.epoch && historyOf(manifest) === historyOf(context)
