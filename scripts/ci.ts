@@ -67,6 +67,16 @@ async function runSearches(): Promise<void> {
   await runCheck('hostile seeds', [...node, 'simulations/run/main.ts', '--seeds', seeds])
   const disasters = ['--faults', 'disasters', '--nodes', '3', '--seeds', '60']
   await runCheck('disasters', [...node, 'simulations/run/main.ts', ...disasters])
+  await runCheck('clocks', [
+    ...node,
+    'simulations/run/main.ts',
+    '--faults',
+    'clocks',
+    '--nodes',
+    '3',
+    '--seeds',
+    '60',
+  ])
   await runCheck('explorer', [...node, 'simulations/explore/main.ts'])
   await runCheck('seeded bugs', [...node, 'simulations/run/main.ts', '--mutants'])
 }

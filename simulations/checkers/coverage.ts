@@ -32,6 +32,9 @@ export const disasterNames = [
   'heal after the faults',
 ] as const
 
+/** What is counted only at sites with wrong wall clocks. */
+export const clockNames = ['clock set by its agent', 'invalid certificate replaced'] as const
+
 /** Everything that is counted. Which of them a bulk run must have met is in `required.ts`. */
 export const coverageNames = [
   'charter certified',
@@ -129,6 +132,7 @@ export const coverageNames = [
   'roll-out waits for a machine',
   'roll-out stopped by order',
   ...disasterNames,
+  ...clockNames,
   'real keys and bytes',
   'fork by surplus machines',
   'fork by a put-back disk',

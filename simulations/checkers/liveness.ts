@@ -8,6 +8,7 @@ import { hardwareOf } from '../world/hardware.ts'
 import type { Machine } from '../world/machine.ts'
 import { isFounder, isLive } from '../world/wishes.ts'
 import type { World } from '../world/world.ts'
+import { wrongDate } from './dates.ts'
 
 /** Why the remaining machines need not form a cluster. */
 export type Excused = { readonly kind: 'excused'; readonly why: string }
@@ -261,11 +262,21 @@ function hasTwin({ machines }: World, { index, identity }: Machine): boolean {
   return machines.some((other) => other.index !== index && other.isOn && other.identity?.id === identity?.id)
 }
 
+interface Lack {
+  readonly invariant: 'L1' | 'L2' | 'L11'
+  readonly text: string
+}
+
 /** What a machine of the core still lacks; undefined: nothing. It is not enough that it says that k3s is ready. */
-export function lacks(
-  world: World,
-  machine: Machine,
-): { readonly invariant: 'L1' | 'L2'; readonly text: string } | undefined {
+export function lacks(world: World, machine: Machine): Lack | undefined {
+  const lack = lacksInCluster(world, machine)
+  if (world.wallClocks === undefined || lack?.invariant === 'L1') return lack
+  if (world.wallClocks.standsAlone(machine)) return undefined
+  const text = lack?.text ?? wrongDate(world, machine.index)
+  return text === undefined ? undefined : { invariant: 'L11', text }
+}
+
+function lacksInCluster(world: World, machine: Machine): Lack | undefined {
   const view = machine.core?.view()
   if (view === undefined) return { invariant: 'L1', text: 'has no power' }
   const header = view.chain.newest?.plan.header

@@ -1,7 +1,7 @@
 import type { Preset } from '../plan/fault-classes.ts'
 import type { GenerateOptions } from '../plan/generate.ts'
 import type { CoverageName } from './coverage.ts'
-import { coverageNames, disasterNames } from './coverage.ts'
+import { clockNames, coverageNames, disasterNames } from './coverage.ts'
 
 /** What the runs of a preset must have met, from this many seeds on: fewer prove nothing. */
 export interface Requirement {
@@ -40,6 +40,7 @@ const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   ...rollOuts,
   ...upgrades,
   ...disasterNames,
+  ...clockNames,
   // Hostile sites have no witness.
   'API outlived each server beside a witness',
   'used up voucher refused',
@@ -87,6 +88,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
     ],
   },
   disasters: { seeds: 300, names: disasterNames },
+  clocks: { seeds: 40, names: [...clockNames, 'healed and formed'] },
   'beyond-premise': { seeds: 60, names: forks },
 }
 

@@ -46,7 +46,8 @@ export function restartChecker(world: () => World, violations: Violations, cover
       const hung = (hangsUntil.get(machine.index) ?? 0) > before.at
       // k3s ends by itself when etcd has removed its member, by a plan that this machine may not have yet.
       const isRemoved = world().k3s.placeOf(machine.index).tombstone
-      const isExcused = hung || isRemoved || renewed.has(machine.index)
+      const isOutOfDate = world().wallClocks?.wasRestartDue(machine.index, before.at) === true
+      const isExcused = hung || isRemoved || isOutOfDate || renewed.has(machine.index)
       if (planOf(machine) !== before.plan || isExcused) ended.delete(machine.index)
       else if (isReady(machine)) {
         ended.delete(machine.index)

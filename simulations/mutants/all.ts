@@ -1,6 +1,7 @@
 import { accessMutants } from './access.ts'
 import { afterwardsMutants } from './afterwards.ts'
 import { bootstrapMutants } from './bootstrap.ts'
+import { clockMutants } from './clocks.ts'
 import { consensusMutants } from './consensus.ts'
 import { epochMutants } from './epochs.ts'
 import { k3sMutants } from './k3s.ts'
@@ -32,4 +33,5 @@ export const mutants: readonly Mutant[] = [
   ...settingsMutants,
   ...witnessMutants,
   ...epochMutants,
+  ...clockMutants,
 ]

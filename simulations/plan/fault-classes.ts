@@ -16,6 +16,7 @@ export const presets = [
   'access',
   'witness',
   'disasters',
+  'clocks',
   'beyond-premise',
 ] as const
 export type Preset = (typeof presets)[number]
@@ -103,10 +104,23 @@ const besideDisasters: readonly string[] = [
   'wipe', 'rollback', 'slow-disk', 'full-disk', 'k3s-hang', 'k3s-failure', 'k3s-lost-reply', 'closed',
 ] // prettier-ignore
 
+/** What else goes wrong while the clocks are wrong. */
+const besideClocks: readonly string[] = [
+  'loss',
+  'cut',
+  'power-cut',
+  'stop',
+  'k3s-hang',
+  'k3s-failure',
+  'late',
+  'grown',
+]
+
 /** The classes of the presets that list their own. `disasters` adds its faults to a site with these. */
 const classesOf: Partial<Record<Preset, readonly string[]>> = {
   witness: besideWitness,
   disasters: besideDisasters,
+  clocks: besideClocks,
 }
 
 /** What a preset with one purpose is for: all its sites have it. */
@@ -128,6 +142,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   releases: { previous: 0.7, grown: 0.7, ban: 0.2, rotate: 0.2, admission: 0.2, hasty: 0.15 },
   witness: { grown: 0.7, order: 0.4, 'long-death': 0.4, leave: 0.3 },
   disasters: Object.fromEntries(besideDisasters.map((name) => [name, 0.12])),
+  clocks: { grown: 0.6 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }

@@ -2,6 +2,7 @@ import type { Random } from '../../src/core/model/random.ts'
 import { stream } from '../kernel/streams.ts'
 import { withConspiracy, withDatedVoucher, withHastyOperator, withShortVoucher } from './access.ts'
 import { beyondPremise } from './beyond-premise.ts'
+import { withClocks } from './clocks.ts'
 import { withDisasters } from './disasters.ts'
 import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
@@ -121,7 +122,8 @@ export function generatePlan(options: GenerateOptions): Plan {
     plan = withDatedVoucher(plan, draw('dated-voucher'))
   if (has('hasty')) plan = withHastyOperator(plan, draw('hasty'))
   if (has('conspire')) plan = withConspiracy(plan, draw('conspire'))
-  if (has('grown')) return later(plan, grownMs)
+  if (has('grown')) plan = later(plan, grownMs)
+  if (preset === 'clocks') return withClocks(plan, draw('clocks'))
   return preset === 'beyond-premise' ? beyondPremise(plan) : plan
 }
 

@@ -327,6 +327,17 @@ export const planSchema = z.object({
   voucherEndsAt: ms.optional(),
   /** By how many seconds the date on each machine is wrong; negative: it is behind. */
   dateErrors: z.array(z.number().int()).optional(),
+  /** The wall clocks, which the agents then set, and by which k3s' certificates are valid or not. L11 is checked. */
+  clocks: z
+    .object({
+      /** Without a battery a machine starts in 1970. */
+      machines: z.array(z.object({ hasBattery: z.boolean(), errorSeconds: z.number().int() })),
+      /** A person or NTP sets a clock. */
+      steps: z.array(z.object({ at: ms, node, errorSeconds: z.number().int(), byNtp: z.boolean() })),
+      /** So much time passes in this moment. */
+      absence: z.object({ at: ms, seconds: z.number().int().min(0) }).optional(),
+    })
+    .optional(),
   /**
    * Machines of others, which know the token and nothing else: when each comes, how it lies, and whether they found a
    * cluster of their own. Only for sites that are closed: elsewhere the token is the key.

@@ -158,6 +158,8 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     }
   }
 
+  if (world.wallClocks?.steps) coverage.count('clock set by its agent')
+  if (world.wallClocks?.dates.replaced) coverage.count('invalid certificate replaced')
   const premise = premiseOf(world)
   if (!premise && isForked(lineages)) coverage.count(forkCause(plan))
   const text = `${digest.text}${violations.all.map(({ invariant }) => invariant).join('')}`

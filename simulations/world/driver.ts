@@ -5,6 +5,7 @@ import { released } from '../releases/versions.ts'
 import { restoreStages } from './k3s-data.ts'
 import type { K3sSite } from './k3s.ts'
 import type { Machine } from './machine.ts'
+import type { WallClocks } from './wall-clocks.ts'
 
 /** How long a step of k3s takes. */
 const stepMs = 300
@@ -15,6 +16,7 @@ const pollMs = 20
 export interface DriverSurroundings {
   readonly timeline: Timeline
   readonly random: Random
+  readonly wallClocks: WallClocks | undefined
   /** Shares of steps that fail, and of answers that are lost, on this machine now. */
   trouble(machine: number): { readonly failure: number; readonly lostReply: number }
   /** Whether looks at k3s fail on this machine now. */
@@ -37,6 +39,20 @@ export class Driver {
   }
 
   step(machine: Machine, asked: K3sStep): void {
+    const { wallClocks } = this.#around
+    if (asked.kind !== 'start' || wallClocks === undefined) return this.#run(machine, asked)
+    wallClocks.beforeK3s(machine, asked, (isOutdated) => {
+      if (!isOutdated) return this.#run(machine, asked)
+      machine.stepDone()
+      machine.push({
+        kind: 'k3s-result',
+        result: { kind: 'failed', step: 'start', detail: 'the plan changed' },
+      })
+      this.#pollOnce(machine, machine.boots)
+    })
+  }
+
+  #run(machine: Machine, asked: K3sStep): void {
     const { core, index, release } = machine
     const step = release === 'current' ? asked : { ...asked, rulesVersion: released[release].rulesVersion }
     const { timeline, random } = this.#around
@@ -77,21 +93,23 @@ export class Driver {
     const { timeline } = this.#around
     timeline.after(pollMs, () => {
       if (machine.boots !== boots) return
-      const againMs = seen(this.#observe(machine.index))
+      const againMs = seen(this.#observe(machine))
       timeline.after(againMs, () => this.watch(machine, boots))
     })
   }
 
-  #observe(machine: number): K3sObservation | K3sUnseen {
-    if (this.#around.isUnseen(machine)) return { unseen: 'the disk is gone' }
-    const seen = this.#k3s.observe(machine)
-    return this.#around.isMissing(machine) ? { ...seen, installed: false } : seen
+  #observe(machine: Machine): K3sObservation | K3sUnseen {
+    const { index } = machine
+    if (this.#around.isUnseen(index)) return { unseen: 'the disk is gone' }
+    const seen = this.#k3s.observe(index)
+    if (this.#around.isMissing(index)) return { ...seen, installed: false }
+    return this.#around.wallClocks?.observe(machine, seen) ?? seen
   }
 
   #pollOnce(machine: Machine, boots: number): void {
     const seen = machine.look()
     this.#around.timeline.after(pollMs, () => {
-      if (machine.boots === boots) seen?.(this.#observe(machine.index))
+      if (machine.boots === boots) seen?.(this.#observe(machine))
     })
   }
 }

@@ -25,6 +25,7 @@ import { Mishaps } from './mishaps.ts'
 import { Releaser } from './releaser.ts'
 import type { Trouble } from './spells.ts'
 import { Systems } from './systems.ts'
+import { WallClocks } from './wall-clocks.ts'
 import type { Watcher } from './watcher.ts'
 import { together } from './watcher.ts'
 import { SimulatedNetwork } from './network.ts'
@@ -58,6 +59,8 @@ export class World {
   readonly operator: Operator
   readonly accessOperator: AccessOperator
   readonly disasters: Disasters
+  /** Only if the plan has `clocks`. */
+  readonly wallClocks: WallClocks | undefined
   readonly liars: Liars
   readonly strangers: Strangers
   readonly #watch: Required<Watcher>
@@ -81,7 +84,9 @@ export class World {
   ) {
     this.plan = plan
     this.disasters = new Disasters(this, () => this.#watch)
-    this.#watch = together(plan.hasData === true ? [...watchers, this.disasters.watcher] : watchers)
+    this.wallClocks = plan.clocks && new WallClocks(this, plan.clocks)
+    const parts = [plan.hasData === true ? this.disasters : undefined, this.wallClocks]
+    this.#watch = together([...watchers, ...parts.flatMap((part) => part?.watcher ?? [])])
     this.#makeCore = makeCore
     const keys = new OperatorKeys(plan)
     this.keys = keys
@@ -154,6 +159,7 @@ export class World {
       isUnseen: (index) => this.#has('k3s unseen', index),
       isMissing: (index) => this.#has('k3s missing', index),
       stepping: (machine, step) => this.#watch.stepping(machine, step),
+      wallClocks: this.wallClocks,
     })
     for (const [index, at] of plan.boots.entries())
       this.timeline.at(at, () => this.boot(machines[index] as Machine))

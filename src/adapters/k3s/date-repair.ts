@@ -2,19 +2,13 @@ import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { uptime } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { DateFindings, DateRepair } from '../../core/model/time-ports.ts'
-import { replaceable } from '../../core/model/time-ports.ts'
+import { isJump, replaceable } from '../../core/model/time-ports.ts'
 import { readIfThere } from '../../system/files.ts'
 import { CertificateReader } from './certificate-dates.ts'
 import type { K3sLayout } from './layout.ts'
 import { layoutUnder, units } from './layout.ts'
 import { endPods } from './pods.ts'
 import { renewServingSecret } from './serving-secret.ts'
-
-/**
- * After a larger step, pods restart. A token is not valid before it was issued, so a step back locks pods out for as
- * long. After a step forward the kubelet renews tokens, and only programs that never read theirs again suffer.
- */
-const jumpMs = { back: 3_600_000, forward: 24 * 3_600_000 }
 
 /** Port `DateRepair`, and what must happen before k3s starts. */
 export class K3sDateRepair implements DateRepair {
@@ -63,8 +57,7 @@ export class K3sDateRepair implements DateRepair {
     const markedMs = Number.parseInt((await readIfThere(this.#markPath)) ?? '', 10)
     // k3s has not run in this boot, or an older muster started it.
     if (Number.isNaN(markedMs)) return false
-    const stepMs = this.#bootTimeMs() - markedMs
-    return stepMs < -jumpMs.back || stepMs > jumpMs.forward
+    return isJump(this.#bootTimeMs() - markedMs)
   }
 
   async #mark(): Promise<void> {

@@ -5,7 +5,7 @@ import type { NodeGlance } from '../../core/node.ts'
 import { isMachine } from '../own-config.ts'
 import { ClockController } from './controller.ts'
 import { openTimeMemory } from './memory.ts'
-import type { ClockPeers } from './survey.ts'
+import { peersIn } from './survey.ts'
 import { TimedK3s } from './timed-k3s.ts'
 
 /** What `createTimekeeping` needs. */
@@ -30,25 +30,20 @@ export async function createTimekeeping({
 }> {
   const { wallClock: wall, self, distribution } = components
   const now = (): number => Math.round(components.clock.now())
-  const peers = (): ClockPeers | undefined => {
-    const plan = view().chain.newest?.plan
-    return (
-      plan && { self, voters: plan.header.voters, nodes: plan.body.assignments.map(({ nodeId }) => nodeId) }
-    )
-  }
   const clock = new ClockController({
     wall,
     exchange: components.clocks,
     memory: await openTimeMemory(join(root, config.stateDirectory, 'clock.json')),
     // On another distribution the clock belongs to its administrator, and to whatever else runs there.
     maySet: config.setClock ?? isMachine(root),
-    peers,
+    peers: () => peersIn(view().chain.newest?.plan, self),
     now,
     logger,
   })
   const wallMs = (): number => wall.nowMs()
+  const planHash = (): string => view().chain.hash
   return {
     clock,
-    k3s: new TimedK3s({ distribution, repair: components.dateRepair, clock, wallMs, now, logger }),
+    k3s: new TimedK3s({ distribution, repair: components.dateRepair, clock, wallMs, planHash, now, logger }),
   }
 }

@@ -7,9 +7,12 @@ const dayMs = 24 * 3_600_000
 /** A machine that seems to have been off for longer asks the others before it starts k3s. */
 const usualAbsenceMs = 30 * dayMs
 
+/** A wall clock that is only read. */
+export type ReadableClock = Omit<WallClock, 'set'>
+
 /** This machine's clock, and what the node knows about its quality. */
 export class OwnClock {
-  readonly #wall: WallClock
+  readonly #wall: ReadableClock
   readonly #now: () => number
   #remembered: RememberedTime | undefined
   /** The wall clock minus the monotonic clock, as last seen. */
@@ -25,7 +28,7 @@ export class OwnClock {
    * that is earlier may have been corrected while the machine was off.
    * @param now the monotonic clock
    */
-  constructor(wall: WallClock, now: () => number, remembered: RememberedTime | undefined) {
+  constructor(wall: ReadableClock, now: () => number, remembered: RememberedTime | undefined) {
     this.#wall = wall
     this.#now = now
     this.#remembered = remembered
@@ -67,15 +70,14 @@ export class OwnClock {
     return hasStepped
   }
 
-  /** Throws if the clock cannot be set. */
-  async step(byMs: number): Promise<void> {
+  /** Until `endStep`, a step is this node's own. */
+  beginStep(): void {
     this.#isStepping = true
-    try {
-      await this.#wall.set(this.#wall.nowMs() + byMs)
-      this.#originMs = this.#wall.nowMs() - this.#now()
-    } finally {
-      this.#isStepping = false
-    }
+  }
+
+  endStep(isSet: boolean): void {
+    this.#isStepping = false
+    if (isSet) this.#originMs = this.#wall.nowMs() - this.#now()
   }
 
   /** Call this when the clock shows the chosen time. Returns what to remember. */

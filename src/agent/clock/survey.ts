@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/model/ids.ts'
+import type { ClusterPlan } from '../../core/model/plan.ts'
 import type { ClockReport, ClockSurvey } from '../../core/model/time-choice.ts'
-import type { ClockExchange } from '../../core/model/time-ports.ts'
 
 /** A voter asks only this many workers, so that the traffic does not grow with the square of the site. */
 const askedWorkersMax = 8
@@ -18,24 +18,33 @@ export interface ClockRound extends Omit<ClockSurvey, 'builtAtMs'> {
   readonly isComplete: boolean
 }
 
-/** Asks the voters for their clocks. A voter without NTP also asks workers, the same ones as the other voters. */
-export async function surveyClocks(
-  { self, voters, nodes }: ClockPeers,
-  {
-    exchange,
-    own,
-    now,
-  }: { exchange: Pick<ClockExchange, 'read'>; own: () => ClockReport; now: () => number },
-): Promise<ClockRound> {
-  const isVoter = voters.includes(self)
-  const asksWorkers = isVoter && own().quality !== 'synchronised'
-  const workers = asksWorkers ? nodes.filter((id) => !voters.includes(id)).slice(0, askedWorkersMax) : []
-  const asked = [...voters, ...workers].filter((id) => id !== self)
-  const answers = await Promise.all(
-    asked.map(async (id) => ({ id, answer: await exchange.read(id), at: now() })),
+/** What a node answered, and when, on the monotonic clock. */
+export interface ClockAnswer {
+  readonly id: NodeId
+  readonly answer: ClockReport | 'unsupported' | undefined
+  readonly at: number
+}
+
+export function peersIn(plan: ClusterPlan | undefined, self: NodeId): ClockPeers | undefined {
+  return (
+    plan && { self, voters: plan.header.voters, nodes: plan.body.assignments.map(({ nodeId }) => nodeId) }
   )
-  const endedAt = now()
-  const clocks = [...answers, { id: self, answer: own(), at: endedAt }].flatMap(({ id, answer, at }) =>
+}
+
+/** Every node asks the voters. A voter without NTP also asks workers, the same ones as the other voters. */
+export function askedBy({ self, voters, nodes }: ClockPeers, own: ClockReport): readonly NodeId[] {
+  const asksWorkers = voters.includes(self) && own.quality !== 'synchronised'
+  const workers = asksWorkers ? nodes.filter((id) => !voters.includes(id)).slice(0, askedWorkersMax) : []
+  return [...voters, ...workers].filter((id) => id !== self)
+}
+
+export function roundOf(
+  { self, voters }: ClockPeers,
+  answers: readonly ClockAnswer[],
+  own: ClockReport,
+  endedAt: number,
+): ClockRound {
+  const clocks = [...answers, { id: self, answer: own, at: endedAt }].flatMap(({ id, answer, at }) =>
     typeof answer === 'object' ? { id, report: { ...answer, timeMs: answer.timeMs + endedAt - at } } : [],
   )
   return {

@@ -63,3 +63,13 @@ export function replaceable(
   const invalid = certificates.filter((one) => !isValidAt(one, nowMs))
   return invalid.some(({ kind }) => kind === 'authority') ? [] : invalid
 }
+
+/**
+ * After a larger step, pods restart. A token is not valid before it was issued, so a step back locks pods out for as
+ * long. After a step forward the kubelet renews tokens, and only programs that never read theirs again suffer.
+ */
+const jumpMs = { back: 3_600_000, forward: 24 * 3_600_000 }
+
+export function isJump(stepMs: number): boolean {
+  return stepMs < -jumpMs.back || stepMs > jumpMs.forward
+}

@@ -30,7 +30,7 @@ function rig(
   ready: boolean,
   state: ClockState = { kind: 'agreed', source: 'ntp' },
 ) {
-  const seen = { renewals: 0, elapsedMs: 0 }
+  const seen = { renewals: 0, elapsedMs: 0, plan: 'first' }
   const observation = { ready, unit: 'running', apiAnswers: true, configured: 'x', certificatesEnd: 'later' }
   const inner: Distribution = {
     run: async ({ kind }) => ({ kind: 'done', step: kind }),
@@ -46,6 +46,7 @@ function rig(
     },
     clock: { state, beforeK3s: async () => true, holdsK3sSince: undefined },
     wallMs: () => nowMs,
+    planHash: () => seen.plan,
     now: () => seen.elapsedMs,
     logger: { warn: () => undefined },
   }).distribution()
@@ -72,6 +73,14 @@ it('nothing is repaired by a clock that is wrong itself, or under an invalid CA'
   expect(await rig({ certificates: [...certificates, dated('authority', -9, -1)] }, false).end()).toBe(
     'later',
   )
+})
+
+it('a start that has waited for the time is dropped if the plan has changed', async () => {
+  const { k3s, seen } = rig({}, false)
+  const starting = k3s.run(restart)
+  seen.plan = 'of a new epoch'
+  expect(await starting).toMatchObject({ kind: 'failed' })
+  expect(await k3s.run(restart)).toMatchObject({ kind: 'done' })
 })
 
 it('the serving certificate is replaced without a restart', async () => {
