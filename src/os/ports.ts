@@ -4,6 +4,7 @@
 import type { RunProgram } from '../core/ports.ts'
 import type { DiskFacts } from './model/disk-choice.ts'
 import type { LoaderChoice, LoaderSettings } from './model/loader-settings.ts'
+import type { BootedLoader } from './model/loader-upgrade.ts'
 import type { VerifySignature } from './model/manifest.ts'
 
 /** A part of a disk or a file, in bytes. */
@@ -141,6 +142,16 @@ export interface LoaderMemory {
   read(): Promise<LoaderSettings>
   /** Removes a variable, or gives the loader's file its first text. */
   forget(setting: LoaderChoice['setting']): Promise<void>
+}
+
+/** Port: the copies of the boot loader on the ESP. */
+export interface LoaderFiles {
+  /** Both texts are empty if the firmware has no variables. */
+  booted(): Promise<BootedLoader>
+  /** Undefined if the file is missing or unreadable. */
+  read(path: string): Promise<Uint8Array | undefined>
+  /** After a power loss at any write, the path has the old program or the new one. Throws ERR_ESP_FULL, ERR_DISK. */
+  replace(path: string, program: Uint8Array): Promise<void>
 }
 
 /** All ports that are needed to install, upgrade and inspect images. `wiring/installer.ts` creates the real ones. */

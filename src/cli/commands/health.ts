@@ -49,8 +49,13 @@ async function health(invocation: Invocation): Promise<ExitCode> {
     return verdict.verdict === 'good' ? 0 : 3
   }
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
+  const installLoader = async (): Promise<void> => {
+    const { upgradeLoader } = await import('../../os/install/upgrade-loader.ts')
+    for (const note of await upgradeLoader(root)) say(note)
+  }
   const outcome = await awaitHealth(request, { timeoutMs, onlyOnTrial: bless, signal })
   if (outcome === undefined) {
+    await installLoader()
     say('this image is known to be good')
     return 0
   }
@@ -61,6 +66,7 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const isInterrupted = signal.aborted && end === 'open'
   if (isInterrupted && outcome.verdict === 'waiting') return 3
   const isBlessed = bless && (await concludeTrial(root, outcome))
+  if (isBlessed) await installLoader()
   if (end === 'good') say(`this boot is good${isBlessed ? ', and so is its image' : ''}`)
   else say(end === 'bad' ? `this boot is not good: ${awaited}` : `this boot cannot be judged yet: ${awaited}`)
   return ({ good: 0, bad: 1, open: 3 } as const)[end]

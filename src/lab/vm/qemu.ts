@@ -39,7 +39,11 @@ export interface StartOptions {
   readonly otherDisk?: string
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
   readonly clock?: string
+  /** A second network card, which reaches only this port of the host's loopback, at `forwardedAddress`. Needs socat. */
+  readonly forwardedPort?: number
 }
+
+export const forwardedAddress = '10.0.2.100'
 
 /** Name of the guest agent's port in QEMU's monitor. */
 export const guestAgentPort = 'guest'
@@ -66,7 +70,7 @@ export function qemuArguments(
   special: StartOptions = {},
 ): string[] {
   const paths = machinePaths(machine.directory)
-  const { otherDisk, clock } = special
+  const { otherDisk, clock, forwardedPort } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
@@ -97,6 +101,7 @@ export function qemuArguments(
     ],
     // An empty romfile, so that the firmware does not try to boot from the network.
     ...device({ '': 'virtio-net-pci', netdev: 'link', mac: machineMac(machine.index), romfile: '' }),
+    ...(forwardedPort === undefined ? [] : forwardingCard(forwardedPort)),
     ...device({ '': 'virtio-rng-pci' }),
     ...device({ '': 'virtio-serial-pci' }),
     ...chardev({ '': 'socket', id: guestAgentPort, path: paths.guestAgent, server: 'on', wait: 'off' }),
@@ -109,6 +114,14 @@ export function qemuArguments(
     // Resets a machine that hangs, as a hardware watchdog does.
     ...device({ '': 'i6300esb' }),
     ...['-action', 'watchdog=reset'],
+  ]
+}
+
+function forwardingCard(port: number): string[] {
+  const guestfwd = `tcp:${forwardedAddress}:${port}-cmd:socat STDIO TCP:127.0.0.1:${port}`
+  return [
+    ...['-netdev', options({ '': 'user', id: 'host', restrict: 'on', ipv6: 'off', guestfwd })],
+    ...device({ '': 'virtio-net-pci', netdev: 'host', romfile: '' }),
   ]
 }
 

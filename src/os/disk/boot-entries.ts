@@ -87,11 +87,12 @@ export function createBootEntries(
  * Drops a file from the kernel's cache, so that it is read back from the disk. Other files stay cached: etcd and k3s run
  * from it, and would stand still while they are read again. If this fails, the file may be read back from memory.
  */
-async function uncache(run: RunProgram, path: string): Promise<void> {
+export async function uncache(run: RunProgram, path: string): Promise<void> {
   await run(['dd', `if=${path}`, 'iflag=nocache', 'count=0']).catch(() => undefined)
 }
 
-async function guarded<T>(directory: string, work: () => Promise<T>): Promise<T> {
+/** Turns the errors of the ESP's file system into ERR_ESP_FULL and ERR_DISK. */
+export async function guarded<T>(directory: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (error) {

@@ -8,6 +8,13 @@ import type { LoaderMemory, TextFile } from '../ports.ts'
 /** GUID of the variables of systemd-boot. */
 const vendor = '4a67b082-0a4c-41cf-b6c7-440b29bb8c4f'
 
+/** @param variables where efivarfs is mounted */
+export async function readLoaderVariable(variables: string, name: string): Promise<string | undefined> {
+  const bytes = await readFile(join(variables, `${name}-${vendor}`)).catch(() => undefined)
+  // Four bytes of attributes, then UTF-16 with a zero at its end.
+  return bytes?.subarray(4).toString('utf16le').replace(/\0.*$/s, '')
+}
+
 /** Port `LoaderMemory` with efivarfs and the loader's file on the boot partition. */
 export function createLoaderMemory(
   { run }: { readonly run: RunProgram },
@@ -18,11 +25,8 @@ export function createLoaderMemory(
     async read(): Promise<LoaderSettings> {
       const found = await Promise.all(
         loaderVariables.map(async (name) => {
-          const bytes = await readFile(pathOf(name)).catch(() => undefined)
-          // Four bytes of attributes, then UTF-16 with a zero at its end.
-          return bytes === undefined
-            ? []
-            : [[name, bytes.subarray(4).toString('utf16le').replace(/\0.*$/s, '')]]
+          const text = await readLoaderVariable(variables, name)
+          return text === undefined ? [] : [[name, text]]
         }),
       )
       return {

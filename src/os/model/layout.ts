@@ -100,6 +100,8 @@ export const systemPaths = {
   imagesLock: '/run/muster/images.lock',
   /** V8's code cache of the program, made with the image: no machine compiles it again. */
   compiled: '/usr/lib/muster/compiled',
+  /** The boot loader that a good image installs if the ESP has an older one. */
+  loader: '/usr/lib/muster/loader.efi',
   /** os-release of the image: IMAGE_ID=muster, IMAGE_VERSION, MUSTER_EPOCH. */
   release: '/usr/lib/os-release',
 } as const

@@ -1,6 +1,8 @@
+import { join } from 'node:path'
 import { createBootEntries } from '../disk/boot-entries.ts'
 import { createFirmware } from '../disk/firmware.ts'
 import { createLoaderMemory } from '../disk/loader-choices.ts'
+import { createLoaderFiles } from '../disk/loader-files.ts'
 import { createTextFile } from '../disk/text-file.ts'
 import { readDiskFacts } from '../disk/disk-facts.ts'
 import { openDiskTarget } from '../disk/disk-target.ts'
@@ -9,7 +11,8 @@ import { runProgram } from '../../adapters/exec.ts'
 import { readImageKeys, trustImageKeys } from '../disk/image-keys.ts'
 import { openImageSource } from '../disk/image-source.ts'
 import { readMediaFile } from '../disk/media-file.ts'
-import type { InstallerComponents } from '../ports.ts'
+import { systemPaths } from '../model/layout.ts'
+import type { InstallerComponents, LoaderFiles } from '../ports.ts'
 
 // Composition root for disks and images. It loads no network code, so that commands start quickly.
 
@@ -36,4 +39,10 @@ export function createInstaller(): InstallerComponents {
       return acquireLock(path)
     },
   }
+}
+
+/** The boot loader of the machine below this root. */
+export function loaderFilesOf(root: string): LoaderFiles {
+  const places = { esp: join(root, systemPaths.esp), variables: join(root, '/sys/firmware/efi/efivars') }
+  return createLoaderFiles({ run: runProgram }, places)
 }

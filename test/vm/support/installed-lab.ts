@@ -16,7 +16,7 @@ const top = fileURLToPath(new URL('../../..', import.meta.url))
  * @param source checkout of the muster that installs them
  */
 export async function withInstalledVms(
-  options: Omit<VmOptions, 'inject' | 'start'>,
+  options: Omit<VmOptions, 'inject'>,
   test: (lab: VmLab) => Promise<void>,
   source: string = top,
 ): Promise<void> {
@@ -31,7 +31,7 @@ export async function withInstalledVms(
       const install = ['src/cli/main.ts', 'install', '--device', lab.paths(name).disk, ...words]
       execFileSync(process.execPath, install, { cwd: source, stdio: 'pipe' })
     }
-    await Promise.all(lab.machines.map(({ name }) => lab.start(name)))
+    if (options.start !== false) await Promise.all(lab.machines.map(({ name }) => lab.start(name)))
     await test(lab)
   })
 }

@@ -3,19 +3,19 @@ import { copyFileSync, existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { imageCache } from '../../../src/os/image/build.ts'
-import { releasedSource } from '../../lab/support/release.ts'
+import { type Release, releasedSource } from '../../lab/support/release.ts'
 
 const treeOfDouble = fileURLToPath(
   new URL('../../../simulations/k3s-contract/image-tree.ts', import.meta.url),
 )
 
 /**
- * An ISO of muster 0.1.0, signed with the key of today's images. Its k3s is today's double, which cannot read the data of
+ * An ISO of a release, signed with the key of today's images. Its k3s is today's double, which cannot read the data of
  * the older double. Undefined if the history of this checkout does not reach back so far. The first call builds it, with a
  * Debian root of its own.
  */
-export function releasedIso(): string | undefined {
-  const source = releasedSource()
+export function releasedIso(release: Release = '0.1.0'): string | undefined {
+  const source = releasedSource(release)
   if (source === undefined) return undefined
   const output = join(dirname(source), 'image')
   const iso = join(output, 'muster.iso')
@@ -25,12 +25,12 @@ export function releasedIso(): string | undefined {
   copyFileSync(join(imageCache, 'signing.key'), key)
   const double = join(dirname(source), 'double')
   execFileSync(process.execPath, [treeOfDouble, double], { stdio: ['ignore', 'ignore', 'inherit'] })
-  const flags = ['--image-version', '0.1.0', '--k3s', 'contract', '--tree', double, '--out', output]
+  const flags = ['--image-version', release, '--k3s', 'contract', '--tree', double, '--out', output]
   const built = spawnSync(process.execPath, ['src/cli/main.ts', 'image', 'build', ...flags], {
     cwd: source,
     encoding: 'utf8',
     stdio: ['ignore', 'ignore', 'pipe'],
   })
-  if (built.status !== 0) throw new Error(`the image of muster 0.1.0 cannot be built:\n${built.stderr}`)
+  if (built.status !== 0) throw new Error(`the image of muster ${release} cannot be built:\n${built.stderr}`)
   return iso
 }

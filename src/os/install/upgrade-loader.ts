@@ -1,0 +1,37 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { errorText } from '../../errors/index.ts'
+import { espPaths, systemPaths } from '../model/layout.ts'
+import { loadersToReplace, loaderVersion } from '../model/loader-upgrade.ts'
+import type { LoaderFiles } from '../ports.ts'
+import { loaderFilesOf } from '../wiring/installer.ts'
+import { readRunningSystem } from './machine-facts.ts'
+import { requireMounted } from './mounted.ts'
+
+/**
+ * Installs the boot loader of the running image if it is newer. Call it only for an image that is marked good. Returns
+ * lines for the log, and never throws: the next boot tries again.
+ */
+export async function upgradeLoader(
+  root: string,
+  files: LoaderFiles = loaderFilesOf(root),
+): Promise<readonly string[]> {
+  const notes: string[] = []
+  try {
+    const program = await readFile(join(root, systemPaths.loader)).catch(() => undefined)
+    const wanted = program && loaderVersion(program)
+    if (!program || !wanted || (await readRunningSystem(root))?.boot.mode !== 'installed') return []
+    await requireMounted(root, systemPaths.esp)
+    const versionAt = async (path: string): Promise<string | undefined> =>
+      loaderVersion((await files.read(path)) ?? new Uint8Array())
+    const [fallback, listed] = espPaths.loaders
+    const installed = { [fallback]: await versionAt(fallback), [listed]: await versionAt(listed) }
+    for (const path of loadersToReplace(wanted, installed, await files.booted())) {
+      await files.replace(path, program)
+      notes.push(`upgraded the boot loader ${path} to systemd-boot ${wanted}`)
+    }
+    return notes
+  } catch (error) {
+    return [...notes, `cannot upgrade the boot loader: ${errorText(error)}`]
+  }
+}
