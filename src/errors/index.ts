@@ -439,6 +439,56 @@ const catalogue = {
     hint: 'Change or remove these keys; docs/configuration.md lists the supported ones. Nothing was written.',
     exitCode: 4,
   },
+  ERR_REGISTRY_REFERENCE: {
+    message: "'{reference}' is not a valid image reference: {detail}.",
+    hint: 'Write it as `oci:REGISTRY/REPOSITORY:TAG` or `oci:REGISTRY/REPOSITORY@sha256:DIGEST`.',
+    exitCode: 2,
+  },
+  ERR_REGISTRY_SETTINGS: {
+    message: 'The registry settings in {path} cannot be used: {detail}.',
+    hint: 'Correct the file, or run the command as a user who may read it. See docs/registries.md.',
+    exitCode: 4,
+  },
+  ERR_REGISTRY_UNREACHABLE: {
+    message: 'The connection to the registry {registry} failed: {detail}.',
+    hint: 'Check the network and HTTPS_PROXY. A private CA belongs in /etc/rancher/k3s/registries.yaml on a node, and in ~/.docker/certs.d/{registry}/ca.crt on other computers.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_DENIED: {
+    message: 'The registry {registry} denied access to {repository}: {detail}.',
+    hint: 'On a node, put the credentials in /etc/rancher/k3s/registries.yaml. On other computers, run `docker login {registry}`. Some registries also deny access to a repository that does not exist.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_NOT_FOUND: {
+    message: 'The image {reference} was not found: {detail}.',
+    hint: 'Check the name and the tag, or push the image again.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_RATE_LIMIT: {
+    message: 'The registry {registry} is limiting the rate of requests.',
+    hint: 'Retry in {wait}. Registries allow more requests after a login, and a mirror avoids the limit.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_RESPONSE: {
+    message: 'The registry {registry} did not handle the request: {detail}.',
+    hint: 'Check that this host is a container registry, and look at its log or status page.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_DAMAGED: {
+    message: 'The image {reference} is damaged: the data sent for {digest} has another digest.',
+    hint: 'Retry. If it fails again, the copy in the registry or its mirror is damaged: delete it there, and push the image again.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_PLATFORM: {
+    message: 'The image {reference} is not available for {wanted}, only for {found}.',
+    hint: 'Use an image that was built for this architecture. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_REGISTRY_KIND: {
+    message: '{reference} is not {wanted}: {detail}.',
+    hint: '`muster image build --from` takes a container image. Installs and upgrades take the result, which `muster image push` uploads.',
+    exitCode: 1,
+  },
   ERR_IMAGE_SOURCE: {
     message: 'The image at {source} cannot be read: {detail}.',
     hint: 'Check the path. `--site` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory.',

@@ -65,6 +65,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/ports',
     'os/disk',
     'os/releases',
+    'os/registry',
     'os/install',
     'os/boot',
     'os/wiring',
@@ -76,6 +77,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/disk': ['core', 'os/model', 'os/ports', 'os/disk'],
+  'os/registry': ['core', 'os/model', 'os/ports', 'os/releases', 'os/registry'],
   'os/releases': ['core', 'os/model', 'os/ports', 'os/releases'],
   'site-config': [
     'core',
@@ -87,7 +89,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/releases',
     'site-config',
   ],
-  'os/wiring': ['core', 'adapters', 'os/ports', 'os/disk'],
+  'os/wiring': ['core', 'adapters', 'os/ports', 'os/disk', 'os/registry'],
   'os/install': [
     'core',
     'config',
@@ -109,7 +111,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/install',
     'os/boot',
   ],
-  'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/boot', 'os/image'],
+  'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/registry', 'os/boot', 'os/image'],
   client: [
     'core',
     'config',

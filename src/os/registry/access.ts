@@ -1,0 +1,60 @@
+import type { RegistryReference } from './reference.ts'
+import { dockerHub } from './reference.ts'
+
+export type Credentials =
+  | { readonly username: string; readonly password: string }
+  /** An OAuth 2 refresh token, as `az acr login` stores it. */
+  | { readonly identityToken: string }
+
+/** TLS settings for one host. Certificates and keys are in PEM. */
+export interface HostTls {
+  /** Trusted in addition to the system's authorities. */
+  readonly authorities: readonly string[]
+  readonly client?: { readonly cert: string; readonly key: string }
+  readonly skipsVerification?: boolean
+}
+
+/** A server that has a repository: the registry itself, or a mirror. */
+export interface Endpoint {
+  /** Up to and including `/v2`. */
+  readonly url: string
+  readonly repository: string
+  /** The registry that a mirror stands in for. */
+  readonly mirrorOf?: string
+}
+
+export interface Patience {
+  /** A connection that is silent for this long has failed. */
+  readonly silenceMs: number
+  /** Pauses before the retries of a request. A download that makes progress starts over with the first. */
+  readonly pausesMs: readonly number[]
+  /** A longer `Retry-After` is reported instead of awaited. */
+  readonly retryAfterMsMax: number
+}
+
+export const defaultPatience: Patience = {
+  silenceMs: 30_000,
+  pausesMs: [500, 2_000, 5_000],
+  retryAfterMsMax: 60_000,
+}
+
+/** How this machine reaches registries. The methods throw ERR_REGISTRY_SETTINGS. */
+export interface RegistryAccess {
+  /** Servers to pull from before the registry itself. */
+  mirrorsOf(reference: RegistryReference): readonly Endpoint[]
+  credentialsOf(host: string): Promise<Credentials | undefined>
+  tlsOf(host: string): Promise<HostTls>
+  /** Has the proxy variables. */
+  readonly environment: Readonly<Record<string, string | undefined>>
+  readonly patience?: Patience
+}
+
+export function endpointOf({ registry, repository }: RegistryReference): Endpoint {
+  return { url: `https://${registry === dockerHub ? 'registry-1.docker.io' : registry}/v2`, repository }
+}
+
+/** Reads base64 of `USER:PASSWORD`. */
+export function decodeLogin(encoded: string): Credentials {
+  const [username = '', ...rest] = Buffer.from(encoded, 'base64').toString().split(':')
+  return { username, password: rest.join(':') }
+}

@@ -1,0 +1,54 @@
+import type { Credentials } from './access.ts'
+import { fieldsOf, parseJson, textOf } from './json.ts'
+import type { HttpRequest, HttpResponse } from './transport.ts'
+import { readBody } from './transport.ts'
+
+/** Tokens carry certificate chains. */
+const tokenBytesMax = 256 * 1_024
+
+export interface Challenge {
+  /** The `WWW-Authenticate` header. */
+  readonly header: string
+  /** Who sent it. */
+  readonly url: URL
+  readonly scope: string
+  readonly credentials: Credentials | undefined
+}
+
+/** Answers a challenge for basic or token authentication with an `Authorization` header; undefined if it cannot. */
+export async function authorize(
+  { header, url, scope, credentials }: Challenge,
+  send: (url: URL, request: HttpRequest, authorization?: string) => Promise<HttpResponse>,
+): Promise<string | undefined> {
+  const basic =
+    credentials !== undefined && 'username' in credentials
+      ? `Basic ${Buffer.from(`${credentials.username}:${credentials.password}`).toString('base64')}`
+      : undefined
+  const bearer = /\bbearer\s(.*)/i.exec(header)?.[1]
+  if (bearer === undefined) return basic
+  const parameter = (name: string): string => new RegExp(`\\b${name}="?([^",]*)`, 'i').exec(bearer)?.[1] ?? ''
+  const realm = URL.parse(parameter('realm'))
+  // Credentials for an HTTPS registry never travel in the clear.
+  if (realm === null || ![url.protocol, 'https:'].includes(realm.protocol)) return undefined
+  const query = { service: parameter('service'), scope }
+  let response: HttpResponse
+  if (credentials !== undefined && 'identityToken' in credentials) {
+    const grant = {
+      grant_type: 'refresh_token',
+      client_id: 'muster',
+      refresh_token: credentials.identityToken,
+    }
+    const form = Buffer.from(new URLSearchParams({ ...query, ...grant }).toString())
+    response = await send(realm, {
+      method: 'POST',
+      headers: { 'content-type': 'application/x-www-form-urlencoded' },
+      body: { bytes: form.byteLength, open: () => [form] },
+    })
+  } else {
+    for (const [name, value] of Object.entries(query)) realm.searchParams.set(name, value)
+    response = await send(realm, {}, basic)
+  }
+  const answer = fieldsOf(parseJson((await readBody(response.message, tokenBytesMax)) ?? ''))
+  const token = textOf(answer['token']) ?? textOf(answer['access_token'])
+  return response.status === 200 && token !== undefined ? `Bearer ${token}` : undefined
+}

@@ -1,0 +1,183 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MusterError } from '../../errors/index.ts'
+import type { Endpoint, Patience, RegistryAccess } from './access.ts'
+import { defaultPatience } from './access.ts'
+import { authorize } from './authorize.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from './json.ts'
+import { isLoopback } from './proxy.ts'
+import type { HttpRequest, HttpResponse } from './transport.ts'
+import { discard, isPermanent, readBody, Transport } from './transport.ts'
+
+/** What every operation on a registry takes. */
+export interface RegistryOptions {
+  readonly access: RegistryAccess
+  readonly signal?: AbortSignal | undefined
+  /** Receives one line before each wait for a retry. */
+  readonly say?: ((line: string) => void) | undefined
+}
+
+const errorBytesMax = 16 * 1_024
+
+/** A response that asks for a retry: 429, or a server error. */
+class Overloaded extends Error {
+  readonly status: number
+  readonly afterMs: number | undefined
+
+  constructor({ status, message }: HttpResponse) {
+    super(`it answered with status ${status}`)
+    const header = message.headers['retry-after'] ?? ''
+    const afterMs = /^\d+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - Date.now()
+    this.status = status
+    this.afterMs = Number.isNaN(afterMs) ? undefined : Math.max(0, afterMs)
+  }
+}
+
+/** One repository on one server: logs in, retries, and turns failures into coded errors. */
+export class Connection {
+  readonly #endpoint: Endpoint
+  readonly #options: RegistryOptions
+  readonly #scope: string
+  readonly #transport: Transport
+  readonly #patience: Patience
+  readonly #base: URL
+  readonly #closing = new AbortController()
+  readonly #signal: AbortSignal
+  #authorization: string | undefined
+
+  constructor(endpoint: Endpoint, actions: 'pull' | 'pull,push', options: RegistryOptions) {
+    this.#endpoint = endpoint
+    this.#options = options
+    this.#scope = `repository:${endpoint.repository}:${actions}`
+    this.#signal = AbortSignal.any([this.#closing.signal, ...(options.signal ? [options.signal] : [])])
+    this.#transport = new Transport(options.access, this.#signal)
+    this.#patience = options.access.patience ?? defaultPatience
+    this.#base = new URL(`${endpoint.url}/${endpoint.repository}/`)
+  }
+
+  get host(): string {
+    return this.#base.host
+  }
+
+  /** Runs `work` again after failures that may pass. Throws ERR_REGISTRY_*. */
+  async retrying<T>(work: () => Promise<T>): Promise<T> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await work()
+      } catch (error) {
+        await this.pauseAfter(error, failures)
+      }
+    }
+  }
+
+  /** Waits before the next attempt, or throws if there is to be none. */
+  async pauseAfter(error: unknown, failures: number): Promise<void> {
+    this.#signal.throwIfAborted()
+    if (error instanceof MusterError) throw error
+    const { pausesMs, retryAfterMsMax } = this.#patience
+    const askedMs = error instanceof Overloaded ? error.afterMs : undefined
+    const pauseMs = Math.max(askedMs ?? 0, pausesMs[failures] ?? Number.POSITIVE_INFINITY)
+    const [registry, detail] = [this.host, reasonOf(error)]
+    if (pauseMs <= retryAfterMsMax && !isPermanent(error)) {
+      this.#options.say?.(`${registry}: ${detail}; retrying in ${Math.ceil(pauseMs / 1_000)} s`)
+      return sleep(pauseMs, undefined, { signal: this.#signal })
+    }
+    if (!(error instanceof Overloaded))
+      throw new MusterError('ERR_REGISTRY_UNREACHABLE', { registry, detail }, { cause: error })
+    if (error.status !== 429) throw new MusterError('ERR_REGISTRY_RESPONSE', { registry, detail })
+    const wait = askedMs === undefined ? 'a few minutes' : `${Math.ceil(askedMs / 1_000)} s`
+    throw new MusterError('ERR_REGISTRY_RATE_LIMIT', { registry, wait })
+  }
+
+  /**
+   * One attempt at a request, with a login if the server asks for one. Returns a success or a 404.
+   * @param path relative to the repository, or a URL that the server gave
+   */
+  async request(path: string, request: HttpRequest = {}): Promise<HttpResponse> {
+    let response = await this.#sendTo(path, request)
+    let hasLogin = this.#authorization !== undefined
+    if (response.status === 401 && response.url.origin === this.#base.origin) {
+      const { url, message } = response
+      discard(message)
+      const credentials = await this.#options.access.credentialsOf(this.host)
+      hasLogin = credentials !== undefined
+      const challenge = {
+        header: message.headers['www-authenticate'] ?? '',
+        url,
+        scope: this.#scope,
+        credentials,
+      }
+      this.#authorization = await authorize(challenge, (...all) => this.#send(...all))
+      if (this.#authorization !== undefined) response = await this.#sendTo(path, request)
+    }
+    const { status, message } = response
+    if (status < 300) return response
+    if (status !== 401 && status !== 403 && status !== 404) {
+      const detail = `it answered with status ${status}${await explanationIn(response)}`
+      throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.host, detail })
+    }
+    discard(message)
+    if (status === 404) return response
+    throw new MusterError('ERR_REGISTRY_DENIED', {
+      registry: this.host,
+      repository: this.#endpoint.repository,
+      detail: hasLogin
+        ? 'the credentials are wrong or lack the permission'
+        : 'this machine has no credentials for it',
+    })
+  }
+
+  close(): Promise<void> {
+    this.#closing.abort()
+    return this.#transport.close()
+  }
+
+  async #sendTo(path: string, request: HttpRequest): Promise<HttpResponse> {
+    const url = new URL(path, this.#base)
+    const { mirrorOf } = this.#endpoint
+    if (mirrorOf !== undefined) url.searchParams.set('ns', mirrorOf)
+    try {
+      return await this.#send(
+        url,
+        request,
+        url.origin === this.#base.origin ? this.#authorization : undefined,
+      )
+    } catch (error) {
+      // As with Docker and containerd, a registry on this very machine may do without TLS.
+      if (url.protocol === 'http:' || path.includes('://') || !isLoopback(url) || !isPlainHttp(error))
+        throw error
+      this.#base.protocol = 'http:'
+      return this.#sendTo(path, request)
+    }
+  }
+
+  async #send(url: URL, request: HttpRequest, authorization?: string): Promise<HttpResponse> {
+    const response = await this.#transport.send(url, request, authorization)
+    if (![408, 429, 500, 502, 503, 504].includes(response.status)) return response
+    discard(response.message)
+    throw new Overloaded(response)
+  }
+}
+
+function isPlainHttp(error: unknown): boolean {
+  return /wrong version number|packet length too long/.test(String(error))
+}
+
+function reasonOf(error: unknown): string {
+  if (isPlainHttp(error)) return 'it speaks plain HTTP, not HTTPS'
+  const { code = '', message } = error as NodeJS.ErrnoException
+  const known: Readonly<Record<string, string>> = {
+    ECONNRESET: 'the connection was closed early',
+    ECONNREFUSED: 'the connection was refused',
+    ENOTFOUND: 'its name does not resolve',
+    EAI_AGAIN: 'no DNS server answers',
+  }
+  // Node quotes a proxy's URL with its password.
+  return known[code] ?? (message || code).replaceAll(/\/\/[^/@\s]*@/g, '//').split(/[;\n]/)[0]!
+}
+
+/** The registry's own message, made safe for a terminal. */
+async function explanationIn({ message }: HttpResponse): Promise<string> {
+  const body = await readBody(message, errorBytesMax).catch(() => undefined)
+  const text = textOf(fieldsOf(itemsOf(fieldsOf(parseJson(body ?? ''))['errors'])[0])['message'])
+  return text === undefined ? '' : ` (${text.replaceAll(/[^ -~]/g, ' ').slice(0, 200)})`
+}

@@ -1,0 +1,107 @@
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { describeErrno } from '../../errors/errno.ts'
+import { MusterError } from '../../errors/index.ts'
+import { isMissing, namesIn } from '../../system/files.ts'
+import type { Credentials, HostTls, RegistryAccess } from './access.ts'
+import { decodeLogin } from './access.ts'
+import { fieldsOf, parseJson, textOf } from './json.ts'
+import { canonicalHost, dockerHub } from './reference.ts'
+
+type Environment = RegistryAccess['environment']
+
+/** A credential helper may ask for a passphrase. */
+const helperMsMax = 120_000
+
+/** Uses the logins and authorities of Docker and Podman on this computer. */
+export function dockerAccess(environment: Environment): RegistryAccess {
+  const { DOCKER_CONFIG, HOME = homedir(), REGISTRY_AUTH_FILE, XDG_RUNTIME_DIR } = environment
+  const docker = DOCKER_CONFIG ?? join(HOME, '.docker')
+  const files = [
+    REGISTRY_AUTH_FILE,
+    join(docker, 'config.json'),
+    XDG_RUNTIME_DIR && join(XDG_RUNTIME_DIR, 'containers/auth.json'),
+  ]
+  return {
+    environment,
+    mirrorsOf: () => [],
+    async credentialsOf(host) {
+      for (const path of files) {
+        const found = path ? await loginIn(path, canonicalHost(host), environment) : undefined
+        if (found !== undefined) return found
+      }
+      return undefined
+    },
+    tlsOf: (host) =>
+      tlsIn([docker, '/etc/docker', '/etc/containers'].map((top) => join(top, 'certs.d', host))),
+  }
+}
+
+async function loginIn(
+  path: string,
+  host: string,
+  environment: Environment,
+): Promise<Credentials | undefined> {
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (isMissing(error)) return '{}'
+    throw unusable(path, describeErrno(error))
+  })
+  const config = parseJson(text.trim() || '{}')
+  if (config === undefined) throw unusable(path, 'it is not valid JSON')
+  const { auths, credHelpers, credsStore } = fieldsOf(config)
+  // Keys are hosts or URLs.
+  const entryOf = (map: unknown): unknown =>
+    Object.entries(fieldsOf(map)).find(
+      ([key]) => canonicalHost(key.replace(/^https?:\/\/([^/]+).*$/, '$1')) === host,
+    )?.[1]
+  const helper = textOf(entryOf(credHelpers)) ?? textOf(credsStore)
+  const stored = helper === undefined ? undefined : await askHelper(path, helper, host, environment)
+  if (stored !== undefined) return stored
+  const entry = fieldsOf(entryOf(auths))
+  const [identityToken, encoded] = [textOf(entry['identitytoken']), textOf(entry['auth'])]
+  if (identityToken !== undefined) return { identityToken }
+  return encoded === undefined ? undefined : decodeLogin(encoded)
+}
+
+function askHelper(
+  path: string,
+  helper: string,
+  host: string,
+  env: Environment,
+): Promise<Credentials | undefined> {
+  const program = `docker-credential-${helper}`
+  return new Promise((resolve, reject) => {
+    const child = execFile(program, ['get'], { env, timeout: helperMsMax }, (error, stdout, stderr) => {
+      const { Username, Secret } = fieldsOf(parseJson(stdout))
+      const [username = '', password] = [textOf(Username), textOf(Secret)]
+      if (password !== undefined)
+        return resolve(username === '<token>' ? { identityToken: password } : { username, password })
+      if (error === null || /credentials not found/i.test(stdout + stderr)) return resolve(undefined)
+      const why = isMissing(error) ? 'is not installed' : `failed: ${(stdout + stderr).trim().split('\n')[0]}`
+      reject(unusable(path, `its credential helper ${program} ${why}`))
+    })
+    // The helper may exit without reading.
+    child.stdin?.on('error', () => undefined).end(host === dockerHub ? 'https://index.docker.io/v1/' : host)
+  })
+}
+
+/** Reads directories in Docker's layout: `*.crt` are authorities, and `NAME.cert` with `NAME.key` identifies the client. */
+async function tlsIn(directories: readonly string[]): Promise<HostTls> {
+  const paths: string[] = []
+  for (const directory of directories)
+    paths.push(...(await namesIn(directory).catch(() => [])).map((name) => join(directory, name)))
+  const read = (path: string): Promise<string> =>
+    readFile(path, 'utf8').catch((error: unknown) => {
+      throw unusable(path, describeErrno(error))
+    })
+  const authorities = await Promise.all(paths.filter((path) => path.endsWith('.crt')).map(read))
+  const cert = paths.find((path) => path.endsWith('.cert'))
+  if (cert === undefined) return { authorities }
+  return { authorities, client: { cert: await read(cert), key: await read(cert.replace(/cert$/, 'key')) } }
+}
+
+function unusable(path: string, detail: string): MusterError {
+  return new MusterError('ERR_REGISTRY_SETTINGS', { path, detail })
+}

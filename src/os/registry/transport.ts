@@ -1,0 +1,136 @@
+import http from 'node:http'
+import type { IncomingMessage } from 'node:http'
+import https from 'node:https'
+import { pipeline } from 'node:stream/promises'
+import { getCACertificates } from 'node:tls'
+import { version } from '../../version.ts'
+import type { RegistryAccess } from './access.ts'
+import { defaultPatience } from './access.ts'
+import { proxyOf } from './proxy.ts'
+
+export interface HttpRequest {
+  readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT'
+  readonly headers?: Readonly<Record<string, string>>
+  /** Called again for each attempt. */
+  readonly body?: { readonly bytes: number; open(): AsyncIterable<Uint8Array> | Iterable<Uint8Array> }
+}
+
+export interface HttpResponse {
+  readonly status: number
+  /** Who answered, after redirects. */
+  readonly url: URL
+  readonly message: IncomingMessage
+}
+
+const redirectsMax = 5
+
+/** HTTP connections with each host's own authorities and proxy. `fetch` can have neither. */
+export class Transport {
+  readonly #access: RegistryAccess
+  readonly #signal: AbortSignal
+  readonly #agents = new Map<string, Promise<http.Agent>>()
+
+  constructor(access: RegistryAccess, signal: AbortSignal) {
+    this.#access = access
+    this.#signal = signal
+  }
+
+  /** Sends a request and follows redirects. `authorization` goes to the first origin only. */
+  async send(first: URL, request: HttpRequest, authorization?: string): Promise<HttpResponse> {
+    let url = first
+    for (let redirects = 0; ; redirects++) {
+      const isOwn = authorization !== undefined && url.origin === first.origin
+      const headers = { ...request.headers, ...(isOwn ? { authorization } : {}) }
+      const message = await this.#sendOnce(url, { ...request, headers }, first.host)
+      const { statusCode: status = 0, headers: { location } = {} } = message
+      // The body of a token request holds a secret.
+      const mayFollow = request.method !== 'POST' || request.body === undefined
+      if (![301, 302, 303, 307, 308].includes(status) || location === undefined || !mayFollow)
+        return { status, url, message }
+      discard(message)
+      if (redirects === redirectsMax) throw permanent('it redirects too often')
+      const next = URL.parse(location, url.href)
+      if (next === null || ![url.protocol, 'https:'].includes(next.protocol))
+        throw permanent('it redirects to a location without HTTPS')
+      url = next
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const result of await Promise.allSettled(this.#agents.values()))
+      if (result.status === 'fulfilled') result.value.destroy()
+  }
+
+  async #sendOnce(
+    url: URL,
+    { method, headers, body }: HttpRequest,
+    registry: string,
+  ): Promise<IncomingMessage> {
+    const agent = this.#agents.get(url.origin) ?? this.#createAgent(url, registry)
+    this.#agents.set(url.origin, agent)
+    const { silenceMs } = this.#access.patience ?? defaultPatience
+    const length = method === 'PUT' || method === 'POST' ? { 'content-length': body?.bytes ?? 0 } : {}
+    const request = (url.protocol === 'https:' ? https : http).request(url, {
+      method: method ?? 'GET',
+      headers: { 'user-agent': `muster/${version}`, ...length, ...headers },
+      agent: await agent,
+      timeout: silenceMs,
+      signal: this.#signal,
+    })
+    return new Promise((resolve, reject) => {
+      let response: IncomingMessage | undefined
+      request.on('error', reject)
+      request.on('timeout', () =>
+        (response ?? request).destroy(new Error(`it was silent for ${silenceMs / 1_000} s`)),
+      )
+      // Whoever reads the body gets its errors.
+      request.on('response', (message) => resolve((response = message.on('error', () => undefined))))
+      if (body === undefined) request.end()
+      else pipeline(body.open(), request).catch(reject)
+    })
+  }
+
+  /** A registry's authorities also count for the storage that it redirects to. */
+  async #createAgent(url: URL, registry: string): Promise<http.Agent> {
+    const proxy = proxyOf(url, this.#access.environment)
+    const options = {
+      keepAlive: true,
+      timeout: (this.#access.patience ?? defaultPatience).silenceMs,
+      proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy },
+    }
+    if (url.protocol === 'http:') return new http.Agent(options)
+    const { authorities, client, skipsVerification } = await this.#access.tlsOf(url.host)
+    const inherited = registry === url.host ? [] : (await this.#access.tlsOf(registry)).authorities
+    const system = getCACertificates('system')
+    const known = system.length > 0 ? [...system, ...getCACertificates('extra')] : getCACertificates()
+    const ca = [...known, ...authorities, ...inherited]
+    return new https.Agent({ ...options, ...client, ca, rejectUnauthorized: skipsVerification !== true })
+  }
+}
+
+/** Drops a response. A short one is read to its end, so that the connection can be used again. */
+export function discard(message: IncomingMessage): void {
+  if (Number(message.headers['content-length']) < 65_536 || message.complete) message.resume()
+  else message.destroy()
+}
+
+/** Reads a body; undefined if it is longer than `bytesMax`. */
+export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
+  const parts: Buffer[] = []
+  let bytes = 0
+  for await (const part of message as AsyncIterable<Buffer>) {
+    bytes += part.byteLength
+    if (bytes > bytesMax) return undefined
+    parts.push(part)
+  }
+  return Buffer.concat(parts)
+}
+
+/** Whether a retry would fail in the same way: TLS and redirects. */
+export function isPermanent(error: unknown): boolean {
+  return /CERT|SSL|TLS|SIGNATURE|EPROTO|REDIRECT|INVALID/.test((error as NodeJS.ErrnoException).code ?? '')
+}
+
+function permanent(message: string): Error {
+  return Object.assign(new Error(message), { code: 'REDIRECT' })
+}
