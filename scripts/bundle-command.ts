@@ -6,9 +6,12 @@ import { asciiOnly, leanStart } from './lean-bundle.ts'
 
 const entry = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
 
-/** Bundles the command into one minified program, which looks for native modules from the directory of `file`. */
-export async function bundleCommand(file: string): Promise<void> {
-  await build({
+/**
+ * Bundles the command into one minified program, which looks for native modules from the directory of `file`. Returns
+ * the directories of the npm packages in it.
+ */
+export async function bundleCommand(file: string): Promise<readonly string[]> {
+  const { output } = await build({
     input: entry,
     platform: 'node',
     plugins: [embedTexts(), leanStart()],
@@ -16,4 +19,6 @@ export async function bundleCommand(file: string): Promise<void> {
   })
   writeFileSync(file, asciiOnly(readFileSync(file, 'utf8')))
   chmodSync(file, 0o755)
+  const modules = output.flatMap((chunk) => (chunk.type === 'chunk' ? chunk.moduleIds : []))
+  return [...new Set(modules.flatMap((id) => /^\/(.*\/)?node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []))]
 }

@@ -355,17 +355,17 @@ const catalogue = {
   // Images, disks, resets and rollouts.
   ERR_IMAGE_TOOLS: {
     message: 'Building an image needs {names}, which could not be installed: {detail}.',
-    hint: 'On Debian: apt-get install {packages}.',
+    hint: 'On Debian and Ubuntu: apt-get install {packages}. On Fedora, the packages have the same names, except veritysetup and xz.',
     exitCode: 1,
   },
   ERR_IMAGE_RIGHTS: {
     message: "Building the image's Debian root filesystem requires root.",
-    hint: 'Build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`). Later builds do not need root.',
+    hint: 'Build from a container image with `--from`, which needs no root (docs/dockerfile.md). Or build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`).',
     exitCode: 1,
   },
   ERR_IMAGE_MIRROR: {
     message: "This machine's apt sources have no mirror for Debian {suite}.",
-    hint: 'Build on Debian {suite}, or add a mirror for it to /etc/apt/sources.list.',
+    hint: 'Build from a container image with `--from` (docs/dockerfile.md), or on Debian with a mirror in /etc/apt/sources.list.',
     exitCode: 1,
   },
   ERR_IMAGE_COMMAND: {
@@ -375,7 +375,17 @@ const catalogue = {
   },
   ERR_IMAGE_CONTENT: {
     message: 'The image cannot be built: {detail}.',
-    hint: 'Delete `.cache/image/base-*` to rebuild the Debian root filesystem.',
+    hint: 'Rebuild the root filesystem: with `--fresh`, or from its Dockerfile.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_ROOT: {
+    message: 'The root filesystem {source} cannot be used: {detail}.',
+    hint: 'Check the name, or build and export the container image again. No image was written, and the previous one is intact.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_CONTRACT: {
+    message: 'The root filesystem {source} lacks what muster needs: {detail}.',
+    hint: 'Add these packages to its Dockerfile. `muster image check` lists them, and docs/root-contract.md has the requirements.',
     exitCode: 1,
   },
   ERR_IMAGE_CHECKOUT: {

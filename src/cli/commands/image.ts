@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { apiVersion } from '../../api/resources.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { ImageFacts } from '../../os/image/inspect.ts'
-import { type KernelFlavour, kernelFlavours } from '../../os/image/packages.ts'
+import type { BuildOptions } from '../../os/image/build.ts'
+import { type DebianRelease, defaultRecipe, type KernelFlavour, kernelFlavours, suites } from '../../os/image/packages.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
@@ -20,10 +21,12 @@ export const imageCommands: readonly Command[] = [
   {
     path: ['image', 'build'],
     summary: 'Build an OS image and the ISO that installs it',
-    description: `Run it in a source checkout, as root on Debian. The Debian root filesystem is cached. Builds are reproducible:
-the same source, options and key produce the same bytes. Writes \`muster.iso\` and the \`image\` directory, which is
-the source for upgrades. Only the ISO contains the configuration and its secrets.`,
+    description: `Run it in a source checkout. With --from, it adds muster to a container image or another root filesystem, on
+any Linux and without root. Otherwise it builds and caches a Debian root filesystem, as root on Debian. Builds are
+reproducible: the same source, root, options and key produce the same bytes. Writes \`muster.iso\` and the \`image\`
+directory, which is the source for upgrades. Only the ISO contains the configuration and its secrets.`,
     flags: {
+      from: { type: 'string', value: 'ROOT', summary: 'root filesystem: oci:, oci-archive:, docker-archive:, dir: or tar:' },
       config: configFlag,
       k3s: {
         type: 'string',
@@ -36,6 +39,8 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
         multiple: true,
         summary: 'container images for k3s: an archive, or a version to download',
       },
+      debian: { type: 'string', value: 'RELEASE', choices: Object.keys(suites), summary: 'Debian release (default: 13)' },
+      firmware: { type: 'string', value: 'SET', choices: ['common', 'none'], summary: 'microcode and firmware of network cards (default: common)' },
       packages: { type: 'string', value: 'A,B', multiple: true, summary: 'additional Debian packages' },
       fresh: { type: 'boolean', summary: 'fetch the latest Debian packages, including security fixes' },
       tree: { type: 'string', value: 'DIR', multiple: true, summary: 'files to add to the root filesystem' },
@@ -43,8 +48,7 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
         type: 'string',
         value: 'FLAVOUR',
         choices: kernelFlavours,
-        default: 'generic',
-        summary: 'kernel drivers (common, all, or VMs only)',
+        summary: 'kernel drivers: common (the default), all, or VMs only',
       },
       'kernel-arguments': {
         type: 'string',
@@ -74,10 +78,20 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
     },
     examples: [
       'muster image build',
+      'muster image build --from oci:registry.example/edge/root:1 --image-version 1.0.0',
       'muster image build --config site.yaml --k3s v1.36.3 --airgap v1.36.3',
       'muster image build --image-version 1.4.0 --epoch 2 --key release.pem --compression 19',
     ],
     run: build,
+  },
+  {
+    path: ['image', 'check'],
+    summary: 'Check that a container image has what muster needs',
+    description: 'ROOT is what `image build --from` takes. Lists everything that is missing with its package, and then exits with 1.',
+    positionals: [{ name: 'ROOT' }],
+    flags: outputFlag,
+    examples: ['muster image check oci:registry.example/edge/root:1', 'muster image check docker-archive:root.tar'],
+    run: check,
   },
   {
     path: ['image', 'inject'],
@@ -131,6 +145,7 @@ async function build(invocation: Invocation): Promise<void> {
   const { isOwnParameter } = await import('../../os/image/stages/uki.ts')
   const own = kernelArguments.find((word) => isOwnParameter(word))
   if (own !== undefined) throw usage(`--kernel-arguments: muster sets '${own}' itself`)
+  const root = rootOf(invocation)
   const output = flags.text('out') ?? ''
   const key = flags.text('key')
   const configPath = flags.text('config')
@@ -144,21 +159,17 @@ async function build(invocation: Invocation): Promise<void> {
   const files = [k3s, ...airgap, ...flags.texts('tree')].filter((path) => path !== undefined)
   const missing = files.find((path) => !existsSync(path))
   if (missing !== undefined) throw usage(`${missing} does not exist`)
+  if (contract !== undefined && typeof root === 'string') say(`the test double needs these packages in the root: ${contract.packages.join(', ')}`)
   const result = await buildImage({
     output,
     cache: imageCache,
     version,
     epoch: wholeNumber('epoch', flags.text('epoch') ?? '', 0, 999_999_999),
-    kernel: (flags.text('kernel') ?? 'generic') as KernelFlavour,
+    root: typeof root === 'string' ? root : { ...root, packages: [...root.packages, ...(contract?.packages ?? [])] },
     kernelArguments,
     compression: wholeNumber('compression', flags.text('compression') ?? '', 1, 22),
-    packages: [
-      ...flags.texts('packages').flatMap((list) => list.split(',').filter(Boolean)),
-      ...(contract?.packages ?? []),
-    ],
     trees: [...(contract === undefined ? [] : [contract.tree]), ...flags.texts('tree')],
     airgap,
-    fresh: flags.isSet('fresh'),
     say,
     ...(key === undefined ? {} : { key }),
     ...(config === undefined ? {} : { config }),
@@ -168,6 +179,40 @@ async function build(invocation: Invocation): Promise<void> {
   const resource = { apiVersion, kind: 'ImageBuild', iso, image, isoBytes, stages, manifest } as const
   await printResource(terminal, formatOf(invocation), resource, () => `${iso}\n${image}\n`)
   say(`version ${manifest.version}, image ${manifest.imageId}, ISO ${(isoBytes / 1e6).toFixed(0)} MB`)
+}
+
+async function check(invocation: Invocation): Promise<number> {
+  const { words, terminal } = invocation
+  const { checkRoot } = await import('../../os/image/root/check-root.ts')
+  const { describeViolations } = await import('../../os/image/root/contract.ts')
+  const found = await checkRoot(words[0] ?? '', (line) => void terminal.stderr.write(`${line}\n`))
+  const { source, distribution, kernels, violations } = found
+  const title = `${source} (${[distribution, ...kernels.map((release) => `Linux ${release}`)].join(', ')})`
+  const lines = describeViolations(violations).map((line) => `  ${line}\n`)
+  await printResource(terminal, formatOf(invocation), { apiVersion, kind: 'RootCheck', ...found }, () =>
+    lines.length === 0 ? `${title} has everything that muster needs\n` : `${title} cannot become an image:\n${lines.join('')}`,
+  )
+  return violations.length === 0 ? 0 : 1
+}
+
+function rootOf({ flags }: Invocation): BuildOptions['root'] {
+  const from = flags.text('from')
+  const packages = flags.texts('packages').flatMap((list) => list.split(',').filter(Boolean))
+  if (from !== undefined) {
+    const given = ['debian', 'firmware', 'kernel'].find((name) => flags.text(name) !== undefined)
+    const other = packages.length > 0 ? 'packages' : flags.isSet('fresh') ? 'fresh' : given
+    if (other !== undefined) throw usage(`--${other} is for the default root: with --from, change the Dockerfile instead`)
+    return from
+  }
+  const kernel = (flags.text('kernel') ?? defaultRecipe.kernel) as KernelFlavour
+  return {
+    debian: (flags.text('debian') ?? defaultRecipe.debian) as DebianRelease,
+    kernel,
+    // Virtual machines need neither microcode nor firmware.
+    firmware: (flags.text('firmware') ?? (kernel === 'cloud' ? 'none' : 'common')) === 'common',
+    packages,
+    fresh: flags.isSet('fresh'),
+  }
 }
 
 /** Creates a tree with the k3s test double for an image, and returns the Debian packages that it needs. */

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 
 /**
  * Lines of `sources.list` for the Debian release `suite` and its updates, with the mirrors from this machine's own
- * sources. Sources of other software are left out.
+ * sources. If they name only another release, its mirrors are used: a mirror has them all. Sources of other software
+ * are left out. Firmware is always among the components.
  */
 export function debianSources(suite: string, directory = '/etc/apt'): readonly string[] {
   const parts = join(directory, 'sources.list.d')
@@ -20,15 +21,26 @@ export function debianSources(suite: string, directory = '/etc/apt'): readonly s
     if (path.endsWith('.sources')) return fromStanzas(text)
     return path.endsWith('.list') ? fromLines(text) : []
   })
-  const suites = [suite, `${suite}-updates`, `${suite}-security`]
+  const found = [suite, ...releases].map((release) => sourcesOf(release, lines)).find((all) => all.length > 0)
+  const texts = (found ?? []).map(({ uri, suite: named, components }) => {
+    const all = new Set([...components.split(' '), 'non-free-firmware'])
+    return `deb ${uri} ${named.replace(/^[a-z]+/, suite)} ${[...all].join(' ')}`
+  })
+  return [...new Set(texts)]
+}
+
+/** Releases that a build machine may run. */
+const releases: readonly string[] = ['trixie', 'bookworm', 'forky', 'bullseye']
+
+function sourcesOf(release: string, lines: readonly Source[]): readonly Source[] {
+  const suites = [release, `${release}-updates`, `${release}-security`]
   const wanted = lines.flatMap((line) => {
     const components = line.components.split(/\s+/).filter((name) => debianComponents.has(name))
-    return suites.includes(line.suite) && components.length > 0 ? [{ ...line, components }] : []
+    return suites.includes(line.suite) && components.length > 0 ? [{ ...line, components: components.join(' ') }] : []
   })
   // Others call their suites and components like Debian's. A mirror of Debian may have any name, too.
   const named = wanted.filter(({ uri }) => /debian/i.test(uri))
-  const taken = named.length > 0 ? named : wanted
-  return [...new Set(taken.map((line) => `deb ${line.uri} ${line.suite} ${line.components.join(' ')}`))]
+  return named.length > 0 ? named : wanted
 }
 
 const debianComponents: ReadonlySet<string> = new Set(['main', 'contrib', 'non-free', 'non-free-firmware'])

@@ -1,14 +1,13 @@
 import {
-  copyFileSync,
   existsSync,
-  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { basename, join } from 'node:path'
+import { writeFile } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { spawnSync } from 'node:child_process'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import {
@@ -21,33 +20,47 @@ import {
 import { MusterError } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { agentFiles, repository } from './agent-files.ts'
-import { lateUnits, readUnits, unitsAmong } from './late-units.ts'
+import { assemble } from './assemble.ts'
 import { writeOutputs } from './write-outputs.ts'
 import { paddedConfig } from './media.ts'
 import { openSecrets } from './open-secrets.ts'
-import type { KernelFlavour } from './packages.ts'
+import { type Recipe, unusedPaths } from './packages.ts'
 import { withHeartbeat } from './progress.ts'
+import { efiFiles, kernelsOf } from './root/boot-parts.ts'
+import { checkContract, describeViolations } from './root/contract.ts'
+import { trimRoot } from './root/left-out.ts'
+import { openRoot, parseFrom } from './root/open-root.ts'
+import type { Root } from './root/root.ts'
 import { runProgram } from './run.ts'
+import { sbomFile } from './sbom/spdx.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
-import { openBase, provideBase } from './stages/base.ts'
+import { provideBase } from './stages/base.ts'
 import { makeInitrd } from './stages/initrd.ts'
 import { emptyDirectory } from './stages/iso.ts'
 import { makeSquashfs } from './stages/root.ts'
-import { type BootMode, checkCommandLine, commandLineOf, entryRelease, makeUki } from './stages/uki.ts'
+import { checkCommandLine, commandLineOf, entryRelease, makeUki, type UkiParts } from './stages/uki.ts'
 import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
-import { k3sEntries, systemEntries, treeEntries } from './system-files.ts'
-import type { NewEntry } from './tar.ts'
-import { efiFiles, provideTools } from './tools.ts'
+import { treeEntries } from './system-files.ts'
+import { provideTools } from './tools.ts'
+
+/** The default root, which a build makes itself. */
+export interface DefaultRoot extends Recipe {
+  /** More Debian packages. */
+  readonly packages: readonly string[]
+  /** Makes a new Debian root with the newest packages, instead of using the cached one. */
+  readonly fresh: boolean
+}
 
 /** What goes into an image, and where it is written. */
 export interface BuildOptions {
   /** Directory of the ISO and the image's files. */
   readonly output: string
-  /** Directory for what later builds reuse: the Debian root, Node without symbols, a signing key. */
+  /** Directory for what later builds reuse: the Debian root and a signing key. Created only for them. */
   readonly cache: string
   readonly version: string
   readonly epoch: number
-  readonly kernel: KernelFlavour
+  /** A value of `--from`, or the default root. */
+  readonly root: string | DefaultRoot
   /** zstd level of the root: 3 is quick, 15 and more is for releases. */
   readonly compression: number
   /** Path of an Ed25519 key in PEM. By default, a key in the cache is used. */
@@ -58,10 +71,6 @@ export interface BuildOptions {
   readonly k3s?: string
   /** More words for the kernel's command line, appended to those of the image. */
   readonly kernelArguments: readonly string[]
-  /** More Debian packages. */
-  readonly packages: readonly string[]
-  /** Makes a new Debian root with the newest packages, instead of using the cached one. */
-  readonly fresh?: boolean
   /** Directories whose files are added to the root. Later ones take precedence. */
   readonly trees: readonly string[]
   /** Archives of container images for k3s. */
@@ -80,13 +89,13 @@ export interface BuildResult {
   readonly stages: readonly { readonly name: string; readonly ms: number }[]
 }
 
-/** Directory for container images. The initrd links them to where k3s looks, which is on a partition of its own. */
-const airgapDirectory = 'usr/lib/muster/airgap'
+/** The smallest slot that an installer creates. */
+const slotBytesMin = 512 * 2 ** 20
 
 /**
- * Builds an image and its ISO. The same source, options, cached root and key give the same bytes. Throws coded errors:
+ * Builds an image and its ISO. The same source, options, root and key give the same bytes. Throws coded errors:
  * ERR_IMAGE_TOOLS, ERR_IMAGE_RIGHTS, ERR_IMAGE_MIRROR, ERR_IMAGE_COMMAND, ERR_IMAGE_CONTENT, ERR_IMAGE_KEY,
- * ERR_IMAGE_CHECKOUT, ERR_IMAGE_CONFIG_SIZE, ERR_IMAGE_COMMAND_LINE.
+ * ERR_IMAGE_CHECKOUT, ERR_IMAGE_CONFIG_SIZE, ERR_IMAGE_COMMAND_LINE, ERR_IMAGE_ROOT, ERR_IMAGE_CONTRACT, ERR_REGISTRY_*.
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const stages: { name: string; ms: number }[] = []
@@ -98,66 +107,74 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     options.say(`${name.padEnd(12)}${(ms / 1_000).toFixed(1).padStart(6)} s`)
     return result
   }
-  for (const directory of [options.output, options.cache]) mkdirSync(directory, { recursive: true })
-  const image = join(options.output, 'image')
-  refuseForeign(image)
+  const { say, version } = options
+  const [iso, image] = [join(options.output, 'muster.iso'), join(options.output, 'image')]
   // What is wrong with the options is said before the long work.
+  refuseForeign(image)
+  if (typeof options.root === 'string') parseFrom(options.root)
   paddedConfig(options.config ?? '', mediaConfigBytes)
   checkCommandLine(options.kernelArguments)
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
-  for (const warning of openSecrets(options.kernelArguments, trees)) options.say(`warning: ${warning}`)
-  await stage('tools', () => provideTools(options.say))
+  for (const warning of openSecrets(options.kernelArguments, trees)) say(`warning: ${warning}`)
+  await stage('tools', () => provideTools(say))
   const epochSeconds = sourceDateEpoch()
   const key = signingKey(options.key ?? join(options.cache, 'signing.key'), options.key === undefined)
-  const base = await stage('base', () =>
-    provideBase(options.cache, options.kernel, options.packages, options),
-  )
-  const work = join(options.output, '.muster-work')
+  const work = resolve(options.output, '.muster-work')
+  const at = (name: string): string => join(work, name)
   emptyDirectory(work)
-  const k3sVersion = options.k3s && (await versionOfK3s(options.k3s))
-  const initrd = join(work, 'initrd')
-  const [files] = await stage('programs', () =>
-    Promise.all([agentFiles(options.cache, work), makeInitrd(base.initrdTree, initrd)]),
-  )
-  const root = join(work, imageFiles.root)
-  await stage('root', async () => {
-    const late = lateUnits([...unitsAmong(trees), ...(await readUnits(openBase(base)))])
-    const ours = [...rootFiles(options, files, key), ...late, ...trees]
-    const { compression } = options
-    await makeSquashfs({ base: openBase(base), files: ours }, root, { epochSeconds, compression })
-  })
-  const verity = await stage('verity', () => addVerity(root))
-  const live = join(work, 'live.efi')
-  await stage('entries', async () => {
-    const outputs: Readonly<Record<BootMode, string>> = {
-      installed: join(work, imageFiles.installed),
-      recovery: join(work, imageFiles.recovery),
-      live,
-    }
-    for (const [mode, output] of Object.entries(outputs) as [BootMode, string][]) {
-      const parts = { stub: efiFiles.stub, kernel: base.kernel, initrd }
-      const osRelease = entryRelease(mode, options.version, k3sVersion)
-      const commandLine = commandLineOf(mode, verity, options.kernelArguments)
-      await makeUki({ ...parts, osRelease, commandLine }, output)
-    }
-    copyFileSync(efiFiles.loader, join(work, imageFiles.loader))
-  })
-  const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
-  const iso = join(options.output, 'muster.iso')
-  await stage('iso', () =>
-    writeOutputs(
-      { directory: work, loader: efiFiles.loader, live, imageId: verity.imageId },
-      { iso, image },
-      { config: options.config, epochSeconds },
-    ),
-  )
-  rmSync(work, { recursive: true, force: true })
-  return { iso, image, manifest, isoBytes: statSync(iso).size, stages }
+  try {
+    const root = await stage('base', () => provideRoot(options, work))
+    const k3s = options.k3s === undefined ? undefined : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s) }
+    const [agent, boot] = await stage('programs', () => Promise.all([agentFiles(work), bootParts(root, work)]))
+    await stage('root', async () => {
+      trimRoot(root, typeof options.root === 'string' ? [] : unusedPaths)
+      const additions = { ...options, agent, k3s, trees, imageKey: key.publicPem, epochSeconds }
+      writeFileSync(at(sbomFile), await assemble(root, additions, work, say))
+      await makeSquashfs(root, at(imageFiles.root), { epochSeconds, compression: options.compression })
+    })
+    const verity = await stage('verity', () => addVerity(at(imageFiles.root)))
+    const [loader, live] = [at(imageFiles.loader), at('live.efi')]
+    await stage('entries', async () => {
+      const outputs = [['installed', at(imageFiles.installed)], ['recovery', at(imageFiles.recovery)], ['live', live]] as const
+      for (const [mode, output] of outputs) {
+        const osRelease = entryRelease(mode, version, k3s?.version)
+        const commandLine = commandLineOf(mode, verity, options.kernelArguments)
+        await writeFile(output, makeUki({ ...boot, osRelease, commandLine }))
+      }
+      await writeFile(loader, boot.loader)
+    })
+    const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
+    const { bytes } = manifest.files[imageFiles.root]
+    if (bytes > slotBytesMin)
+      say(`warning: the image has ${Math.ceil(bytes / 2 ** 20)} MiB: machines with slots of 512 MiB cannot upgrade to it`)
+    const parts = { directory: work, loader, live, imageId: verity.imageId }
+    await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
+    return { iso, image, manifest, isoBytes: statSync(iso).size, stages }
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+}
+
+/** The root of an image, which keeps the contract. */
+async function provideRoot({ root: wanted, cache, say }: BuildOptions, work: string): Promise<Root> {
+  const source = typeof wanted === 'string' ? wanted : `tar:${await provideBase(cache, wanted, wanted.packages, { fresh: wanted.fresh, say })}`
+  const root = await openRoot(source, work, say)
+  const violations = describeViolations(checkContract(root))
+  if (violations.length > 0) throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
+  return root
+}
+
+/** What boots an image. All of it is from its root, and nothing from the build machine. */
+async function bootParts(root: Root, work: string): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer }> {
+  const [kernel] = kernelsOf(root)
+  const [stub, loader, program] = [efiFiles.stub, efiFiles.loader, kernel?.image ?? ''].map((path) => root.read(path))
+  if (!kernel || !stub || !loader || !program) throw new Error('the root was not checked')
+  return { stub, loader, kernel: program, initrd: await makeInitrd(root, kernel, join(work, 'modules')) }
 }
 
 /** The directory is emptied later. Throws ERR_USAGE if it holds anything but the files of an image. */
 function refuseForeign(image: string): void {
-  const names: readonly string[] = Object.values(imageFiles)
+  const names: readonly string[] = [...Object.values(imageFiles), sbomFile]
   const foreign = existsSync(image) ? readdirSync(image).find((name) => !names.includes(name)) : undefined
   if (foreign === undefined) return
   const detail = `${image} would be replaced, but holds ${foreign}, which is not part of an image: choose another --out`
@@ -168,20 +185,6 @@ function refuseForeign(image: string): void {
 async function versionOfK3s(program: string): Promise<string> {
   const output = await runProgram([program, '--version']).catch(() => '')
   return /k3s version (\S+)/.exec(output)?.[1] ?? 'unknown'
-}
-
-/** Files that are added to the Debian root. If two have the same path, the later one counts. */
-function rootFiles(options: BuildOptions, agent: readonly NewEntry[], key: SigningKey): readonly NewEntry[] {
-  const { version, epoch } = options
-  return [
-    ...systemEntries({ version, epoch, imageKey: key.publicPem }),
-    ...agent,
-    ...(options.k3s === undefined ? [] : k3sEntries(readFileSync(options.k3s))),
-    ...options.airgap.map((from): NewEntry => {
-      const path = `${airgapDirectory}/${basename(from)}`
-      return { path, kind: 'file', mode: 0o644, from }
-    }),
-  ]
 }
 
 async function writeManifest(

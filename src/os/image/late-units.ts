@@ -1,6 +1,7 @@
-import type { Readable } from 'node:stream'
 import { maskedUnits } from './rootfs.ts'
-import { type NewEntry, readTar } from './tar.ts'
+import { readContent } from './root/content.ts'
+import type { Root } from './root/root.ts'
+import type { NewEntry } from './tar.ts'
 
 /** A file or a link where systemd looks for units. */
 export interface UnitEntry {
@@ -12,14 +13,12 @@ export interface UnitEntry {
 
 const directory = /^(etc|(?:usr\/)?lib)\/systemd\/system\//
 
-/** All units in the archive of a root. */
-export async function readUnits(root: Readable): Promise<readonly UnitEntry[]> {
-  const found: UnitEntry[] = []
-  for await (const { path, type, content } of readTar(root)) {
-    if (!directory.test(path) || type === '5') continue
-    found.push({ path, text: type === '2' ? undefined : content.toString() })
-  }
-  return found
+/** All units of a root. Those in /etc come first, as they do for systemd. */
+export function unitsOf(root: Root): readonly UnitEntry[] {
+  return ['etc/systemd/system', 'usr/lib/systemd/system']
+    .flatMap((path) => [...root.walk(path)])
+    .filter(([, { kind }]) => kind !== 'directory')
+    .map(([path, inode]) => ({ path, text: inode.kind === 'file' ? readContent(inode.content).toString() : undefined }))
 }
 
 /** The units among files that a build adds. */

@@ -54,7 +54,7 @@ const facts = {
   uuid: '0'.repeat(36),
   hostname: '',
   osIds: ['muster', 'debian'],
-  osVersion: '12',
+  osVersion: '13',
   imageVersion: '',
   arch: 'amd64',
 } as const

@@ -4,6 +4,7 @@ import { readIsoFiles } from '../model/iso9660.ts'
 import { imageFiles } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { readAt } from '../../system/read-at.ts'
+import { sbomFile } from './sbom/spdx.ts'
 
 /** The files of an image, on an ISO or in a directory. */
 export interface InstallMedia {
@@ -47,7 +48,7 @@ function openIso(path: string): InstallMedia {
 }
 
 function openDirectory(path: string): InstallMedia {
-  const names = Object.values(imageFiles).filter((name) => existsSync(join(path, name)))
+  const names = [...Object.values(imageFiles), sbomFile].filter((name) => existsSync(join(path, name)))
   const medium: InstallMedia = {
     path,
     form: 'directory',

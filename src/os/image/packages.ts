@@ -1,4 +1,4 @@
-// What an image consists of, as data. The cache key of the Debian root is derived from these lists.
+// What the default root consists of, as data. mmdebstrap's options, its cache key and docs/Dockerfile are derived from it.
 
 /**
  * Kernel flavours: `generic` for hardware, without drivers that most servers do not need; `full` with all drivers;
@@ -7,11 +7,46 @@
 export const kernelFlavours = ['generic', 'full', 'cloud'] as const
 export type KernelFlavour = (typeof kernelFlavours)[number]
 
-/** The Debian release that an image is based on. */
-export const suite = 'bookworm'
+/** Debian releases that the default root can be built from, by their numbers. */
+export const suites = { '13': 'trixie', '12': 'bookworm' } as const
+export type DebianRelease = keyof typeof suites
+
+/** What selects the packages and files of a default root. */
+export interface Recipe {
+  readonly debian: DebianRelease
+  readonly kernel: KernelFlavour
+  /** Whether it has microcode and the firmware of common network cards. */
+  readonly firmware: boolean
+}
+
+/** The root of a build without options. */
+export const defaultRecipe: Recipe = { debian: '13', kernel: 'generic', firmware: true }
+
+/** All packages of a default root, sorted. */
+export function packagesOf({ debian, kernel, firmware }: Recipe): readonly string[] {
+  return [
+    ...basePackages,
+    kernelPackages[kernel],
+    // Debian 13 moved names such as US/Eastern there.
+    ...(debian === '12' ? [] : ['tzdata-legacy']),
+    ...(firmware ? firmwarePackages : []),
+    // In Debian 12, firmware-misc-nonfree has these files.
+    ...(firmware && debian !== '12' ? ['firmware-intel-misc'] : []),
+  ].toSorted()
+}
+
+/** Microcode, and firmware for wired network cards of Broadcom, Realtek, Chelsio and others. */
+const firmwarePackages: readonly string[] = [
+  'amd64-microcode',
+  'firmware-bnx2',
+  'firmware-bnx2x',
+  'firmware-misc-nonfree',
+  'firmware-realtek',
+  'intel-microcode',
+]
 
 /** Debian package of each kernel. */
-export const kernelPackages: Readonly<Record<KernelFlavour, string>> = {
+const kernelPackages: Readonly<Record<KernelFlavour, string>> = {
   generic: 'linux-image-amd64',
   full: 'linux-image-amd64',
   cloud: 'linux-image-cloud-amd64',
@@ -41,6 +76,7 @@ export const basePackages: readonly string[] = [
   'kmod',
   'less',
   'libpam-systemd',
+  'login',
   'mtools',
   'nano-tiny',
   'nftables',
@@ -50,23 +86,23 @@ export const basePackages: readonly string[] = [
   'sudo',
   'systemd',
   'systemd-boot',
+  'systemd-boot-efi',
   'systemd-resolved',
   'systemd-sysv',
   'systemd-timesyncd',
+  'tzdata',
   'udev',
 ]
 
-/** Dependencies of the kernel's package that would build an initrd. Nothing boots that one. */
-export const unwantedPackages: readonly string[] = [
-  'initramfs-tools',
-  'initramfs-tools-core',
-  'klibc-utils',
-  'libklibc',
-]
-
-/** Paths that dpkg does not unpack. */
-export function pathExcludes(kernel: KernelFlavour): readonly string[] {
-  return kernel === 'full' ? fileExcludes : [...fileExcludes, ...driverExcludes]
+/** Lines for dpkg's configuration: what it does not unpack, and the exceptions. */
+export function dpkgOptions({ debian, kernel }: Recipe): readonly string[] {
+  // dpkg compares the paths in the package. Those of Debian 12 are not below /usr yet.
+  const placed = (path: string): string => (debian !== '12' && path.startsWith('/lib/') ? `/usr${path}` : path)
+  const excludes = kernel === 'full' ? fileExcludes : [...fileExcludes, ...driverExcludes]
+  return [
+    ...excludes.map((path) => `path-exclude=${placed(path)}`),
+    ...pathIncludes.map((path) => `path-include=${placed(path)}`),
+  ]
 }
 
 const fileExcludes: readonly string[] = [
@@ -78,7 +114,6 @@ const fileExcludes: readonly string[] = [
   '/usr/share/bash-completion/*',
   '/usr/share/zsh/*',
   '/usr/share/bug/*',
-  '/usr/lib/systemd/boot/*',
   '/usr/lib/debug/*',
 ]
 
@@ -112,6 +147,8 @@ const driverExcludes: readonly string[] = [
   '/lib/modules/*/kernel/net/wireless/*',
   '/lib/modules/*/kernel/net/nfc/*',
   '/lib/modules/*/kernel/net/can/*',
+  // Realtek's firmware for Wi-Fi and Bluetooth, whose drivers are left out.
+  ...['rtlwifi', 'rtw88', 'rtw89', 'rtl_bt'].map((folder) => `/lib/firmware/${folder}/*`),
   ...[
     'ocfs2',
     'gfs2',
@@ -129,31 +166,15 @@ const driverExcludes: readonly string[] = [
   ].map((name) => `/lib/modules/*/kernel/fs/${name}/*`),
 ]
 
-/** Exceptions to `pathExcludes`. A distributed image must include the copyright files. */
-export const pathIncludes: readonly string[] = [
+/** Exceptions. A distributed image must include the copyright files. */
+const pathIncludes: readonly string[] = [
   '/usr/share/doc/*/copyright',
   // Solarflare's network cards (sfc) need it.
-  '/lib/modules/*/kernel/drivers/mtd/mtd.ko',
+  '/lib/modules/*/kernel/drivers/mtd/mtd.ko*',
 ]
 
-/** Paths that an image leaves out: a running system creates them, nothing needs them, or they differ by build. */
-export const rootExcludes: readonly RegExp[] = [
-  // k3s check-config and other programs read what the kernel was built with.
-  /^boot\/(?!config-)./,
-  /^(initrd\.img|vmlinuz)(\.old)?$/,
-  /^(dev|proc|sys|run|tmp)\/./,
-  /^etc\/(machine-id|hostname|resolv\.conf|\.pwd\.lock)$/,
-  /^etc\/ssh\/ssh_host_/,
-  // Each machine has its own.
-  /^etc\/iscsi\/initiatorname\.iscsi$/,
-  /^etc\/apt\/sources\.list/,
-  /^etc\/(passwd|group|shadow|gshadow|subuid|subgid)-$/,
-  /^var\/(tmp|backups|cache\/(apt|debconf|ldconfig)|log\/(apt|journal))\/./,
-  /^var\/lib\/apt\/./,
-  /^var\/lib\/dpkg\/(info|triggers|updates|alternatives|parts)\/./,
-  /^var\/lib\/dpkg\/(.*-old|lock.*|diversions.*|statoverride.*)$/,
-  /^var\/lib\/systemd\/(random-seed|catalog\/.*|deb-systemd.*)$/,
-  /^var\/lib\/(ucf|pam|dbus\/machine-id)/,
+/** Paths that an image leaves out of a default root, because nothing in it needs them. */
+export const unusedPaths: readonly RegExp[] = [
   /^usr\/share\/doc\/[^/]+\/(?!copyright$)./,
   /^usr\/share\/(man|info|locale|lintian|i18n|perl|perl5|debconf|mime|zoneinfo\/right|polkit-1|applications|pixmaps)\/./,
   // Only `lspci` and clients of SNMP would read these.
@@ -165,6 +186,3 @@ export const rootExcludes: readonly RegExp[] = [
   // All but what mtools needs to convert names between UTF-8 and the code page of FAT.
   /^usr\/lib\/x86_64-linux-gnu\/gconv\/(?!IBM850\.so$|gconv-modules)./,
 ]
-
-/** Below these directories, an image has no files, but the directories of the packages. */
-export const emptied: RegExp = /^var\/(cache|log|spool)\/./

@@ -38,7 +38,7 @@ export function rootfsFiles(): readonly ImageFile[] {
     .toSorted((a, b) => (a.path < b.path ? -1 : 1))
 }
 
-/** Debian's units that the image masks: they slow down the boot, or muster does their job. */
+/** Units that the image masks: they slow down the boot, or muster does their job. */
 export const maskedUnits: readonly string[] = [
   // muster-console.service uses tty1. Logins are on tty2 and up, and on the serial console.
   'console-getty.service',
@@ -46,6 +46,7 @@ export const maskedUnits: readonly string[] = [
   // The entry is blessed by muster-health.service, which records it first.
   'systemd-bless-boot.service',
   'systemd-boot-check-no-failures.service',
+  'systemd-boot-random-seed.service',
   'systemd-boot-update.service',
   'systemd-boot-system-token.service',
   // The agent runs keepalived itself, on servers that share an address.
@@ -72,6 +73,8 @@ export const maskedUnits: readonly string[] = [
   'systemd-remount-fs.service',
   'systemd-quotacheck.service',
   'quotaon.service',
+  // The whole root is in memory already.
+  'tmp.mount',
   // Nothing needs these here.
   'dev-hugepages.mount',
   'proc-sys-fs-binfmt_misc.automount',

@@ -6,7 +6,8 @@ import { MusterError } from '../../errors/index.ts'
 
 /** How a program of the build is run. */
 export interface BuildStepOptions {
-  readonly environment?: Readonly<Record<string, string>>
+  /** Undefined removes a variable. */
+  readonly environment?: Readonly<Record<string, string | undefined>>
   /** Called for each line of its error output that tells of its progress: `I: …`. */
   readonly onProgress?: (line: string) => void
   /** Standard input of the program; empty by default. */

@@ -12,6 +12,8 @@ export interface SystemContent {
   readonly epoch: number
   /** PEM of the public key that signs the image. */
   readonly imageKey: string
+  /** The distribution of the root and those that it is derived from, as os-release names them. */
+  readonly like: readonly string[]
 }
 
 /** Name of a machine whose configuration has no `hostname`. */
@@ -25,12 +27,15 @@ const maskedGenerators: readonly string[] = [
   'systemd-hibernate-resume-generator',
   'systemd-integritysetup-generator',
   'systemd-rc-local-generator',
+  // It would also offer SSH to the hypervisor, over a socket that no firewall sees.
+  'systemd-ssh-generator',
   'systemd-system-update-generator',
   'systemd-sysv-generator',
+  'systemd-tpm2-generator',
   'systemd-veritysetup-generator',
 ]
 
-/** The files that turn a Debian root into a muster machine: units, settings, names, keys, mount points. */
+/** The files that turn a root into a muster machine: units, settings, names, keys, mount points. */
 export function systemEntries(content: SystemContent): readonly NewEntry[] {
   const units = rootfsFiles()
   return [
@@ -43,6 +48,9 @@ export function systemEntries(content: SystemContent): readonly NewEntry[] {
     ]),
     link('etc/systemd/system/default.target', '/lib/systemd/system/multi-user.target'),
     text(systemPaths.release, osRelease(content)),
+    link('etc/os-release', `..${systemPaths.release}`),
+    // Configurations write this file, which systemd reads only through a link.
+    link('etc/sysctl.d/99-sysctl.conf', '../sysctl.conf'),
     // At boot, the clock is set to at least the time of this file: on some machines, it stops without power.
     text('/usr/lib/clock-epoch', ''),
     text(`${systemPaths.imageKeys}/${keyName(content.imageKey)}.pem`, content.imageKey),
@@ -61,6 +69,10 @@ export function systemEntries(content: SystemContent): readonly NewEntry[] {
     link('etc/resolv.conf', '/run/systemd/resolve/resolv.conf'),
     text('/etc/fstab', '# Everything is mounted by the initrd.\n'),
     ...[
+      '/dev',
+      '/proc',
+      '/run',
+      '/sys',
       systemPaths.config,
       systemPaths.persistent,
       systemPaths.esp,
@@ -72,7 +84,7 @@ export function systemEntries(content: SystemContent): readonly NewEntry[] {
   ]
 }
 
-/** Debian's units that a machine needs, and that their packages do not always enable. */
+/** Units that a machine needs, and that their packages do not always enable. */
 const enabledUnits: readonly (readonly [target: string, unit: string])[] = [
   ['multi-user.target', 'systemd-networkd.service'],
   ['sockets.target', 'systemd-networkd.socket'],
@@ -92,9 +104,9 @@ function enabling(path: string, unit: string): readonly NewEntry[] {
   })
 }
 
-function osRelease({ version, epoch }: SystemContent): string {
+function osRelease({ version, epoch, like }: SystemContent): string {
   return `ID=muster
-ID_LIKE=debian
+ID_LIKE=${like.length === 1 ? like.join('') : `"${like.join(' ')}"`}
 NAME="Muster"
 PRETTY_NAME="Muster ${version}"
 VERSION_ID=${version}

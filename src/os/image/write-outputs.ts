@@ -3,11 +3,12 @@ import { join } from 'node:path'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { injectConfig } from './inject.ts'
 import { paddedConfig } from './media.ts'
+import { sbomFile } from './sbom/spdx.ts'
 import { emptyDirectory, makeEsp, makeIso } from './stages/iso.ts'
 
 /** What a build made, in its own directory. */
 export interface BuiltParts {
-  /** Directory with the files of the image, by the names of `imageFiles`. */
+  /** Directory with the files of the image, by the names of `imageFiles`, and the SBOM. */
   readonly directory: string
   /** systemd-boot. */
   readonly loader: string
@@ -17,7 +18,7 @@ export interface BuiltParts {
 }
 
 /** Files of an image that its machines get as well. The configuration belongs to the ISO alone. */
-const imageFileNames = Object.values(imageFiles).filter(
+const imageFileNames = [...Object.values(imageFiles), sbomFile].filter(
   (name) => name !== imageFiles.directory && name !== imageFiles.config,
 )
 

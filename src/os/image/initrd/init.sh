@@ -357,8 +357,8 @@ else
 fi
 
 # If these files are damaged, nothing in the image could report it.
-[ "$mode" != installed ] || cat $state/root/usr/lib/systemd/systemd $state/root/usr/lib/*/systemd/libsystemd-*.so \
-  $state/root/usr/lib/systemd/system/muster-health.service >/dev/null || fail "the image cannot be read"
+[ "$mode" != installed ] || cat $state/root/usr/lib/systemd/systemd $state/root/usr/lib/systemd/system/muster-health.service \
+  $(ls $state/root/usr/lib*/systemd/libsystemd-*.so $state/root/usr/lib/*/systemd/libsystemd-*.so 2>/dev/null) >/dev/null || fail "the image cannot be read"
 # muster-health.service runs these if the image itself cannot be read.
 [ "$mode" != installed ] || cp /bin/busybox /etc/muster/distrust.sh $state/
 [ "$mode" = installed ] || : >$state/live

@@ -1,6 +1,3 @@
-import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
-import { join } from 'node:path'
-
 /** One entry of an initrd. */
 export interface CpioEntry {
   readonly path: string
@@ -13,22 +10,6 @@ export interface CpioEntry {
 }
 
 const directoryType = 0o040000
-const fileType = 0o100000
-const linkType = 0o120000
-
-/** Entries for the files, directories and links below a directory, with their modes but not owners and times. */
-export function entriesBelow(directory: string, prefix = ''): readonly CpioEntry[] {
-  return readdirSync(join(directory, prefix)).flatMap((name): CpioEntry[] => {
-    const path = prefix === '' ? name : `${prefix}/${name}`
-    const full = join(directory, path)
-    const stat = lstatSync(full)
-    if (stat.isSymbolicLink())
-      return [{ path, mode: linkType | 0o777, content: Buffer.from(readlinkSync(full)) }]
-    const mode = stat.mode & 0o777
-    if (!stat.isDirectory()) return [{ path, mode: fileType | mode, content: readFileSync(full) }]
-    return [{ path, mode: directoryType | mode, content: Buffer.alloc(0) }, ...entriesBelow(directory, path)]
-  })
-}
 
 /**
  * A cpio archive in the format that the kernel reads (`newc`). The same entries give the same bytes: they are sorted by
@@ -39,6 +20,15 @@ export function cpioArchive(entries: readonly CpioEntry[], more: readonly CpioEn
   const parts = [...sorted(entries), ...sorted(more)].map((entry, index) => entryBytes(entry, index + 1))
   const trailer = entryBytes({ path: 'TRAILER!!!', mode: 0, content: Buffer.alloc(0) }, 0)
   return padTo(Buffer.concat([...parts, trailer]), 512)
+}
+
+/** Entries for files by their paths, and for the directories above them. */
+export function cpioFiles(files: ReadonlyMap<string, Buffer>, mode: number): readonly CpioEntry[] {
+  const parents = [...files.keys()].flatMap((path) => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index)))
+  return [
+    ...[...new Set(parents)].map((path) => ({ path, mode: directoryType | 0o755, content: Buffer.alloc(0) })),
+    ...[...files].map(([path, content]) => ({ path, mode: 0o100000 | mode, content })),
+  ]
 }
 
 function sorted(entries: readonly CpioEntry[]): readonly CpioEntry[] {

@@ -1,8 +1,13 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { constants, gunzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { persistentPaths } from '../../model/layout.ts'
+import { librariesOf } from '../elf.ts'
+import { findProgram, type Kernel } from '../root/boot-parts.ts'
+import type { Root } from '../root/root.ts'
 import { runProgram } from '../run.ts'
-import { type CpioEntry, cpioArchive, entriesBelow } from './cpio.ts'
-import { alwaysLoaded, watchdogOptions } from './modules.ts'
+import { type CpioEntry, cpioArchive, cpioFiles } from './cpio.ts'
+import { alwaysLoaded, initrdModules, moduleLists, watchdogOptions } from './modules.ts'
 
 /** Reads a script from `src/os/image/initrd`. */
 const script = (name: string): Buffer => readFileSync(new URL(`../initrd/${name}`, import.meta.url))
@@ -10,23 +15,68 @@ const script = (name: string): Buffer => readFileSync(new URL(`../initrd/${name}
 /** Time until systemd must have taken over the watchdog. systemd then uses the same (`RuntimeWatchdogSec`). */
 const watchdogSeconds = 180
 
-const applets =
+/** What the scripts need of busybox. */
+export const applets: readonly string[] =
   'awk blkdiscard cat chroot cut cp dd dmesg echo find grep head hexdump ln losetup ls mkdir mknod modprobe mount mv poweroff printf readlink reboot rm rmdir sed sh sleep sort switch_root sync tail test tr umount uname'.split(
     ' ',
   )
 
 /**
- * Writes the initrd: busybox, dmsetup, kernel modules and three scripts. The same tree and scripts give the same bytes.
- * Throws ERR_IMAGE_COMMAND.
+ * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and three scripts. The
+ * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND.
  */
-export async function makeInitrd(tree: string, output: string): Promise<void> {
-  const cpio = `${output}.cpio`
-  writeFileSync(cpio, cpioArchive(entriesBelow(tree), ownEntries()))
-  await runProgram(['zstd', '-q', '-f', '-9', '--no-progress', cpio, '-o', output])
-  rmSync(cpio)
+export async function makeInitrd(root: Root, kernel: Kernel, work: string): Promise<Buffer> {
+  const files = new Map([...programsOf(root), ...(await modulesOf(root, kernel, work))])
+  const archive = cpioArchive(cpioFiles(files, 0o755), ownEntries())
+  return Buffer.concat([microcodeOf(root), zstdCompressSync(archive, { params: { [constants.ZSTD_c_compressionLevel]: 9 } })])
 }
 
-/** What is not from the base system. */
+/** The kernel looks for microcode before it can decompress anything, in an archive at the start of the initrd. */
+function microcodeOf(root: Root): Buffer {
+  const vendors = { GenuineIntel: 'intel-ucode', AuthenticAMD: 'amd-ucode' }
+  const files = Object.entries(vendors).flatMap(([vendor, folder]): [string, Buffer][] => {
+    const directory = `usr/lib/firmware/${folder}`
+    const names = root.list(directory).filter((name) => /^([\da-f]{2}(-[\da-f]{2}){2}(\.initramfs)?|microcode_amd\w*\.bin)$/.test(name))
+    const content = Buffer.concat(names.flatMap((name) => root.read(`${directory}/${name}`) ?? []))
+    return content.length === 0 ? [] : [[`kernel/x86/microcode/${vendor}.bin`, content]]
+  })
+  return files.length === 0 ? Buffer.alloc(0) : cpioArchive(cpioFiles(new Map(files), 0o644))
+}
+
+function programsOf(root: Root): ReadonlyMap<string, Buffer> {
+  const read = (path = ''): Buffer => root.read(path) ?? Buffer.alloc(0)
+  const dmsetup = findProgram(root, 'dmsetup') ?? ''
+  return new Map([
+    ['bin/busybox', read(findProgram(root, 'busybox'))],
+    ['sbin/dmsetup', read(dmsetup)],
+    ...librariesOf(root, dmsetup).paths.map((path) => [path, read(path)] as const),
+  ])
+}
+
+/** Modules are decompressed: not every busybox reads every format, and the initrd is compressed as a whole. */
+async function modulesOf(root: Root, kernel: Kernel, work: string): Promise<ReadonlyMap<string, Buffer>> {
+  const text = (name: string): string => root.read(`${kernel.modules}/${name}`)?.toString() ?? ''
+  const files = new Map<string, Buffer>()
+  const place = (path: string): string => `lib/modules/${kernel.release}/${path.replace(/\.(xz|zst|gz)$/, '')}`
+  // Node has no xz. The temporary files have numbers, not names from the root.
+  const packed = new Map<string, string>()
+  mkdirSync(work, { recursive: true })
+  const paths = initrdModules(text('modules.dep')).filter((path) => root.file(`${kernel.modules}/${path}`) !== undefined)
+  for (const [index, path] of paths.entries()) {
+    const bytes = root.read(`${kernel.modules}/${path}`) ?? Buffer.alloc(0)
+    if (path.endsWith('.xz')) {
+      packed.set(place(path), join(work, String(index)))
+      writeFileSync(join(work, `${index}.xz`), bytes)
+    } else if (path.endsWith('.zst')) files.set(place(path), zstdDecompressSync(bytes))
+    else files.set(place(path), path.endsWith('.gz') ? gunzipSync(bytes) : bytes)
+  }
+  if (packed.size > 0) await runProgram(['xz', '--decompress', '--', ...[...packed.values()].map((file) => `${file}.xz`)])
+  for (const [path, file] of packed) files.set(path, readFileSync(file))
+  for (const [name, list] of moduleLists(text, paths)) files.set(place(name), Buffer.from(list))
+  return files
+}
+
+/** What is not from the root. */
 function ownEntries(): readonly CpioEntry[] {
   const directory = (path: string, mode = 0o755): CpioEntry => ({
     path,

@@ -36,7 +36,7 @@ export function watchdogOptions(seconds: number): string {
 }
 
 /** Modules that are loaded when a device or another module needs them. */
-export const onDemand: readonly string[] = [
+const onDemand: readonly string[] = [
   // Buses and controllers of disks and media, in addition to the drivers in `diskFolders`.
   'virtio_pci',
   'virtio_mmio',
@@ -74,7 +74,7 @@ export const onDemand: readonly string[] = [
 ]
 
 /** Folders with drivers for disks and media. The live system installs on all of these, so the initrd needs them. */
-export const diskFolders: readonly string[] = [
+const diskFolders: readonly string[] = [
   'ata',
   'message/fusion',
   'mmc/host',
@@ -85,7 +85,7 @@ export const diskFolders: readonly string[] = [
 ].map((folder) => `kernel/drivers/${folder}/`)
 
 /** Modules of these folders that the initrd leaves out. The installer refuses disks that need them. */
-export const leftOut: readonly string[] = [
+const leftOut: readonly string[] = [
   // Disks on a network, and whatever depends on these: other machines may see the same disks and install on them too.
   'scsi_transport_fc',
   'scsi_transport_iscsi',
@@ -126,6 +126,22 @@ export function moduleClosure(modulesDep: string, wanted: readonly string[]): re
   const names = new Set(wanted.map((name) => moduleName(name)))
   const found = readDependencies(modulesDep).filter(({ path }) => names.has(moduleName(path)))
   return [...new Set(found.flatMap(({ path, needs }) => [path, ...needs]))].toSorted()
+}
+
+/** Paths of all modules of an initrd, sorted. */
+export function initrdModules(modulesDep: string): readonly string[] {
+  return moduleClosure(modulesDep, [...alwaysLoaded, ...onDemand, ...diskDrivers(modulesDep)])
+}
+
+/** The lists that busybox reads, by their file names, reduced to these modules, which are no longer compressed. */
+export function moduleLists(read: (name: string) => string, paths: readonly string[]): ReadonlyMap<string, string> {
+  const names = new Set(paths.map((path) => moduleName(path)))
+  const reduced = (name: string, moduleOf: (words: readonly string[]) => string | undefined): [string, string] => {
+    const lines = read(name).split('\n')
+    const kept = lines.filter((line) => names.has(moduleName(moduleOf(line.split(/:? |:$/)) ?? '')))
+    return [name, kept.map((line) => `${line.replaceAll(/\.ko\.(xz|zst|gz)\b/g, '.ko')}\n`).join('')]
+  }
+  return new Map([reduced('modules.dep', (words) => words[0]), reduced('modules.alias', (words) => words.at(-1))])
 }
 
 function readDependencies(

@@ -1,22 +1,18 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { k3sMark, k3sVersionName, kernelParameters } from '../../model/layout.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { readPe, withoutPeTime } from '../pe.ts'
-import { runProgram } from '../run.ts'
+import { withSections } from '../pe.ts'
 import type { Verity } from './verity.ts'
 
 /** What a boot entry is for. */
 export type BootMode = 'installed' | 'live' | 'recovery'
 
-/** Parts of a unified kernel image: `osRelease` and `commandLine` are texts, the others paths of files. */
+/** Parts of a unified kernel image. */
 export interface UkiParts {
-  readonly stub: string
+  readonly stub: Buffer
   readonly osRelease: string
   readonly commandLine: string
-  readonly kernel: string
-  readonly initrd: string
+  readonly kernel: Buffer
+  readonly initrd: Buffer
 }
 
 /** Kernel and system write to both consoles. `panic` reboots the machine, so that the failed boot counts as a try. */
@@ -31,6 +27,8 @@ const commonParameters: readonly string[] = [
   'efi_pstore.pstore_disable=1',
   'systemd.crash_reboot=yes',
   'systemd.gpt_auto=no',
+  // Network cards keep the names that they had in the first release, whatever systemd the root has.
+  'net.naming_scheme=v252',
 ]
 
 /**
@@ -90,44 +88,14 @@ PRETTY_NAME="${title} ${version}"
 ${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n`}`
 }
 
-/**
- * Writes a unified kernel image. Its sections follow those of the stub, without overlapping. Throws ERR_IMAGE_COMMAND,
- * and ERR_IMAGE_CONTENT if the stub is no EFI program.
- */
-export async function makeUki(parts: UkiParts, output: string): Promise<void> {
-  const layout = readPe(readFileSync(parts.stub))
-  if (layout === undefined)
-    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `${parts.stub} is not an EFI executable` })
-  const work = mkdtempSync(join(tmpdir(), 'muster-uki-'))
-  try {
-    const text = (name: string, content: string): string => {
-      const path = join(work, name)
-      writeFileSync(path, content)
-      return path
-    }
-    const files: readonly (readonly [name: string, path: string])[] = [
-      ['.osrel', text('osrel', parts.osRelease)],
-      ['.cmdline', text('cmdline', parts.commandLine)],
-      ['.linux', parts.kernel],
-      ['.initrd', parts.initrd],
-    ]
-    const align = (address: number): number =>
-      Math.ceil(address / layout.sectionAlignment) * layout.sectionAlignment
-    let address = align(
-      Math.max(...layout.sections.map(({ virtualAddress, virtualSize }) => virtualAddress + virtualSize)),
-    )
-    const flags = files.flatMap(([name, path]) => {
-      const at = layout.imageBase + address
-      address = align(address + statSync(path).size)
-      return [`--add-section=${name}=${path}`, `--change-section-vma=${name}=0x${at.toString(16)}`]
-    })
-    const whole = join(work, 'uki.efi')
-    await runProgram(['objcopy', ...flags, parts.stub, whole])
-    const bytes = withoutPeTime(readFileSync(whole))
-    if (bytes === undefined)
-      throw new MusterError('ERR_IMAGE_CONTENT', { detail: 'objcopy did not write an EFI executable' })
-    writeFileSync(output, bytes)
-  } finally {
-    rmSync(work, { recursive: true, force: true })
-  }
+/** A unified kernel image. Machines read its first mebibyte only, so the texts come first. Throws ERR_IMAGE_CONTENT. */
+export function makeUki({ stub, osRelease, commandLine, kernel, initrd }: UkiParts): Buffer {
+  const bytes = withSections(stub, [
+    ['.osrel', Buffer.from(osRelease)],
+    ['.cmdline', Buffer.from(commandLine)],
+    ['.linux', kernel],
+    ['.initrd', initrd],
+  ])
+  if (bytes !== undefined) return bytes
+  throw new MusterError('ERR_IMAGE_CONTENT', { detail: "the root's UEFI stub has no room for more sections" })
 }

@@ -1,0 +1,51 @@
+import { basename } from 'node:path'
+import { version as musterVersion } from '../../version.ts'
+import type { AgentFiles } from './agent-files.ts'
+import { lateUnits, unitsAmong, unitsOf } from './late-units.ts'
+import { distributionOf } from './root/boot-parts.ts'
+import type { Root } from './root/root.ts'
+import { k3sComponent, musterComponent, npmComponent, rootComponents } from './sbom/components.ts'
+import { encodeSbom, sbomPath } from './sbom/spdx.ts'
+import { k3sEntries, type SystemContent, systemEntries } from './system-files.ts'
+import type { NewEntry } from './tar.ts'
+
+/** What a build adds to a root. */
+export interface Additions extends Omit<SystemContent, 'like'> {
+  readonly agent: AgentFiles
+  readonly k3s: { readonly program: Buffer; readonly version: string } | undefined
+  /** Paths of archives of container images. */
+  readonly airgap: readonly string[]
+  /** The files of `--tree`. */
+  readonly trees: readonly NewEntry[]
+  readonly epochSeconds: number
+}
+
+/** Directory for container images. The initrd links them to where k3s looks, which is on a partition of its own. */
+const airgapDirectory = 'usr/lib/muster/airgap'
+
+/** Puts muster, k3s and the user's files on top of a root, and returns the SBOM, which it also has now. */
+export async function assemble(root: Root, additions: Additions, work: string, say: (line: string) => void): Promise<Buffer> {
+  const { agent, k3s, trees, version, epochSeconds } = additions
+  const distribution = distributionOf(root)
+  const packages = await rootComponents(root, work)
+  if (packages.length === 0) say('warning: the root has no readable database of dpkg or rpm, so the SBOM lacks its packages')
+  const components = [
+    ...packages,
+    musterComponent(musterVersion),
+    ...agent.packages.map((directory) => npmComponent(directory)),
+    ...(k3s === undefined ? [] : [k3sComponent(k3s.version)]),
+  ]
+  const sbom = encodeSbom({ version, distribution, components, epochSeconds })
+  // If two have the same path, the later one counts.
+  const entries: readonly NewEntry[] = [
+    ...systemEntries({ ...additions, like: distribution.ids }),
+    ...agent.entries,
+    ...(k3s === undefined ? [] : k3sEntries(k3s.program)),
+    ...additions.airgap.map((from): NewEntry => ({ path: `${airgapDirectory}/${basename(from)}`, kind: 'file', mode: 0o644, from })),
+    ...lateUnits([...unitsAmong(trees), ...unitsOf(root)]),
+    ...trees,
+    { path: sbomPath, kind: 'file', mode: 0o644, content: sbom },
+  ]
+  for (const entry of entries) root.add(entry)
+  return sbom
+}

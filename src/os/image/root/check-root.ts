@@ -1,0 +1,29 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { withHeartbeat } from '../progress.ts'
+import { distributionOf, kernelsOf } from './boot-parts.ts'
+import { checkContract, type Violation } from './contract.ts'
+import { openRoot } from './open-root.ts'
+
+/** What `muster image check` finds. */
+export interface RootCheck {
+  readonly source: string
+  /** Such as `debian 13`. */
+  readonly distribution: string
+  readonly kernels: readonly string[]
+  readonly violations: readonly Violation[]
+}
+
+/** Compares a root with the contract, without building an image. Throws as `openRoot` does. */
+export async function checkRoot(source: string, say: (line: string) => void): Promise<RootCheck> {
+  const work = mkdtempSync(join(tmpdir(), 'muster-check-'))
+  try {
+    const root = await withHeartbeat('reading', say, () => openRoot(source, work, say))
+    const { id, version } = distributionOf(root)
+    const kernels = kernelsOf(root).map(({ release }) => release)
+    return { source, distribution: `${id} ${version}`.trim(), kernels, violations: checkContract(root) }
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+}

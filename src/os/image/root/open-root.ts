@@ -1,0 +1,110 @@
+import { existsSync, statSync } from 'node:fs'
+import { z } from 'zod'
+import { MusterError } from '../../../errors/index.ts'
+import { openContainerImage } from '../../registry/container-image.ts'
+import { type FileRange, wholeFile } from './content.ts'
+import { architectureOfRoot } from './contract.ts'
+import { DamagedRoot } from './damaged.ts'
+import { readDirectory } from './directory.ts'
+import { applyLayer, entriesMax } from './layer.ts'
+import { Root } from './root.ts'
+import { isSavedImage, otherPlatform, readSavedImage } from './saved-image.ts'
+import { checkDigest, Spool } from './spool.ts'
+
+type Say = (line: string) => void
+
+/** A layer of a container image. `fetch` returns it uncompressed. */
+interface Layer {
+  readonly bytes: number
+  readonly fetch: () => Promise<FileRange>
+}
+
+const imageConfig = z.object({ os: z.string(), architecture: z.string(), rootfs: z.object({ diff_ids: z.array(z.string()) }) })
+
+/** The parts of a value of `--from`. Throws ERR_USAGE. */
+export function parseFrom(from: string): { readonly kind: string; readonly place: string } {
+  const [, kind, place] = /^(oci|oci-archive|docker-archive|dir|tar):(.+)$/s.exec(from) ?? []
+  if (kind !== undefined && place !== undefined) return { kind, place }
+  const forms = 'oci:REGISTRY/REPO:TAG, oci:DIR, oci-archive:FILE, docker-archive:FILE, dir:DIR or tar:FILE'
+  throw new MusterError('ERR_USAGE', { detail: `a root is given as ${forms}, not as '${from}'` })
+}
+
+/**
+ * Reads the root that `--from` names. Compressed layers are stored in the directory `work`, which must exist as long as
+ * the root is used. Throws ERR_USAGE, ERR_IMAGE_ROOT and ERR_REGISTRY_*.
+ */
+export async function openRoot(from: string, work: string, say: Say): Promise<Root> {
+  const { kind, place } = parseFrom(from)
+  const spool = new Spool(work)
+  try {
+    const root = await (kind === 'dir' || kind === 'tar' ? openPlain(kind, place, spool) : openImage(kind, place, spool, say))
+    const architecture = architectureOfRoot(root) ?? 'amd64'
+    if (architecture !== 'amd64') throw otherPlatform(`linux/${architecture}`)
+    return root
+  } catch (error) {
+    const isKnown = error instanceof DamagedRoot || (error instanceof Error && 'syscall' in error)
+    throw isKnown ? new MusterError('ERR_IMAGE_ROOT', { source: from, detail: error.message }) : error
+  }
+}
+
+async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool): Promise<Root> {
+  const root = await filesAt(path, kind === 'dir', spool)
+  if (!isSavedImage(root) || root.find('usr') !== undefined) return root
+  throw new DamagedRoot(`it is a container image, not a root file system: use ${kind === 'dir' ? 'oci' : 'docker-archive'}:${path}`)
+}
+
+async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promise<Root> {
+  const stat = statSync(path, { throwIfNoEntry: false })
+  if (stat === undefined) throw new DamagedRoot(`${path} does not exist`)
+  if (!(isDirectory ? stat.isDirectory() : stat.isFile())) throw new DamagedRoot(`${path} is not a ${isDirectory ? 'directory' : 'regular file'}`)
+  if (isDirectory) return readDirectory(path)
+  const files = new Root()
+  applyLayer(files, await spool.plain(wholeFile(path)))
+  return files
+}
+
+async function openImage(kind: string, place: string, spool: Spool, say: Say): Promise<Root> {
+  // As in buildah and skopeo, a name follows the first colon. A path that exists may have colons itself.
+  const [, path = place, name] = existsSync(place) ? [] : (/^([^:]+):(.+)$/s.exec(place) ?? [])
+  if (kind === 'oci' && !/^[./]/.test(path) && !existsSync(`${path}/oci-layout`)) return pull(`oci:${place}`, spool, say)
+  const { config, layers } = await readSavedImage(await filesAt(path, kind === 'oci', spool), name)
+  const stored = layers.map(({ content, digest }): Layer => ({
+    bytes: content.size,
+    fetch: async () => {
+      if (digest !== undefined) await checkDigest(content, digest)
+      return spool.plain(content)
+    },
+  }))
+  return flatten(config, stored, say)
+}
+
+async function pull(reference: string, spool: Spool, say: Say): Promise<Root> {
+  const image = await openContainerImage(reference, { architecture: 'amd64' })
+  try {
+    say(`  pulling ${image.digest}`)
+    const layers = image.layers.map((layer): Layer => ({ bytes: layer.bytes, fetch: () => spool.take(layer.open(), layer.bytes) }))
+    return await flatten(image.config, layers, say)
+  } finally {
+    await image.close()
+  }
+}
+
+async function flatten(config: unknown, layers: readonly Layer[], say: Say): Promise<Root> {
+  const { data } = imageConfig.safeParse(config)
+  if (data?.rootfs.diff_ids.length !== layers.length) throw new DamagedRoot('its configuration does not list its layers')
+  if (data.os !== 'linux' || data.architecture !== 'amd64') throw otherPlatform(`${data.os}/${data.architecture}`)
+  const root = new Root()
+  let room = entriesMax
+  for (const [index, { bytes, fetch }] of layers.entries()) {
+    const title = `layer ${index + 1} of ${layers.length}`
+    say(`  ${title}, ${(bytes / 1e6).toFixed(1)} MB`)
+    try {
+      const layer = await fetch()
+      await checkDigest(layer, data.rootfs.diff_ids[index] ?? '')
+      room -= applyLayer(root, layer, { isVerified: true, room })
+    } catch (error) {
+      throw error instanceof DamagedRoot ? new DamagedRoot(`${title}: ${error.message}`) : error
+    }
+  }
+  return root
+}

@@ -1,0 +1,98 @@
+import { createHash } from 'node:crypto'
+import { z } from 'zod'
+import { version as musterVersion } from '../../../version.ts'
+import type { Distribution } from '../root/boot-parts.ts'
+import { asUuid } from '../stages/verity.ts'
+import type { Component } from './components.ts'
+
+/** Name of the SBOM in an image's directory and on its ISO. The manifest does not list it: older machines would refuse. */
+export const sbomFile = 'sbom.spdx.json'
+
+/** Path of the same bytes in the root, where the image's signature covers them. */
+export const sbomPath: string = `usr/lib/muster/${sbomFile}`
+
+/** What an SBOM describes. */
+export interface SbomContent {
+  readonly version: string
+  readonly distribution: Distribution
+  readonly components: readonly Component[]
+  readonly epochSeconds: number
+}
+
+const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex')
+
+/** An SBOM in SPDX 2.3. The same content gives the same bytes, and nothing in it tells where it was built. */
+export function encodeSbom({ version, distribution, components, epochSeconds }: SbomContent): Buffer {
+  const unknown = { downloadLocation: 'NOASSERTION', filesAnalyzed: false }
+  const image = { SPDXID: 'SPDXRef-Image', name: 'muster-image', versionInfo: version, ...unknown, primaryPackagePurpose: 'ARCHIVE' }
+  // Scanners choose the distribution's advisories by this entry.
+  const system = {
+    SPDXID: 'SPDXRef-OperatingSystem',
+    name: distribution.id,
+    ...(distribution.version === '' ? {} : { versionInfo: distribution.version }),
+    ...unknown,
+    primaryPackagePurpose: 'OPERATING_SYSTEM',
+  }
+  const packages = [...new Map(components.map((each) => [each.purl, each])).values()]
+    .toSorted((a, b) => (a.purl < b.purl ? -1 : 1))
+    .map(({ name, version: versionInfo, purl, licence }) => ({
+      SPDXID: `SPDXRef-Package-${hashOf(purl).slice(0, 16)}`,
+      name,
+      versionInfo,
+      ...unknown,
+      licenseDeclared: licence ?? 'NOASSERTION',
+      externalRefs: [{ referenceCategory: 'PACKAGE-MANAGER', referenceType: 'purl', referenceLocator: purl }],
+    }))
+  const relation = (spdxElementId: string, relationshipType: string, relatedSpdxElement: string): object => ({ spdxElementId, relationshipType, relatedSpdxElement })
+  const content = {
+    creationInfo: { created: new Date(epochSeconds * 1_000).toISOString().replace('.000', ''), creators: [`Tool: muster-${musterVersion}`] },
+    packages: [image, system, ...packages],
+    relationships: [
+      relation('SPDXRef-DOCUMENT', 'DESCRIBES', image.SPDXID),
+      ...[system, ...packages].map(({ SPDXID }) => relation(image.SPDXID, 'CONTAINS', SPDXID)),
+    ],
+  }
+  const head = {
+    spdxVersion: 'SPDX-2.3',
+    dataLicense: 'CC0-1.0',
+    SPDXID: 'SPDXRef-DOCUMENT',
+    name: `muster-image-${version}`,
+    documentNamespace: `urn:uuid:${asUuid(hashOf(JSON.stringify(content)))}`,
+  }
+  return Buffer.from(`${JSON.stringify({ ...head, ...content }, undefined, 1)}\n`)
+}
+
+/** Names and versions are printed, so they must not control a terminal. */
+const printable = z.string().regex(/^\P{Cc}*$/u)
+const sbom = z.object({
+  packages: z.array(
+    z.object({
+      SPDXID: z.string(),
+      name: printable,
+      versionInfo: printable.optional(),
+      externalRefs: z.array(z.object({ referenceLocator: z.string() })).optional(),
+    }),
+  ),
+})
+
+/** A package of an SBOM. `kind` is the type of its package URL, such as `deb`, or `os` for the distribution. */
+export interface ListedPackage {
+  readonly kind: string
+  readonly name: string
+  readonly version: string
+}
+
+/** Reads the packages of an SBOM that muster wrote; undefined if it is none. */
+export function decodeSbom(bytes: Uint8Array): readonly ListedPackage[] | undefined {
+  try {
+    const { packages } = sbom.parse(JSON.parse(Buffer.from(bytes).toString()))
+    return packages
+      .filter(({ SPDXID }) => SPDXID !== 'SPDXRef-Image')
+      .map(({ name, versionInfo = '', externalRefs }) => {
+        const kind = /^pkg:(\w+)/.exec(externalRefs?.[0]?.referenceLocator ?? '')?.[1] ?? 'os'
+        return { kind, name, version: versionInfo }
+      })
+  } catch {
+    return undefined
+  }
+}
