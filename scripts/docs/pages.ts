@@ -2,6 +2,7 @@ import { apiPage } from './api-page.ts'
 import { cliPage } from './cli-page.ts'
 import { conditionsPage } from './conditions-page.ts'
 import { configurationPage } from './configuration-page.ts'
+import { dockerfile } from './dockerfile.ts'
 import { errorsPage } from './errors-page.ts'
 import { limitsPage } from './limits-page.ts'
 import { transcriptsPage } from './transcripts-page.ts'
@@ -16,5 +17,6 @@ export const generatedPages: ReadonlyMap<string, () => string> = new Map([
   ['docs/errors.md', errorsPage],
   ['docs/limits.md', limitsPage],
   ['docs/transcripts.md', transcriptsPage],
+  ['docs/Dockerfile', dockerfile],
   ['docs/scenario.schema.json', scenarioJsonSchema],
 ])

@@ -107,6 +107,6 @@ Libraries in /usr/lib/muster/muster.js: their notices are in that file.\n`,
   )
   const compressed = gzipSync(readFileSync(join(repository, 'CHANGELOG.md')), { level: 9 })
   write(`${documents}/changelog.gz`, compressed)
-  for (const name of readdirSync(join(repository, 'docs')).filter((each) => each.endsWith('.md')))
+  for (const name of readdirSync(join(repository, 'docs')).filter((each) => /\.md$|^Dockerfile/.test(each)))
     write(`${documents}/${basename(name)}`, { from: join(repository, 'docs', name) })
 }

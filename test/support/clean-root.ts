@@ -16,7 +16,6 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Finished, run } from '../../src/lab/run.ts'
 import { debianSources } from '../../src/os/image/apt-sources.ts'
-import { suite } from '../../src/os/image/packages.ts'
 import { removeTree } from '../../src/os/image/remove-tree.ts'
 import { timeFactor } from './site.ts'
 
@@ -51,9 +50,8 @@ export async function provideCleanRoot(): Promise<string> {
     .slice(0, 12)
   const directory = join(cache, key)
   if (existsSync(directory)) return directory
-  // This machine's own mirror, which also has the other releases.
-  const mirror = debianSources(suite).find((line) => line.includes(` ${suite} `))
-  if (mirror === undefined) throw new Error(`apt has no mirror of Debian ${suite}`)
+  const mirror = debianSources(release).find((line) => line.includes(` ${release} `))
+  if (mirror === undefined) throw new Error(`apt has no mirror of Debian ${release}`)
   const part = `${directory}.part`
   removeTree(part)
   mkdirSync(cache, { recursive: true })
@@ -62,7 +60,7 @@ export async function provideCleanRoot(): Promise<string> {
       ...['mmdebstrap', '--quiet', '--variant=apt', '--mode=root', '--format=directory'],
       ...['--aptopt=Apt::Install-Recommends "false"', '--dpkgopt=force-unsafe-io'],
       ...['--dpkgopt=path-exclude=/usr/share/doc/*', '--dpkgopt=path-exclude=/usr/share/locale/*'],
-      ...[`--include=${packages.join(',')}`, release, part, mirror.replace(` ${suite} `, ` ${release} `)],
+      ...[`--include=${packages.join(',')}`, release, part, mirror],
     ],
     { timeoutMs: 900_000 * timeFactor },
   )

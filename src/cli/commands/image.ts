@@ -4,12 +4,19 @@ import { apiVersion } from '../../api/resources.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { ImageFacts } from '../../os/image/inspect.ts'
 import type { BuildOptions } from '../../os/image/build.ts'
-import { type DebianRelease, defaultRecipe, type KernelFlavour, kernelFlavours, suites } from '../../os/image/packages.ts'
+import {
+  type DebianRelease,
+  defaultRecipe,
+  type KernelFlavour,
+  kernelFlavours,
+  suites,
+} from '../../os/image/packages.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
+import { imageDiffCommand } from './image-diff.ts'
 
 const configFlag: Flag = {
   type: 'string',
@@ -26,7 +33,11 @@ any Linux and without root. Otherwise it builds and caches a Debian root filesys
 reproducible: the same source, root, options and key produce the same bytes. Writes \`muster.iso\` and the \`image\`
 directory, which is the source for upgrades. Only the ISO contains the configuration and its secrets.`,
     flags: {
-      from: { type: 'string', value: 'ROOT', summary: 'root filesystem: oci:, oci-archive:, docker-archive:, dir: or tar:' },
+      from: {
+        type: 'string',
+        value: 'ROOT',
+        summary: 'root filesystem: oci:, oci-archive:, docker-archive:, dir: or tar:',
+      },
       config: configFlag,
       k3s: {
         type: 'string',
@@ -39,8 +50,18 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         multiple: true,
         summary: 'container images for k3s: an archive, or a version to download',
       },
-      debian: { type: 'string', value: 'RELEASE', choices: Object.keys(suites), summary: 'Debian release (default: 13)' },
-      firmware: { type: 'string', value: 'SET', choices: ['common', 'none'], summary: 'microcode and firmware of network cards (default: common)' },
+      debian: {
+        type: 'string',
+        value: 'RELEASE',
+        choices: Object.keys(suites),
+        summary: 'Debian release (default: 13)',
+      },
+      firmware: {
+        type: 'string',
+        value: 'SET',
+        choices: ['common', 'none'],
+        summary: 'microcode and firmware of network cards (default: common)',
+      },
       packages: { type: 'string', value: 'A,B', multiple: true, summary: 'additional Debian packages' },
       fresh: { type: 'boolean', summary: 'fetch the latest Debian packages, including security fixes' },
       tree: { type: 'string', value: 'DIR', multiple: true, summary: 'files to add to the root filesystem' },
@@ -87,12 +108,17 @@ directory, which is the source for upgrades. Only the ISO contains the configura
   {
     path: ['image', 'check'],
     summary: 'Check that a container image has what muster needs',
-    description: 'ROOT is what `image build --from` takes. Lists everything that is missing with its package, and then exits with 1.',
+    description:
+      'ROOT is what `image build --from` takes. Lists everything that is missing with its package, and then exits with 1.',
     positionals: [{ name: 'ROOT' }],
     flags: outputFlag,
-    examples: ['muster image check oci:registry.example/edge/root:1', 'muster image check docker-archive:root.tar'],
+    examples: [
+      'muster image check oci:registry.example/edge/root:1',
+      'muster image check docker-archive:root.tar',
+    ],
     run: check,
   },
+  imageDiffCommand,
   {
     path: ['image', 'inject'],
     summary: 'Add a configuration to an existing ISO',
@@ -159,13 +185,17 @@ async function build(invocation: Invocation): Promise<void> {
   const files = [k3s, ...airgap, ...flags.texts('tree')].filter((path) => path !== undefined)
   const missing = files.find((path) => !existsSync(path))
   if (missing !== undefined) throw usage(`${missing} does not exist`)
-  if (contract !== undefined && typeof root === 'string') say(`the test double needs these packages in the root: ${contract.packages.join(', ')}`)
+  if (contract !== undefined && typeof root === 'string')
+    say(`the test double needs these packages in the root: ${contract.packages.join(', ')}`)
   const result = await buildImage({
     output,
     cache: imageCache,
     version,
     epoch: wholeNumber('epoch', flags.text('epoch') ?? '', 0, 999_999_999),
-    root: typeof root === 'string' ? root : { ...root, packages: [...root.packages, ...(contract?.packages ?? [])] },
+    root:
+      typeof root === 'string'
+        ? root
+        : { ...root, packages: [...root.packages, ...(contract?.packages ?? [])] },
     kernelArguments,
     compression: wholeNumber('compression', flags.text('compression') ?? '', 1, 22),
     trees: [...(contract === undefined ? [] : [contract.tree]), ...flags.texts('tree')],
@@ -181,7 +211,7 @@ async function build(invocation: Invocation): Promise<void> {
   say(`version ${manifest.version}, image ${manifest.imageId}, ISO ${(isoBytes / 1e6).toFixed(0)} MB`)
 }
 
-async function check(invocation: Invocation): Promise<number> {
+async function check(invocation: Invocation): Promise<0 | 1> {
   const { words, terminal } = invocation
   const { checkRoot } = await import('../../os/image/root/check-root.ts')
   const { describeViolations } = await import('../../os/image/root/contract.ts')
@@ -190,7 +220,9 @@ async function check(invocation: Invocation): Promise<number> {
   const title = `${source} (${[distribution, ...kernels.map((release) => `Linux ${release}`)].join(', ')})`
   const lines = describeViolations(violations).map((line) => `  ${line}\n`)
   await printResource(terminal, formatOf(invocation), { apiVersion, kind: 'RootCheck', ...found }, () =>
-    lines.length === 0 ? `${title} has everything that muster needs\n` : `${title} cannot become an image:\n${lines.join('')}`,
+    lines.length === 0
+      ? `${title} has everything that muster needs\n`
+      : `${title} cannot become an image:\n${lines.join('')}`,
   )
   return violations.length === 0 ? 0 : 1
 }
@@ -201,7 +233,8 @@ function rootOf({ flags }: Invocation): BuildOptions['root'] {
   if (from !== undefined) {
     const given = ['debian', 'firmware', 'kernel'].find((name) => flags.text(name) !== undefined)
     const other = packages.length > 0 ? 'packages' : flags.isSet('fresh') ? 'fresh' : given
-    if (other !== undefined) throw usage(`--${other} is for the default root: with --from, change the Dockerfile instead`)
+    if (other !== undefined)
+      throw usage(`--${other} is for the default root: with --from, change the Dockerfile instead`)
     return from
   }
   const kernel = (flags.text('kernel') ?? defaultRecipe.kernel) as KernelFlavour

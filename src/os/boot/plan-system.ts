@@ -62,6 +62,8 @@ export function planLocale(locale: string | undefined, exists: (path: string) =>
   return [
     ...(isThere ? [] : [warning(reason, missing)]),
     { kind: 'file', reason, path: '/etc/default/locale', content: `LANG=${language}\n`, mode: 0o644 },
+    // Newer systems read this one, and replace the other with a link to it during the boot.
+    { kind: 'file', reason, path: '/etc/locale.conf', content: `LANG=${language}\n`, mode: 0o644 },
   ]
 }
 

@@ -36,7 +36,9 @@ function sourcesOf(release: string, lines: readonly Source[]): readonly Source[]
   const suites = [release, `${release}-updates`, `${release}-security`]
   const wanted = lines.flatMap((line) => {
     const components = line.components.split(/\s+/).filter((name) => debianComponents.has(name))
-    return suites.includes(line.suite) && components.length > 0 ? [{ ...line, components: components.join(' ') }] : []
+    return suites.includes(line.suite) && components.length > 0
+      ? [{ ...line, components: components.join(' ') }]
+      : []
   })
   // Others call their suites and components like Debian's. A mirror of Debian may have any name, too.
   const named = wanted.filter(({ uri }) => /debian/i.test(uri))

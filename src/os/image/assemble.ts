@@ -24,11 +24,17 @@ export interface Additions extends Omit<SystemContent, 'like'> {
 const airgapDirectory = 'usr/lib/muster/airgap'
 
 /** Puts muster, k3s and the user's files on top of a root, and returns the SBOM, which it also has now. */
-export async function assemble(root: Root, additions: Additions, work: string, say: (line: string) => void): Promise<Buffer> {
+export async function assemble(
+  root: Root,
+  additions: Additions,
+  work: string,
+  say: (line: string) => void,
+): Promise<Buffer> {
   const { agent, k3s, trees, version, epochSeconds } = additions
   const distribution = distributionOf(root)
   const packages = await rootComponents(root, work)
-  if (packages.length === 0) say('warning: the root has no readable database of dpkg or rpm, so the SBOM lacks its packages')
+  if (packages.length === 0)
+    say('warning: the root has no readable database of dpkg or rpm, so the SBOM lacks its packages')
   const components = [
     ...packages,
     musterComponent(musterVersion),
@@ -41,7 +47,12 @@ export async function assemble(root: Root, additions: Additions, work: string, s
     ...systemEntries({ ...additions, like: distribution.ids }),
     ...agent.entries,
     ...(k3s === undefined ? [] : k3sEntries(k3s.program)),
-    ...additions.airgap.map((from): NewEntry => ({ path: `${airgapDirectory}/${basename(from)}`, kind: 'file', mode: 0o644, from })),
+    ...additions.airgap.map((from): NewEntry => ({
+      path: `${airgapDirectory}/${basename(from)}`,
+      kind: 'file',
+      mode: 0o644,
+      from,
+    })),
     ...lateUnits([...unitsAmong(trees), ...unitsOf(root)]),
     ...trees,
     { path: sbomPath, kind: 'file', mode: 0o644, content: sbom },

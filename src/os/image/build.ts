@@ -1,11 +1,4 @@
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { spawnSync } from 'node:child_process'
@@ -124,8 +117,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   emptyDirectory(work)
   try {
     const root = await stage('base', () => provideRoot(options, work))
-    const k3s = options.k3s === undefined ? undefined : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s) }
-    const [agent, boot] = await stage('programs', () => Promise.all([agentFiles(work), bootParts(root, work)]))
+    const k3s =
+      options.k3s === undefined
+        ? undefined
+        : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s) }
+    const [agent, boot] = await stage('programs', () =>
+      Promise.all([agentFiles(work), bootParts(root, work)]),
+    )
     await stage('root', async () => {
       trimRoot(root, typeof options.root === 'string' ? [] : unusedPaths)
       const additions = { ...options, agent, k3s, trees, imageKey: key.publicPem, epochSeconds }
@@ -135,7 +133,11 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const verity = await stage('verity', () => addVerity(at(imageFiles.root)))
     const [loader, live] = [at(imageFiles.loader), at('live.efi')]
     await stage('entries', async () => {
-      const outputs = [['installed', at(imageFiles.installed)], ['recovery', at(imageFiles.recovery)], ['live', live]] as const
+      const outputs = [
+        ['installed', at(imageFiles.installed)],
+        ['recovery', at(imageFiles.recovery)],
+        ['live', live],
+      ] as const
       for (const [mode, output] of outputs) {
         const osRelease = entryRelease(mode, version, k3s?.version)
         const commandLine = commandLineOf(mode, verity, options.kernelArguments)
@@ -146,7 +148,9 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
     const { bytes } = manifest.files[imageFiles.root]
     if (bytes > slotBytesMin)
-      say(`warning: the image has ${Math.ceil(bytes / 2 ** 20)} MiB: machines with slots of 512 MiB cannot upgrade to it`)
+      say(
+        `warning: the image has ${Math.ceil(bytes / 2 ** 20)} MiB: machines with slots of 512 MiB cannot upgrade to it`,
+      )
     const parts = { directory: work, loader, live, imageId: verity.imageId }
     await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
     return { iso, image, manifest, isoBytes: statSync(iso).size, stages }
@@ -157,17 +161,26 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 
 /** The root of an image, which keeps the contract. */
 async function provideRoot({ root: wanted, cache, say }: BuildOptions, work: string): Promise<Root> {
-  const source = typeof wanted === 'string' ? wanted : `tar:${await provideBase(cache, wanted, wanted.packages, { fresh: wanted.fresh, say })}`
+  const source =
+    typeof wanted === 'string'
+      ? wanted
+      : `tar:${await provideBase(cache, wanted, wanted.packages, { fresh: wanted.fresh, say })}`
   const root = await openRoot(source, work, say)
   const violations = describeViolations(checkContract(root))
-  if (violations.length > 0) throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
+  if (violations.length > 0)
+    throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
   return root
 }
 
 /** What boots an image. All of it is from its root, and nothing from the build machine. */
-async function bootParts(root: Root, work: string): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer }> {
+async function bootParts(
+  root: Root,
+  work: string,
+): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer }> {
   const [kernel] = kernelsOf(root)
-  const [stub, loader, program] = [efiFiles.stub, efiFiles.loader, kernel?.image ?? ''].map((path) => root.read(path))
+  const [stub, loader, program] = [efiFiles.stub, efiFiles.loader, kernel?.image ?? ''].map((path) =>
+    root.read(path),
+  )
   if (!kernel || !stub || !loader || !program) throw new Error('the root was not checked')
   return { stub, loader, kernel: program, initrd: await makeInitrd(root, kernel, join(work, 'modules')) }
 }

@@ -7,7 +7,13 @@ const libraryDirectories = ['usr/lib/x86_64-linux-gnu', 'usr/lib64', 'usr/lib']
 
 const segmentTypes = { load: 1, dynamic: 2, interpreter: 3 } as const
 const dynamicTags = { needed: 1, strings: 5 } as const
-const architectures: Readonly<Record<number, string>> = { 3: 'i386', 40: 'arm', 62: 'amd64', 183: 'arm64', 243: 'riscv64' }
+const architectures: Readonly<Record<number, string>> = {
+  3: 'i386',
+  40: 'arm',
+  62: 'amd64',
+  183: 'arm64',
+  243: 'riscv64',
+}
 
 interface Segment {
   readonly type: number
@@ -38,13 +44,16 @@ export function linkageOf(bytes: Buffer): Linkage | undefined {
     const interpreter = segments.find(({ type }) => type === segmentTypes.interpreter)
     const { offset = 0, size = 0 } = segments.find(({ type }) => type === segmentTypes.dynamic) ?? {}
     const tags: (readonly [tag: number, value: number])[] = []
-    for (let at = offset; at < offset + size; at += 16) tags.push([numberAt(bytes, at), numberAt(bytes, at + 8)])
+    for (let at = offset; at < offset + size; at += 16)
+      tags.push([numberAt(bytes, at), numberAt(bytes, at + 8)])
     const address = tags.find(([tag]) => tag === dynamicTags.strings)?.[1] ?? 0
     const loaded = segments.findLast((each) => each.type === segmentTypes.load && each.address <= address)
     const strings = address - (loaded?.address ?? 0) + (loaded?.offset ?? 0)
     return {
       interpreter: interpreter && textAt(interpreter.offset),
-      libraries: tags.filter(([tag]) => tag === dynamicTags.needed).map(([, value]) => textAt(strings + value)),
+      libraries: tags
+        .filter(([tag]) => tag === dynamicTags.needed)
+        .map(([, value]) => textAt(strings + value)),
     }
   } catch (error) {
     if (error instanceof RangeError) return undefined
@@ -54,11 +63,16 @@ export function linkageOf(bytes: Buffer): Linkage | undefined {
 
 /** Path of a shared library in a root. */
 export function findLibrary(root: Root, name: string): string | undefined {
-  return libraryDirectories.map((directory) => `${directory}/${name}`).find((path) => root.file(path) !== undefined)
+  return libraryDirectories
+    .map((directory) => `${directory}/${name}`)
+    .find((path) => root.file(path) !== undefined)
 }
 
 /** Paths of the dynamic loader and all libraries that a program of a root needs, and the names of those that it lacks. */
-export function librariesOf(root: Root, program: string): { readonly paths: readonly string[]; readonly missing: readonly string[] } {
+export function librariesOf(
+  root: Root,
+  program: string,
+): { readonly paths: readonly string[]; readonly missing: readonly string[] } {
   const linkage = (path: string): Linkage | undefined => linkageOf(root.read(path) ?? Buffer.alloc(0))
   const found = new Map<string, string | undefined>()
   const loader = linkage(program)?.interpreter?.slice(1)
@@ -87,7 +101,11 @@ export function withoutSymbols(program: Buffer): Buffer {
 function segmentsOf(bytes: Buffer): readonly Segment[] {
   return Array.from({ length: bytes.readUInt16LE(56) }, (_, index) => {
     const at = numberAt(bytes, 32) + index * bytes.readUInt16LE(54)
-    const [offset, address, size] = [numberAt(bytes, at + 8), numberAt(bytes, at + 16), numberAt(bytes, at + 32)]
+    const [offset, address, size] = [
+      numberAt(bytes, at + 8),
+      numberAt(bytes, at + 16),
+      numberAt(bytes, at + 32),
+    ]
     return { type: bytes.readUInt32LE(at), offset, address, size }
   })
 }

@@ -18,7 +18,10 @@ export function unitsOf(root: Root): readonly UnitEntry[] {
   return ['etc/systemd/system', 'usr/lib/systemd/system']
     .flatMap((path) => [...root.walk(path)])
     .filter(([, { kind }]) => kind !== 'directory')
-    .map(([path, inode]) => ({ path, text: inode.kind === 'file' ? readContent(inode.content).toString() : undefined }))
+    .map(([path, inode]) => ({
+      path,
+      text: inode.kind === 'file' ? readContent(inode.content).toString() : undefined,
+    }))
 }
 
 /** The units among files that a build adds. */

@@ -2,6 +2,7 @@ import { closeSync, existsSync, openSync, readFileSync, statSync } from 'node:fs
 import { join } from 'node:path'
 import { readIsoFiles } from '../model/iso9660.ts'
 import { imageFiles } from '../model/layout.ts'
+import type { ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { readAt } from '../../system/read-at.ts'
 import { sbomFile } from './sbom/spdx.ts'
@@ -60,6 +61,17 @@ function openDirectory(path: string): InstallMedia {
     },
   }
   return checked(medium)
+}
+
+/** The files as a source, for reading small files and the beginnings of large ones. */
+export function mediaAsSource(medium: InstallMedia): Pick<ImageSource, 'name' | 'read' | 'open'> {
+  return {
+    name: medium.path,
+    read: async (name, most) => (medium.files.has(name) ? medium.read(name, most) : undefined),
+    async *open(name, part) {
+      yield medium.read(name, part && part.offset + part.bytes).subarray(part?.offset)
+    },
+  }
 }
 
 /** Size and place of a file. Throws ERR_IMAGE_UNKNOWN where the install media has no such file. */

@@ -97,7 +97,8 @@ export const basePackages: readonly string[] = [
 /** Lines for dpkg's configuration: what it does not unpack, and the exceptions. */
 export function dpkgOptions({ debian, kernel }: Recipe): readonly string[] {
   // dpkg compares the paths in the package. Those of Debian 12 are not below /usr yet.
-  const placed = (path: string): string => (debian !== '12' && path.startsWith('/lib/') ? `/usr${path}` : path)
+  const placed = (path: string): string =>
+    debian !== '12' && path.startsWith('/lib/') ? `/usr${path}` : path
   const excludes = kernel === 'full' ? fileExcludes : [...fileExcludes, ...driverExcludes]
   return [
     ...excludes.map((path) => `path-exclude=${placed(path)}`),

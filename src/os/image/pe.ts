@@ -1,7 +1,15 @@
 import { readSections } from '../model/pe.ts'
 
 /** Offsets in the optional header of a PE32+ file. */
-const optional = { dataBytes: 8, sectionAlignment: 32, fileAlignment: 36, imageBytes: 56, headerBytes: 60, checksum: 64, certificates: 144 } as const
+const optional = {
+  dataBytes: 8,
+  sectionAlignment: 32,
+  fileAlignment: 36,
+  imageBytes: 56,
+  headerBytes: 60,
+  checksum: 64,
+  certificates: 144,
+} as const
 
 const sectionHeaderBytes = 40
 const amd64 = 0x8664
@@ -11,16 +19,22 @@ const dataSection = 0x4000_0040
 /** Whether this is a whole EFI program for x86-64. */
 export function isEfiProgram(bytes: Buffer): boolean {
   const sections = readSections(bytes) ?? []
-  if (sections.length === 0 || sections.some((each) => each.fileOffset + each.fileBytes > bytes.length)) return false
+  if (sections.length === 0 || sections.some((each) => each.fileOffset + each.fileBytes > bytes.length))
+    return false
   const header = bytes.readUInt32LE(60)
-  return bytes.readUInt16LE(header + 4) === amd64 && bytes.readUInt16LE(header + 20) >= optional.certificates + 8
+  return (
+    bytes.readUInt16LE(header + 4) === amd64 && bytes.readUInt16LE(header + 20) >= optional.certificates + 8
+  )
 }
 
 /**
  * A copy of an EFI program with more sections after its own, without its signature, symbols, time stamp and checksum.
  * Firmware ignores the checksum. Undefined if it is no such program, or if its headers have no room.
  */
-export function withSections(program: Buffer, added: readonly (readonly [name: string, content: Buffer])[]): Buffer | undefined {
+export function withSections(
+  program: Buffer,
+  added: readonly (readonly [name: string, content: Buffer])[],
+): Buffer | undefined {
   const sections = readSections(program)
   if (sections === undefined || !isEfiProgram(program)) return undefined
   const header = program.readUInt32LE(60)
@@ -35,14 +49,18 @@ export function withSections(program: Buffer, added: readonly (readonly [name: s
   const end = Math.max(...sections.map(({ fileOffset, fileBytes }) => fileOffset + fileBytes))
   const addedBytes = added.reduce((total, [, content]) => total + aligned('fileAlignment', content.length), 0)
   let offset = aligned('fileAlignment', end)
-  let address = aligned('sectionAlignment', Math.max(...sections.map((each) => each.virtualAddress + each.virtualSize)))
+  let address = aligned(
+    'sectionAlignment',
+    Math.max(...sections.map((each) => each.virtualAddress + each.virtualSize)),
+  )
   const result = Buffer.alloc(offset + addedBytes)
   program.copy(result, 0, 0, end)
   for (const [index, [name, content]] of added.entries()) {
     const at = table + (sections.length + index) * sectionHeaderBytes
     const fileBytes = aligned('fileAlignment', content.length)
     result.fill(0, at, at + sectionHeaderBytes).write(name, at, 8, 'latin1')
-    for (const [place, value] of [content.length, address, fileBytes, offset].entries()) result.writeUInt32LE(value, at + 8 + 4 * place)
+    for (const [place, value] of [content.length, address, fileBytes, offset].entries())
+      result.writeUInt32LE(value, at + 8 + 4 * place)
     result.writeUInt32LE(dataSection, at + 36)
     content.copy(result, offset)
     offset += fileBytes

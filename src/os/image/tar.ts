@@ -49,7 +49,11 @@ export function headOf(entry: TarHead, size: number, epochSeconds: number): Buff
 /** Bytes of an entry whose content is in memory. */
 export function tarBytes(entry: TarHead & Pick<NewEntry, 'content'>, epochSeconds: number): Buffer {
   const { content = Buffer.alloc(0) } = entry
-  return Buffer.concat([headOf(entry, content.length, epochSeconds), content, Buffer.alloc(paddingOf(content.length))])
+  return Buffer.concat([
+    headOf(entry, content.length, epochSeconds),
+    content,
+    Buffer.alloc(paddingOf(content.length)),
+  ])
 }
 
 /** Ends a tar stream. */

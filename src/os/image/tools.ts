@@ -23,7 +23,9 @@ type Purpose = keyof typeof packageOf
 const systemDirectories = ['/usr/sbin', '/usr/bin', '/sbin', '/bin']
 
 /** Programs that a build needs and this machine lacks, each with its Debian package. */
-export function missingTools(purpose: Purpose = 'image'): readonly { readonly name: string; readonly package: string }[] {
+export function missingTools(
+  purpose: Purpose = 'image',
+): readonly { readonly name: string; readonly package: string }[] {
   return Object.entries(packageOf[purpose])
     .filter(([name]) => !searchPath().some((directory) => isExecutable(join(directory, name))))
     .map(([name, debianPackage]) => ({ name, package: debianPackage }))

@@ -65,7 +65,9 @@ describe('the units of the image', () => {
   })
 
   it('are enabled exactly where they have an [Install] section', () => {
-    const links = systemEntries({ version: '1', epoch: 1, imageKey: '' }).map(({ target }) => target)
+    const links = systemEntries({ version: '1', epoch: 1, imageKey: '', like: [] }).map(
+      ({ target }) => target,
+    )
     for (const { path, text } of units) {
       const enable = links.includes(path)
       expect({ path, enable }).toEqual({ path, enable: text.includes('[Install]') })

@@ -54,9 +54,19 @@ deb http://tools.invalid bookworm main
       'deb http://off.invalid/debian bookworm main\n',
     )
     expect(debianSources('bookworm', directory)).toEqual([
-      'deb http://mirror.invalid/debian bookworm main contrib',
-      'deb http://mirror.invalid/debian bookworm-updates main contrib',
-      'deb http://security.invalid/debian-security bookworm-security main',
+      'deb http://mirror.invalid/debian bookworm main contrib non-free-firmware',
+      'deb http://mirror.invalid/debian bookworm-updates main contrib non-free-firmware',
+      'deb http://security.invalid/debian-security bookworm-security main non-free-firmware',
+    ])
+    expect(debianSources('trixie', directory)).toEqual([
+      'deb http://mirror.invalid/debian trixie main non-free-firmware',
+    ])
+    // Without a source for a release, the mirrors of another one serve it.
+    rmSync(join(directory, 'sources.list'))
+    expect(debianSources('trixie', directory).map((line) => line.split(' ').slice(1, 3).join(' '))).toEqual([
+      'http://mirror.invalid/debian trixie',
+      'http://mirror.invalid/debian trixie-updates',
+      'http://security.invalid/debian-security trixie-security',
     ])
   } finally {
     rmSync(directory, { recursive: true, force: true })

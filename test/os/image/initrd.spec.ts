@@ -1,35 +1,19 @@
 // Proves that an initrd is made from the kernel's own lists, that its bytes depend only on its content, and that its
 // script is valid shell.
 import { execFileSync } from 'node:child_process'
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 import { distrustedEntryName } from '../../../src/os/model/entry-name.ts'
-import { cpioArchive, type CpioEntry, entriesBelow } from '../../../src/os/image/stages/cpio.ts'
+import { cpioArchive, type CpioEntry } from '../../../src/os/image/stages/cpio.ts'
 import { diskDrivers, moduleClosure, moduleName } from '../../../src/os/image/stages/modules.ts'
+import { makeInitrd } from '../../../src/os/image/stages/initrd.ts'
+import type { NewEntry } from '../../../src/os/image/tar.ts'
+import { file, rootOf, tinyModules, tinyRoot } from '../../support/tiny-root.ts'
 
 describe('cpioArchive', () => {
-  it('gives the same bytes for the same files, whatever their order, owners and times were', () => {
-    const [first, second] = [tree(['b', 'a', 'c']), tree(['c', 'b', 'a'])]
-    try {
-      const one = cpioArchive(entriesBelow(first))
-      const two = cpioArchive(entriesBelow(second).toReversed())
-      expect(one.equals(two)).toBe(true)
-    } finally {
-      for (const each of [first, second]) rmSync(each, { recursive: true, force: true })
-    }
-  })
-
   it('writes parents before what is in them, and every field where the kernel looks for it', () => {
     const entries: CpioEntry[] = [
       { path: 'dev/console', mode: 0o020600, content: Buffer.alloc(0), device: [5, 1] },
@@ -44,6 +28,62 @@ describe('cpioArchive', () => {
       { path: 'init', mode: 0o100755, device: [0, 0], time: 0, content: '#!/bin/sh\n' },
       { path: 'bin', mode: 0o100755, device: [0, 0], time: 0, content: 'later' },
     ])
+  })
+})
+
+describe('makeInitrd', () => {
+  const work = mkdtempSync(join(tmpdir(), 'muster-initrd-'))
+  afterAll(() => rmSync(work, { recursive: true, force: true }))
+  const kernel = { release: '6.12.0', image: '', modules: tinyModules }
+  const make = (more: readonly NewEntry[]): Promise<Buffer> =>
+    makeInitrd(rootOf([...tinyRoot, ...more]), kernel, mkdtempSync(join(work, 'run-')))
+  const contents = (archive: Buffer): Readonly<Record<string, string>> =>
+    Object.fromEntries(
+      readCpio(archive)
+        .filter(({ content }) => content !== '')
+        .map(({ path, content }) => [path, content]),
+    )
+
+  it("has the root's modules without their compression, and lists of these alone, in any order of the root", async () => {
+    const dependencies =
+      'kernel/ext4.ko.xz: kernel/jbd2.ko.zst\nkernel/jbd2.ko.zst:\nkernel/loop.ko.gz:\nkernel/snd.ko:\n'
+    const files = [
+      file(`${tinyModules}/kernel/ext4.ko.xz`, execFileSync('xz', { input: 'ext4' })),
+      file(`${tinyModules}/kernel/jbd2.ko.zst`, zstdCompressSync('jbd2')),
+      file(`${tinyModules}/kernel/loop.ko.gz`, gzipSync('loop')),
+      file(`${tinyModules}/kernel/snd.ko`, 'snd'),
+      file(`${tinyModules}/modules.dep`, dependencies),
+      file(`${tinyModules}/modules.alias`, 'alias fs-ext4 ext4\nalias sound snd\n'),
+    ]
+    const initrd = await make(files)
+    const modules = Object.entries(contents(zstdDecompressSync(initrd))).filter(([path]) =>
+      path.startsWith('lib/modules/'),
+    )
+    expect(
+      Object.fromEntries(modules.map(([path, text]) => [path.replace('lib/modules/6.12.0/', ''), text])),
+    ).toEqual({
+      'kernel/ext4.ko': 'ext4',
+      'kernel/jbd2.ko': 'jbd2',
+      'kernel/loop.ko': 'loop',
+      'modules.alias': 'alias fs-ext4 ext4\n',
+      'modules.dep': 'kernel/ext4.ko: kernel/jbd2.ko\nkernel/jbd2.ko:\nkernel/loop.ko:\n',
+    })
+    expect((await make(files.toReversed())).equals(initrd)).toBe(true)
+  })
+
+  it('begins with the microcode, uncompressed', async () => {
+    const names = [
+      'intel-ucode/06-97-02',
+      'intel-ucode/06-4f-01.initramfs',
+      'amd-ucode/microcode_amd_fam19h.bin',
+      'amd-ucode/README',
+    ]
+    expect(
+      contents(await make(names.map((name, index) => file(`usr/lib/firmware/${name}`, String(index))))),
+    ).toEqual({
+      'kernel/x86/microcode/AuthenticAMD.bin': '2',
+      'kernel/x86/microcode/GenuineIntel.bin': '10',
+    })
   })
 })
 
@@ -207,17 +247,6 @@ describe('the programs', () => {
     expect(() => execFileSync('sh', ['-n', script])).not.toThrow()
   })
 })
-
-function tree(names: readonly string[]): string {
-  const directory = mkdtempSync(join(tmpdir(), 'muster-cpio-'))
-  mkdirSync(join(directory, 'lib'), { mode: 0o755 })
-  for (const name of names) {
-    writeFileSync(join(directory, 'lib', name), `content of ${name}`)
-    chmodSync(join(directory, 'lib', name), 0o640)
-  }
-  symlinkSync('lib/a', join(directory, 'link'))
-  return directory
-}
 
 /** A reader of its own, written from the kernel's description of the format (`buffer-format.rst`). */
 function readCpio(

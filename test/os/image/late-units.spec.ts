@@ -3,11 +3,11 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { Readable } from 'node:stream'
 import { expect, it } from 'vitest'
-import { lateUnits, readUnits, unitsAmong } from '../../../src/os/image/late-units.ts'
-import { type NewEntry, tarBytes, tarEnd } from '../../../src/os/image/tar.ts'
+import { lateUnits, unitsAmong, unitsOf } from '../../../src/os/image/late-units.ts'
+import type { NewEntry } from '../../../src/os/image/tar.ts'
 import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
+import { rootOf } from '../../support/tiny-root.ts'
 
 const lib = 'usr/lib/systemd/system'
 const unit = (name: string, text = '[Service]\nExecStart=true\n', directory = lib): NewEntry => ({
@@ -44,10 +44,9 @@ it('are none of the beginning of a boot, of the system itself, or that are maske
   expect(late(enabled('nowhere.service'))).toEqual([])
 })
 
-it('are found in the archive of a root', async () => {
+it('are found in a root', () => {
   const entries = [unit('web.service'), unit('x.conf', '', 'etc/other'), enabled('web.service')]
-  const archive = Buffer.concat([...entries.map((entry) => tarBytes(entry, 0)), tarEnd])
-  expect(await readUnits(Readable.from([archive]))).toEqual(unitsAmong(entries))
+  expect(unitsOf(rootOf(entries))).toEqual(unitsAmong(entries).toReversed())
 })
 
 const hasAnalyzer = spawnSync('systemd-analyze', ['--version']).status === 0

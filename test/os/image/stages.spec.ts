@@ -1,16 +1,27 @@
 // Proves that each stage of a build makes what the next one and the firmware need, and the same bytes a second time, on
 // trees small enough for every test run. `npm run bench -- --only image` compares whole images.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { skipNote } from '../../support/skip-note.ts'
 import { espPaths, imageFiles } from '../../../src/os/model/layout.ts'
-import { sectionContent } from '../../../src/os/model/pe.ts'
-import { readPe } from '../../../src/os/image/pe.ts'
+import { readSections, sectionContent } from '../../../src/os/model/pe.ts'
+import { efiFiles } from '../../../src/os/image/root/boot-parts.ts'
+import { wholeFile } from '../../../src/os/image/root/content.ts'
+import { applyLayer } from '../../../src/os/image/root/layer.ts'
+import { Root } from '../../../src/os/image/root/root.ts'
 import { makeEsp, makeIso } from '../../../src/os/image/stages/iso.ts'
 import { makeSquashfs } from '../../../src/os/image/stages/root.ts'
 import {
@@ -20,10 +31,9 @@ import {
   isOwnParameter,
   makeUki,
 } from '../../../src/os/image/stages/uki.ts'
-import { k3sVersionOf } from '../../../src/os/model/uki.ts'
+import { k3sVersionOf, readUki, ukiHeadBytes } from '../../../src/os/model/uki.ts'
 import { addVerity, asUuid } from '../../../src/os/image/stages/verity.ts'
-import { type NewEntry, tarBytes, tarEnd, tarParts } from '../../../src/os/image/tar.ts'
-import { efiFiles } from '../../../src/os/image/tools.ts'
+import { type NewEntry, tarBytes, tarEnd } from '../../../src/os/image/tar.ts'
 import { memoryNeeded } from '../../../src/lab/vm/up.ts'
 import { imageToolsLacking } from '../../support/image-tools.ts'
 
@@ -36,17 +46,9 @@ const at = (name: string): string => join(directory, name)
 beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'muster-stages-'))))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-it.each([0, 1, 512, 100_000])(
-  'a file of %i bytes is the same archive from memory and from disk',
-  async (size) => {
-    const content = Buffer.alloc(size, 'x')
-    writeFileSync(at('file'), content)
-    const entry: NewEntry = { path: `${'long/'.repeat(30)}file`, kind: 'file', mode: 0o644 }
-    const parts: Buffer[] = []
-    for await (const part of tarParts({ ...entry, from: at('file') }, 1)) parts.push(part)
-    expect(Buffer.concat(parts).equals(tarBytes({ ...entry, content }, 1))).toBe(true)
-  },
-)
+/** Any stub will do: this is the one of the machine that runs the test. */
+const stubPath = `/${efiFiles.stub}`
+const stubLacking = existsSync(stubPath) ? '' : 'systemd-boot-efi is not installed'
 
 describe.skipIf(imageToolsLacking !== '')(`the root${skipNote(imageToolsLacking)}`, () => {
   const base = (time: number): Buffer =>
@@ -54,6 +56,18 @@ describe.skipIf(imageToolsLacking !== '')(`the root${skipNote(imageToolsLacking)
       tarBytes({ path: 'etc', kind: 'directory', mode: 0o755 }, time),
       tarBytes({ path: 'etc/kept', kind: 'file', mode: 0o644, content: Buffer.from('kept') }, time),
       tarBytes({ path: 'etc/replaced', kind: 'file', mode: 0o644, content: Buffer.from('old') }, time),
+      tarBytes({ path: 'etc/linked', kind: 'link', mode: 0o644, target: 'etc/kept' }, time),
+      tarBytes(
+        {
+          path: 'etc/ping',
+          kind: 'file',
+          mode: 0o4755,
+          uid: 3_000_000,
+          gid: 5,
+          xattrs: new Map([['user.mark', Buffer.from('x')]]),
+        },
+        time,
+      ),
       tarBytes({ path: 'lib', kind: 'symlink', mode: 0o777, target: 'usr/lib' }, time),
       tarBytes({ path: 'usr', kind: 'directory', mode: 0o755 }, time),
       tarBytes({ path: 'usr/lib', kind: 'directory', mode: 0o755 }, time),
@@ -64,11 +78,26 @@ describe.skipIf(imageToolsLacking !== '')(`the root${skipNote(imageToolsLacking)
     { path: 'new/place/file', kind: 'file', mode: 0o755, content: Buffer.alloc(200_000, 'x') },
     { path: 'lib/through-a-link', kind: 'file', mode: 0o644, content: Buffer.from('there') },
   ]
-  const make = (name: string, time: number, order: readonly NewEntry[]): Promise<void> =>
-    makeSquashfs({ base: Readable.from([base(time)]), files: order }, at(name), {
-      epochSeconds,
-      compression: 3,
-    })
+  const make = (name: string, time: number, order: readonly NewEntry[]): Promise<void> => {
+    const root = new Root()
+    writeFileSync(at('base.tar'), base(time))
+    applyLayer(root, wholeFile(at('base.tar')))
+    for (const entry of order) root.add(entry)
+    return makeSquashfs(root, at(name), { epochSeconds, compression: 3 })
+  }
+
+  it('keeps hard links, owners, extended attributes, and large files that are read from disk', async () => {
+    const large = Buffer.alloc(2_500_001, 'large ')
+    writeFileSync(at('large'), large)
+    await make('root.img', 1, [{ path: 'large', kind: 'file', mode: 0o644, from: at('large') }])
+    const read = (...args: readonly string[]): Buffer =>
+      execFileSync('unsquashfs', args, { maxBuffer: 2 ** 23 })
+    expect(read('-cat', at('root.img'), 'large').equals(large)).toBe(true)
+    expect(read('-lln', at('root.img')).toString()).toMatch(/^-rwsr-xr-x 3000000\/5 .*etc\/ping$/m)
+    expect(read('-s', at('root.img')).toString()).toContain('Number of xattr ids 1')
+    read('-d', at('out'), at('root.img'), 'etc/kept', 'etc/linked')
+    expect(statSync(at('out/etc/linked')).ino).toBe(statSync(at('out/etc/kept')).ino)
+  })
 
   it('has our files on top of the base, and directories for them', async () => {
     await make('root.img', 1, files)
@@ -120,31 +149,24 @@ describe.skipIf(imageToolsLacking !== '')(`the root${skipNote(imageToolsLacking)
   })
 })
 
-describe.skipIf(imageToolsLacking !== '')(`a unified kernel image${skipNote(imageToolsLacking)}`, () => {
+describe.skipIf(stubLacking !== '')(`a unified kernel image${skipNote(stubLacking)}`, () => {
   const kernel = Buffer.alloc(3_000_001, 'kernel ')
   const initrd = Buffer.alloc(1_234_567, 'initrd ')
   const textOf = (bytes: Buffer, section: string): string =>
     new TextDecoder().decode(sectionContent(bytes, section))
-  const make = async (name: string): Promise<Buffer> => {
-    writeFileSync(at('kernel'), kernel)
-    writeFileSync(at('initrd'), initrd)
-    const parts = { stub: efiFiles.stub, kernel: at('kernel'), initrd: at('initrd') }
-    const entry = {
-      osRelease: entryRelease('installed', '1.2.3'),
-      commandLine: commandLineOf('installed', verity, ['console=ttyS1,115200']),
-    }
-    await makeUki({ ...parts, ...entry }, at(name))
-    return readFileSync(at(name))
-  }
+  const osRelease = entryRelease('installed', '1.2.3')
+  const commandLine = commandLineOf('installed', verity, ['console=ttyS1,115200'])
+  const make = (stub = readFileSync(stubPath)): Buffer =>
+    makeUki({ stub, kernel, initrd, osRelease, commandLine })
 
-  it('holds what it was made of, in sections none of which lies over another', async () => {
-    const bytes = await make('one.efi')
+  it('holds what it was made of, in sections none of which lies over another', () => {
+    const bytes = make()
     expect(kernel.equals(sectionContent(bytes, '.linux')!)).toBe(true)
     expect(initrd.equals(sectionContent(bytes, '.initrd')!)).toBe(true)
     expect(textOf(bytes, '.cmdline')).toContain(`muster.root=${verity.imageId} muster.blocks=25`)
     expect(textOf(bytes, '.cmdline')).toMatch(/ console=ttyS1,115200$/)
     expect(textOf(bytes, '.osrel')).toContain('IMAGE_VERSION=1.2.3\n')
-    const sections = readPe(bytes)?.sections ?? []
+    const sections = readSections(bytes) ?? []
     const sorted = sections.toSorted((a, b) => a.virtualAddress - b.virtualAddress)
     expect(sorted.length).toBeGreaterThan(4)
     for (const [index, section] of sorted.entries()) {
@@ -153,10 +175,22 @@ describe.skipIf(imageToolsLacking !== '')(`a unified kernel image${skipNote(imag
     }
   })
 
-  it('is the same in another second', async () => {
-    const first = await make('one.efi')
-    await sleep(1_100)
-    expect((await make('two.efi')).equals(first)).toBe(true)
+  it('is read by binutils, with a size in memory that covers its last section', () => {
+    writeFileSync(at('one.efi'), make())
+    const headers = execFileSync('objdump', ['-hp', at('one.efi')], { encoding: 'utf8' })
+    const hex = (pattern: RegExp): number => Number.parseInt(pattern.exec(headers)?.[1] ?? '', 16)
+    expect(hex(/\.initrd +(\w+)/)).toBe(initrd.length)
+    const end = hex(/\.initrd +\w+ +(\w+)/) - hex(/^ImageBase\s+(\w+)/m) + initrd.length
+    expect(hex(/^SizeOfImage\s+(\w+)/m)).toBeGreaterThanOrEqual(end)
+  })
+
+  it('keeps the names of network cards, and tells installed machines its image in its first mebibyte', () => {
+    expect(commandLine).toContain(' net.naming_scheme=v252 ')
+    expect(readUki(make().subarray(0, ukiHeadBytes))).toMatchObject({ ...verity, version: '1.2.3' })
+  })
+
+  it('is refused if the stub is cut', () => {
+    expect(() => make(readFileSync(stubPath).subarray(0, 5_000))).toThrow('UEFI stub')
   })
 
   it('has a recovery entry that the loader sorts behind every other one', () => {
@@ -208,17 +242,16 @@ describe.skipIf(imageToolsLacking !== '')(`the medium${skipNote(imageToolsLackin
     expect(listing).toContain('muster-live.efi')
   })
 
-  it.each([
+  it.skipIf(stubLacking !== '').each([
     ['its double, or none', undefined, 768],
     ['a real one', 'v1.36.3+k3s1', 2_048],
   ])(
     'tells which k3s it has, and the machine lab how much memory that needs: %s',
     async (_, k3s, memoryMiB) => {
       writeFileSync(at('esp.img'), Buffer.alloc(1_048_576, 'esp'))
-      writeFileSync(at('part'), 'part')
-      const parts = { stub: efiFiles.stub, kernel: at('part'), initrd: at('part') }
+      const parts = { stub: readFileSync(stubPath), kernel: Buffer.from('part'), initrd: Buffer.from('part') }
       const osRelease = entryRelease('installed', '1.2.3', k3s)
-      await makeUki({ ...parts, osRelease, commandLine: '' }, at(imageFiles.installed))
+      writeFileSync(at(imageFiles.installed), makeUki({ ...parts, osRelease, commandLine: '' }))
       const options = { epochSeconds, volume: 'MUSTER', mode: 0o600 }
       await makeIso([at(imageFiles.installed)], at('esp.img'), at('one.iso'), options)
       expect(memoryNeeded(at('one.iso'))).toBe(memoryMiB)

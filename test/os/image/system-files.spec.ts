@@ -2,10 +2,11 @@
 import { execFileSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { systemPaths } from '../../../src/os/model/layout.ts'
-import { rootExcludes } from '../../../src/os/image/packages.ts'
+import { trimRoot } from '../../../src/os/image/root/left-out.ts'
 import { k3sEntries, systemEntries } from '../../../src/os/image/system-files.ts'
+import { file, rootOf } from '../../support/tiny-root.ts'
 
-const entries = systemEntries({ version: '1', epoch: 1, imageKey: 'key' })
+const entries = systemEntries({ version: '1', epoch: 1, imageKey: 'key', like: ['debian'] })
 
 describe('the files of an image', () => {
   it('have a systemctl for the early part of a boot that waits for nothing', () => {
@@ -24,10 +25,19 @@ describe('the files of an image', () => {
     expect(text('etc/hosts').split('\n')).toContain(`127.0.1.1 ${name}`)
   })
 
-  it('say what the kernel was built with, but have no kernel of Debian', () => {
-    const isLeftOut = (path: string): boolean => rootExcludes.some((pattern) => pattern.test(path))
-    expect(isLeftOut('boot/config-6.1.0-1-amd64')).toBe(false)
-    expect(['boot/vmlinuz-6.1.0-1-amd64', 'boot/System.map-6.1.0-1-amd64'].every(isLeftOut)).toBe(true)
+  it("have nothing of one machine or of the build, but the kernel's configuration and the user's files", () => {
+    const kept = [
+      'boot/config-6.12.0',
+      'etc/ssh/sshd_config',
+      'usr/share/perl5/Mine.pm',
+      'var/lib/dpkg/status',
+    ]
+    const others = `boot/vmlinuz-6.12.0 .dockerenv run/.containerenv usr/sbin/policy-rc.d etc/machine-id var/log/dpkg.log
+      etc/ssh/ssh_host_ed25519_key etc/apt/sources.list.d/debian.sources etc/apt/auth.conf.d/a etc/apt/apt.conf.d/proxy
+      var/lib/apt/lists/mirror_Packages etc/yum.repos.d/a.repo`
+    const root = rootOf([...kept, ...others.split(/\s+/)].map((path) => file(path)))
+    trimRoot(root)
+    expect([...root.walk()].filter(([, { kind }]) => kind === 'file').map(([path]) => path)).toEqual(kept)
   })
 
   it('have a kubectl where they have a k3s', () => {

@@ -38,6 +38,7 @@ describe.skipIf(imageToolsLacking !== '')(`what a build hands out${skipNote(imag
       imageFiles.installed,
       imageFiles.recovery,
       imageFiles.loader,
+      'sbom.spdx.json',
       'live.efi',
     ]
     for (const name of made) writeFileSync(join(work, name), name)
@@ -62,6 +63,7 @@ describe.skipIf(imageToolsLacking !== '')(`what a build hands out${skipNote(imag
       'manifest.sig',
       'recovery.efi',
       'root.img',
+      'sbom.spdx.json',
     ])
     await build(at('plain.iso'), undefined)
     expect(statSync(at('plain.iso')).mode & 0o777).toBe(0o644)

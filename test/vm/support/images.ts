@@ -124,7 +124,18 @@ function buildIso(name: VariantName): string {
     }
     const { version } = variants[name]
     // An emulated machine needs no firmware, and microcode would double what its loader reads at each boot.
-    const flags = ['--firmware', 'none', '--image-version', version, '--k3s', 'contract', '--tree', scratch, '--out', output]
+    const flags = [
+      '--firmware',
+      'none',
+      '--image-version',
+      version,
+      '--k3s',
+      'contract',
+      '--tree',
+      scratch,
+      '--out',
+      output,
+    ]
     const started = performance.now()
     const built = spawnSync(process.execPath, ['src/cli/main.ts', 'image', 'build', ...flags], {
       cwd: top,

@@ -21,7 +21,9 @@ export interface Kernel {
 export function kernelsOf(root: Root): readonly Kernel[] {
   return root.list('usr/lib/modules').flatMap((release) => {
     const modules = `usr/lib/modules/${release}`
-    const image = [`${modules}/vmlinuz`, `boot/vmlinuz-${release}`].find((path) => root.file(path) !== undefined)
+    const image = [`${modules}/vmlinuz`, `boot/vmlinuz-${release}`].find(
+      (path) => root.file(path) !== undefined,
+    )
     return image === undefined ? [] : [{ release, image, modules }]
   })
 }
@@ -42,7 +44,11 @@ export interface Distribution {
 }
 
 export function distributionOf(root: Root): Distribution {
-  const release = parseRelease((root.read('etc/os-release') ?? root.read('usr/lib/os-release'))?.toString() ?? '')
-  const ids = `${release.get('ID') ?? 'linux'} ${release.get('ID_LIKE') ?? ''}`.split(' ').filter((id) => /^[\w.-]+$/.test(id))
+  const release = parseRelease(
+    (root.read('etc/os-release') ?? root.read('usr/lib/os-release'))?.toString() ?? '',
+  )
+  const ids = `${release.get('ID') ?? 'linux'} ${release.get('ID_LIKE') ?? ''}`
+    .split(' ')
+    .filter((id) => /^[\w.-]+$/.test(id))
   return { id: ids[0] ?? 'linux', version: release.get('VERSION_ID') ?? '', ids }
 }

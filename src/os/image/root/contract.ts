@@ -59,7 +59,8 @@ export const requiredLibraries: readonly (readonly [name: string, ...Package])[]
 ]
 
 /** Without these, no image boots or joins a cluster. Each may be built into the kernel. */
-export const requiredModules: readonly string[] = 'dm_verity efivarfs ext4 isofs loop nf_tables overlay squashfs tun vfat'.split(' ')
+export const requiredModules: readonly string[] =
+  'dm_verity efivarfs ext4 isofs loop nf_tables overlay squashfs tun vfat'.split(' ')
 
 /** Architecture of the programs of a root, as container images name it; undefined if it has none. */
 export function architectureOfRoot(root: Root): string | undefined {
@@ -74,7 +75,10 @@ export function checkContract(root: Root): readonly Violation[] {
   const { ids } = distributionOf(root)
   const nameOf = ([debian, fedora]: Package): string => (ids.includes('fedora') ? (fedora ?? debian) : debian)
   const lacks: Lacks = (what, ...names) => ({ what, package: nameOf(names) })
-  const kernelPackage: Package = [ids.includes('ubuntu') ? 'linux-image-generic' : 'linux-image-amd64', 'kernel']
+  const kernelPackage: Package = [
+    ids.includes('ubuntu') ? 'linux-image-generic' : 'linux-image-amd64',
+    'kernel',
+  ]
   return [
     ...checkLayout(root),
     ...checkKernel(root, (what) => lacks(what, ...kernelPackage)),
@@ -85,9 +89,13 @@ export function checkContract(root: Root): readonly Violation[] {
     ...requiredFiles.flatMap(([path, ...from]) => {
       const bytes = root.read(path)
       if (bytes === undefined) return [lacks(`no /${path}`, ...from)]
-      return path.includes('/efi/') && !isEfiProgram(bytes) ? [lacks(`/${path} is not an EFI program for x86-64`, ...from)] : []
+      return path.includes('/efi/') && !isEfiProgram(bytes)
+        ? [lacks(`/${path} is not an EFI program for x86-64`, ...from)]
+        : []
     }),
-    ...requiredLibraries.flatMap(([name, ...from]) => (findLibrary(root, name) === undefined ? [lacks(`no ${name}`, ...from)] : [])),
+    ...requiredLibraries.flatMap(([name, ...from]) =>
+      findLibrary(root, name) === undefined ? [lacks(`no ${name}`, ...from)] : [],
+    ),
     ...checkInitrdPrograms(root, lacks),
   ]
 }
@@ -95,18 +103,28 @@ export function checkContract(root: Root): readonly Violation[] {
 type Lacks = (what: string, ...from: Package) => Violation
 
 function checkLayout(root: Root): readonly Violation[] {
-  const apart = ['bin', 'sbin', 'lib'].filter((name) => root.find(name) === undefined || root.find(name) !== root.find(`usr/${name}`))
+  const apart = ['bin', 'sbin', 'lib'].filter(
+    (name) => root.find(name) === undefined || root.find(name) !== root.find(`usr/${name}`),
+  )
   return [
     ...apart.map((name) => ({ what: `/${name} is not a link to /usr/${name}` })),
-    ...['etc/passwd', 'etc/group'].filter((path) => root.file(path) === undefined).map((path) => ({ what: `no /${path}` })),
+    ...['etc/passwd', 'etc/group']
+      .filter((path) => root.file(path) === undefined)
+      .map((path) => ({ what: `no /${path}` })),
   ]
 }
 
 function checkKernel(root: Root, lacks: (what: string) => Violation): readonly Violation[] {
   const kernels = kernelsOf(root)
   const [kernel] = kernels
-  if (kernel === undefined) return [lacks('no kernel in /usr/lib/modules/VERSION/vmlinuz or /boot/vmlinuz-VERSION')]
-  if (kernels.length > 1) return [{ what: `more than one kernel (${kernels.map(({ release }) => release).join(', ')}): remove all but one` }]
+  if (kernel === undefined)
+    return [lacks('no kernel in /usr/lib/modules/VERSION/vmlinuz or /boot/vmlinuz-VERSION')]
+  if (kernels.length > 1)
+    return [
+      {
+        what: `more than one kernel (${kernels.map(({ release }) => release).join(', ')}): remove all but one`,
+      },
+    ]
   if (root.file(`${kernel.modules}/modules.dep`) === undefined)
     return [{ what: `no /${kernel.modules}/modules.dep: run \`depmod ${kernel.release}\`` }]
   const present = modulesOf(root, kernel)
@@ -120,7 +138,9 @@ function modulesOf(root: Root, { modules }: Kernel): ReadonlySet<string> {
   const loadable = lines('modules.dep')
     .map((line) => line.split(/[: ]+/).filter(Boolean))
     .filter((paths) => paths.every((path) => root.file(`${modules}/${path}`) !== undefined))
-  return new Set([...lines('modules.builtin'), ...loadable.map(([path = '']) => path)].map((path) => moduleName(path)))
+  return new Set(
+    [...lines('modules.builtin'), ...loadable.map(([path = '']) => path)].map((path) => moduleName(path)),
+  )
 }
 
 function checkInitrdPrograms(root: Root, lacks: Lacks): readonly Violation[] {
@@ -130,15 +150,19 @@ function checkInitrdPrograms(root: Root, lacks: Lacks): readonly Violation[] {
   if (bytes !== undefined) {
     // busybox has a table of the names of its applets, each ended by a zero.
     const missing = applets.filter((name) => !bytes.includes(`\0${name}\0`))
-    if (linkageOf(bytes)?.libraries.length !== 0) found.push(lacks('busybox is not a static program', 'busybox-static', 'busybox'))
+    if (linkageOf(bytes)?.libraries.length !== 0)
+      found.push(lacks('busybox is not a static program', 'busybox-static', 'busybox'))
     else if (missing.length > 0) found.push({ what: `busybox was built without ${missing.join(', ')}` })
   }
   const libraries = dmsetup === undefined ? [] : librariesOf(root, dmsetup).missing
-  if (libraries.length > 0) found.push(lacks(`no ${libraries.join(', ')}, which dmsetup needs`, 'dmsetup', 'device-mapper'))
+  if (libraries.length > 0)
+    found.push(lacks(`no ${libraries.join(', ')}, which dmsetup needs`, 'dmsetup', 'device-mapper'))
   return found
 }
 
 /** One line for each violation. */
 export function describeViolations(violations: readonly Violation[]): readonly string[] {
-  return violations.map(({ what, package: name }) => (name === undefined ? what : `${what} (package ${name})`))
+  return violations.map(({ what, package: name }) =>
+    name === undefined ? what : `${what} (package ${name})`,
+  )
 }

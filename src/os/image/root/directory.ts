@@ -32,7 +32,8 @@ export function readDirectory(top: string): Root {
       const inode = inodeOf(join(path, name))
       if (inode === undefined) continue
       directory.children.set(name, inode)
-      if (inode.kind === 'directory' && !(path === top && mountPoints.has(name))) fill(inode, join(path, name))
+      if (inode.kind === 'directory' && !(path === top && mountPoints.has(name)))
+        fill(inode, join(path, name))
     }
   }
   fill(root.top, top)

@@ -40,7 +40,8 @@ export function applyLayer(
 function namesOf(path: string): readonly string[] {
   const names = path.split('/').filter((name) => name !== '' && name !== '.')
   if (names.includes('..')) throw new DamagedRoot(`the path ${quoted(path)} contains ".."`)
-  const isTooLong = Buffer.byteLength(path) > pathBytesMax || names.some((name) => Buffer.byteLength(name) > nameBytesMax)
+  const isTooLong =
+    Buffer.byteLength(path) > pathBytesMax || names.some((name) => Buffer.byteLength(name) > nameBytesMax)
   if (isTooLong || names.length > depthMax) throw new DamagedRoot(`the path ${quoted(path)} is too long`)
   return names
 }
@@ -48,7 +49,8 @@ function namesOf(path: string): readonly string[] {
 function hide(root: Root, names: readonly string[]): void {
   // Links are not followed: this layer may replace one with the directory that has the whiteout.
   let parent: Inode | undefined = root.top
-  for (const name of names.slice(0, -1)) parent = parent?.kind === 'directory' ? parent.children.get(name) : undefined
+  for (const name of names.slice(0, -1))
+    parent = parent?.kind === 'directory' ? parent.children.get(name) : undefined
   if (parent?.kind !== 'directory') return
   const name = names.at(-1) ?? ''
   if (name === opaque) parent.children.clear()
@@ -68,19 +70,26 @@ function inodeOf(root: Root, entry: TarEntry, previous: Inode | undefined): Inod
   const { type, mode, uid, gid, target, content } = entry
   if (Math.max(uid, gid) >= 2 ** 32) throw new DamagedRoot(`${quoted(entry.name)} has an invalid owner`)
   // Labels and overlay marks belong to the machine that built the layer. squashfs stores no other namespaces.
-  const kept = [...entry.xattrs].filter(([key]) => /^(user|trusted|security)\.(?!(fuse)?overlay|selinux$|containers\.)/.test(key))
+  const kept = [...entry.xattrs].filter(([key]) =>
+    /^(user|trusted|security)\.(?!(fuse)?overlay|selinux$|containers\.)/.test(key),
+  )
   const attributes = { mode, uid, gid, ...(kept.length === 0 ? {} : { xattrs: new Map(kept) }) }
   if (type === '0') return { ...attributes, kind: 'file', content }
   if (type === '1') return linked(root, entry)
   if (type === '2') return { ...attributes, mode: 0o777, kind: 'symlink', target }
   if (type === '5')
-    return { ...attributes, kind: 'directory', children: previous?.kind === 'directory' ? previous.children : new Map() }
+    return {
+      ...attributes,
+      kind: 'directory',
+      children: previous?.kind === 'directory' ? previous.children : new Map(),
+    }
   if ('346'.includes(type)) return undefined
   throw new DamagedRoot(`${quoted(entry.name)} has the unknown tar type ${quoted(type)}`)
 }
 
 function linked(root: Root, { name, target }: TarEntry): Inode {
-  const refuse = (why: string): DamagedRoot => new DamagedRoot(`the hard link ${quoted(name)} points to ${quoted(target)}, ${why}`)
+  const refuse = (why: string): DamagedRoot =>
+    new DamagedRoot(`the hard link ${quoted(name)} points to ${quoted(target)}, ${why}`)
   const names = target.split('/')
   if (target.startsWith('/') || names.includes('..')) throw refuse('outside the archive')
   const parent = root.find(names.slice(0, -1).join('/'))

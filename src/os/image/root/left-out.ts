@@ -31,6 +31,7 @@ const emptied = /^var\/(cache|log|spool)\/./
 export function trimRoot(root: Root, more: readonly RegExp[] = []): void {
   const patterns = [...leftOut, ...more]
   root.prune(
-    (path, { kind }) => patterns.some((pattern) => pattern.test(path)) || (kind !== 'directory' && emptied.test(path)),
+    (path, { kind }) =>
+      patterns.some((pattern) => pattern.test(path)) || (kind !== 'directory' && emptied.test(path)),
   )
 }

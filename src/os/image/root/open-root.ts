@@ -19,7 +19,11 @@ interface Layer {
   readonly fetch: () => Promise<FileRange>
 }
 
-const imageConfig = z.object({ os: z.string(), architecture: z.string(), rootfs: z.object({ diff_ids: z.array(z.string()) }) })
+const imageConfig = z.object({
+  os: z.string(),
+  architecture: z.string(),
+  rootfs: z.object({ diff_ids: z.array(z.string()) }),
+})
 
 /** The parts of a value of `--from`. Throws ERR_USAGE. */
 export function parseFrom(from: string): { readonly kind: string; readonly place: string } {
@@ -37,7 +41,9 @@ export async function openRoot(from: string, work: string, say: Say): Promise<Ro
   const { kind, place } = parseFrom(from)
   const spool = new Spool(work)
   try {
-    const root = await (kind === 'dir' || kind === 'tar' ? openPlain(kind, place, spool) : openImage(kind, place, spool, say))
+    const root = await (kind === 'dir' || kind === 'tar'
+      ? openPlain(kind, place, spool)
+      : openImage(kind, place, spool, say))
     const architecture = architectureOfRoot(root) ?? 'amd64'
     if (architecture !== 'amd64') throw otherPlatform(`linux/${architecture}`)
     return root
@@ -50,13 +56,16 @@ export async function openRoot(from: string, work: string, say: Say): Promise<Ro
 async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool): Promise<Root> {
   const root = await filesAt(path, kind === 'dir', spool)
   if (!isSavedImage(root) || root.find('usr') !== undefined) return root
-  throw new DamagedRoot(`it is a container image, not a root file system: use ${kind === 'dir' ? 'oci' : 'docker-archive'}:${path}`)
+  throw new DamagedRoot(
+    `it is a container image, not a root file system: use ${kind === 'dir' ? 'oci' : 'docker-archive'}:${path}`,
+  )
 }
 
 async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promise<Root> {
   const stat = statSync(path, { throwIfNoEntry: false })
   if (stat === undefined) throw new DamagedRoot(`${path} does not exist`)
-  if (!(isDirectory ? stat.isDirectory() : stat.isFile())) throw new DamagedRoot(`${path} is not a ${isDirectory ? 'directory' : 'regular file'}`)
+  if (!(isDirectory ? stat.isDirectory() : stat.isFile()))
+    throw new DamagedRoot(`${path} is not a ${isDirectory ? 'directory' : 'regular file'}`)
   if (isDirectory) return readDirectory(path)
   const files = new Root()
   applyLayer(files, await spool.plain(wholeFile(path)))
@@ -66,7 +75,8 @@ async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promis
 async function openImage(kind: string, place: string, spool: Spool, say: Say): Promise<Root> {
   // As in buildah and skopeo, a name follows the first colon. A path that exists may have colons itself.
   const [, path = place, name] = existsSync(place) ? [] : (/^([^:]+):(.+)$/s.exec(place) ?? [])
-  if (kind === 'oci' && !/^[./]/.test(path) && !existsSync(`${path}/oci-layout`)) return pull(`oci:${place}`, spool, say)
+  if (kind === 'oci' && !/^[./]/.test(path) && !existsSync(`${path}/oci-layout`))
+    return pull(`oci:${place}`, spool, say)
   const { config, layers } = await readSavedImage(await filesAt(path, kind === 'oci', spool), name)
   const stored = layers.map(({ content, digest }): Layer => ({
     bytes: content.size,
@@ -82,7 +92,10 @@ async function pull(reference: string, spool: Spool, say: Say): Promise<Root> {
   const image = await openContainerImage(reference, { architecture: 'amd64' })
   try {
     say(`  pulling ${image.digest}`)
-    const layers = image.layers.map((layer): Layer => ({ bytes: layer.bytes, fetch: () => spool.take(layer.open(), layer.bytes) }))
+    const layers = image.layers.map((layer): Layer => ({
+      bytes: layer.bytes,
+      fetch: () => spool.take(layer.open(), layer.bytes),
+    }))
     return await flatten(image.config, layers, say)
   } finally {
     await image.close()
@@ -91,8 +104,10 @@ async function pull(reference: string, spool: Spool, say: Say): Promise<Root> {
 
 async function flatten(config: unknown, layers: readonly Layer[], say: Say): Promise<Root> {
   const { data } = imageConfig.safeParse(config)
-  if (data?.rootfs.diff_ids.length !== layers.length) throw new DamagedRoot('its configuration does not list its layers')
-  if (data.os !== 'linux' || data.architecture !== 'amd64') throw otherPlatform(`${data.os}/${data.architecture}`)
+  if (data?.rootfs.diff_ids.length !== layers.length)
+    throw new DamagedRoot('its configuration does not list its layers')
+  if (data.os !== 'linux' || data.architecture !== 'amd64')
+    throw otherPlatform(`${data.os}/${data.architecture}`)
   const root = new Root()
   let room = entriesMax
   for (const [index, { bytes, fetch }] of layers.entries()) {

@@ -16,7 +16,10 @@ export type Directory = Attributes & { readonly kind: 'directory'; readonly chil
 export type RegularFile = Attributes & { readonly kind: 'file'; readonly content: Content }
 
 /** Hard links are the same object under several names. */
-export type Inode = Directory | RegularFile | (Attributes & { readonly kind: 'symlink'; readonly target: string })
+export type Inode =
+  | Directory
+  | RegularFile
+  | (Attributes & { readonly kind: 'symlink'; readonly target: string })
 
 /** As in Linux. */
 export const linksMax = 40
@@ -86,7 +89,8 @@ export class Root {
       if (here.kind !== 'directory') return undefined
       if (name === '..') trail.pop()
       if (['', '.', '..'].includes(name)) continue
-      if (create && (here.children.get(name)?.kind ?? 'file') === 'file') here.children.set(name, newDirectory())
+      if (create && (here.children.get(name)?.kind ?? 'file') === 'file')
+        here.children.set(name, newDirectory())
       const next = here.children.get(name)
       if (next === undefined) return undefined
       if (next.kind === 'symlink') {

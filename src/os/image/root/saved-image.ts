@@ -28,7 +28,9 @@ type Descriptor = z.infer<typeof descriptor>
 
 const index = z.object({ manifests: z.array(descriptor) })
 const manifest = z.object({ config: descriptor, layers: z.array(descriptor) })
-const dockerManifest = z.array(z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()) }))
+const dockerManifest = z.array(
+  z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()) }),
+)
 
 /** Whether these are the files of a saved image. */
 export function isSavedImage(files: Root): boolean {
@@ -39,13 +41,18 @@ export function isSavedImage(files: Root): boolean {
 export async function readSavedImage(files: Root, name: string | undefined): Promise<SavedImage> {
   if (files.file('index.json') !== undefined) return readLayout(files, name)
   if (files.file('manifest.json') === undefined)
-    throw new DamagedRoot('it has neither index.json nor manifest.json: for a root file system, use tar: or dir:')
+    throw new DamagedRoot(
+      'it has neither index.json nor manifest.json: for a root file system, use tar: or dir:',
+    )
   const images = parsed(fileOf(files, 'manifest.json'), dockerManifest, 'manifest.json')
   const { Config, Layers } = named(images, name, ({ RepoTags }) => RepoTags ?? [])
   const config = fileOf(files, Config)
   const digest = /[\da-f]{64}/.exec(Config)?.[0]
   if (digest !== undefined) await checkDigest(config, `sha256:${digest}`)
-  return { config: parsed(config, z.unknown(), Config), layers: Layers.map((path) => ({ content: fileOf(files, path) })) }
+  return {
+    config: parsed(config, z.unknown(), Config),
+    layers: Layers.map((path) => ({ content: fileOf(files, path) })),
+  }
 }
 
 async function readLayout(files: Root, name: string | undefined): Promise<SavedImage> {
@@ -56,7 +63,11 @@ async function readLayout(files: Root, name: string | undefined): Promise<SavedI
   }
   const namesOf = ({ annotations = {} }: Descriptor): readonly string[] =>
     ['org.opencontainers.image.ref.name', 'io.containerd.image.name'].flatMap((key) => annotations[key] ?? [])
-  let next = named(forThisPlatform(parsed(fileOf(files, 'index.json'), index, 'index.json').manifests), name, namesOf)
+  let next = named(
+    forThisPlatform(parsed(fileOf(files, 'index.json'), index, 'index.json').manifests),
+    name,
+    namesOf,
+  )
   for (let depth = 0; depth < indexDepthMax; depth++) {
     const found = await read(next, z.union([manifest, index]))
     if ('layers' in found) {
@@ -69,24 +80,35 @@ async function readLayout(files: Root, name: string | undefined): Promise<SavedI
 }
 
 function forThisPlatform(all: readonly Descriptor[]): readonly Descriptor[] {
-  const platforms = all.map(({ platform }) => (platform === undefined ? 'linux/amd64' : `${platform.os}/${platform.architecture}`))
-  if (all.length > 0 && !platforms.includes('linux/amd64')) throw otherPlatform([...new Set(platforms)].join(', '))
+  const platforms = all.map(({ platform }) =>
+    platform === undefined ? 'linux/amd64' : `${platform.os}/${platform.architecture}`,
+  )
+  if (all.length > 0 && !platforms.includes('linux/amd64'))
+    throw otherPlatform([...new Set(platforms)].join(', '))
   return all.filter((_, at) => platforms[at] === 'linux/amd64')
 }
 
 /** The error for an input that is not for x86-64. */
 export function otherPlatform(platform: string): DamagedRoot {
-  return new DamagedRoot(`it is for ${quoted(platform)}, but muster's images are for linux/amd64: build it with --platform linux/amd64`)
+  return new DamagedRoot(
+    `it is for ${quoted(platform)}, but muster's images are for linux/amd64: build it with --platform linux/amd64`,
+  )
 }
 
 function named<T>(all: readonly T[], name: string | undefined, namesOf: (one: T) => readonly string[]): T {
   // Tools put a registry before a name, and some keep only its tag.
-  const matches = (each: string): boolean => each === name || each.endsWith(`/${name}`) || each.endsWith(`:${name}`)
-  const [first, second] = name === undefined ? all : all.filter((one) => namesOf(one).some((each) => matches(each)))
+  const matches = (each: string): boolean =>
+    each === name || each.endsWith(`/${name}`) || each.endsWith(`:${name}`)
+  const [first, second] =
+    name === undefined ? all : all.filter((one) => namesOf(one).some((each) => matches(each)))
   if (first !== undefined && second === undefined) return first
   if (all.length === 0) throw new DamagedRoot('it has no image')
   const names = quoted(all.flatMap((one) => namesOf(one)).join(', '))
-  throw new DamagedRoot(first === undefined ? `it has no image ${quoted(name ?? '')}, only ${names}` : `it has several images: add :NAME for one of ${names}`)
+  throw new DamagedRoot(
+    first === undefined
+      ? `it has no image ${quoted(name ?? '')}, only ${names}`
+      : `it has several images: add :NAME for one of ${names}`,
+  )
 }
 
 function fileOf(files: Root, path: string): FileRange {

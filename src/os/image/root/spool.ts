@@ -33,7 +33,9 @@ export class Spool {
 
   /** An archive on disk without its compression. One that has none stays where it is. Throws DamagedRoot. */
   async plain(archive: FileRange): Promise<FileRange> {
-    return compressionOf(readContent(archive, 8)) === undefined ? archive : this.take(streamContent(archive), archive.size)
+    return compressionOf(readContent(archive, 8)) === undefined
+      ? archive
+      : this.take(streamContent(archive), archive.size)
   }
 
   /** Stores an archive of `size` bytes without its compression. Throws DamagedRoot, and what `source` throws. */
@@ -44,7 +46,9 @@ export class Spool {
     const count = (bytes: number): void => {
       this.#bytes += bytes
       if (this.#bytes - before <= most) return
-      throw new DamagedRoot(`${size} bytes expand to more than ${Math.floor(most / 2 ** 20)} MiB, like a decompression bomb`)
+      throw new DamagedRoot(
+        `${size} bytes expand to more than ${Math.floor(most / 2 ** 20)} MiB, like a decompression bomb`,
+      )
     }
     const { head, all } = await peek(source)
     try {
@@ -77,7 +81,9 @@ function decompressor(head: Buffer): Transform {
 }
 
 /** The first bytes of a stream, and the whole stream. */
-async function peek(source: AsyncIterable<Uint8Array>): Promise<{ head: Buffer; all: AsyncIterable<Uint8Array> }> {
+async function peek(
+  source: AsyncIterable<Uint8Array>,
+): Promise<{ head: Buffer; all: AsyncIterable<Uint8Array> }> {
   const iterator = source[Symbol.asyncIterator]()
   let head = Buffer.alloc(0)
   while (head.length < 8) {

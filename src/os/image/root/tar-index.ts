@@ -69,7 +69,8 @@ function truncated(): DamagedRoot {
 
 function checkSum(header: Buffer, at: number): void {
   let sum = 0
-  for (let index = 0; index < blockBytes; index++) sum += index >= 148 && index < 156 ? 0x20 : (header[index] ?? 0)
+  for (let index = 0; index < blockBytes; index++)
+    sum += index >= 148 && index < 156 ? 0x20 : (header[index] ?? 0)
   if (sum === Number.parseInt(header.toString('latin1', 148, 156), 8)) return
   throw new DamagedRoot(at === 0 ? 'it is not a tar archive' : `the tar header at byte ${at} is damaged`)
 }
@@ -79,7 +80,12 @@ function sizeOf(header: Buffer, type: string, extended: ReadonlyMap<string, Buff
   return '123456'.includes(type) ? 0 : (decimal(extended.get('size')) ?? numberAt(header, 124, 12))
 }
 
-function entryOf(header: Buffer, type: string, extended: ReadonlyMap<string, Buffer>, content: FileRange): TarEntry {
+function entryOf(
+  header: Buffer,
+  type: string,
+  extended: ReadonlyMap<string, Buffer>,
+  content: FileRange,
+): TarEntry {
   const field = (from: number, to: number): string => textOf(header.subarray(from, to))
   const prefix = (): string => (header.toString('latin1', 257, 263) === 'ustar\0' ? field(345, 500) : '')
   const [path, target] = [extended.get('path'), extended.get('linkpath')]
@@ -106,7 +112,7 @@ function extensionsOf(type: string, body: Buffer): readonly (readonly [string, B
   if (type === 'g') return []
   if (type !== 'x') return [[type === 'L' ? 'path' : 'linkpath', body]]
   const records: [string, Buffer][] = []
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const space = body.indexOf(' ', at)
     const equals = body.indexOf('=', space)
     const end = at + Number(body.toString('latin1', at, space))

@@ -13,9 +13,18 @@ export interface Component {
   readonly licence?: string
 }
 
-function purlOf(path: string, version: string, qualifiers: Readonly<Record<string, string | undefined>> = {}): string {
-  const query = Object.entries(qualifiers).flatMap(([key, value]) => (value ? [`${key}=${encodeURIComponent(value)}`] : []))
-  const name = path.split('/').map((part) => encodeURIComponent(part)).join('/')
+function purlOf(
+  path: string,
+  version: string,
+  qualifiers: Readonly<Record<string, string | undefined>> = {},
+): string {
+  const query = Object.entries(qualifiers).flatMap(([key, value]) =>
+    value ? [`${key}=${encodeURIComponent(value)}`] : [],
+  )
+  const name = path
+    .split('/')
+    .map((part) => encodeURIComponent(part))
+    .join('/')
   return `pkg:${name}@${encodeURIComponent(version)}${query.length === 0 ? '' : `?${query.join('&')}`}`
 }
 
@@ -38,11 +47,24 @@ function debianComponents(status: string, id: string, distro: string): readonly 
     const [name, version] = [field('Package'), field('Version')]
     // Security advisories name the source package.
     const upstream = field('Source').replace(/ \((.*)\)/, '@$1')
-    return [{ name, version, purl: purlOf(`deb/${id}/${name}`, version, { arch: field('Architecture'), distro, upstream }) }]
+    return [
+      {
+        name,
+        version,
+        purl: purlOf(`deb/${id}/${name}`, version, { arch: field('Architecture'), distro, upstream }),
+      },
+    ]
   })
 }
 
-const rpmTags = { name: 1_000, version: 1_001, release: 1_002, epoch: 1_003, arch: 1_022, source: 1_044 } as const
+const rpmTags = {
+  name: 1_000,
+  version: 1_001,
+  release: 1_002,
+  epoch: 1_003,
+  arch: 1_022,
+  source: 1_044,
+} as const
 
 /** None if the database is damaged. */
 async function rpmComponents(path: string, id: string, distro: string): Promise<readonly Component[]> {
@@ -53,9 +75,19 @@ async function rpmComponents(path: string, id: string, distro: string): Promise<
       .prepare('SELECT blob FROM Packages')
       .all()
       .map(({ blob }) => {
-        const field = (name: keyof typeof rpmTags): string => rpmField(Buffer.from(blob as Uint8Array), rpmTags[name])
-        const [name, epoch, version] = [field('name'), field('epoch'), `${field('version')}-${field('release')}`]
-        const purl = purlOf(`rpm/${id}/${name}`, version, { arch: field('arch'), distro, epoch, upstream: field('source') })
+        const field = (name: keyof typeof rpmTags): string =>
+          rpmField(Buffer.from(blob as Uint8Array), rpmTags[name])
+        const [name, epoch, version] = [
+          field('name'),
+          field('epoch'),
+          `${field('version')}-${field('release')}`,
+        ]
+        const purl = purlOf(`rpm/${id}/${name}`, version, {
+          arch: field('arch'),
+          distro,
+          epoch,
+          upstream: field('source'),
+        })
         return { name, version: epoch === '' ? version : `${epoch}:${version}`, purl }
       })
       .filter(({ name }) => name !== 'gpg-pubkey')
@@ -79,9 +111,17 @@ function rpmField(header: Buffer, tag: number): string {
 /** The npm package in a directory. The one that has Node counts as Node. */
 export function npmComponent(directory: string): Component {
   const manifest = readFileSync(join(directory, 'package.json'), 'utf8')
-  const { name, version, license } = JSON.parse(manifest) as { name: string; version: string; license?: unknown }
-  const licence = typeof license === 'string' && /^\(?[\w.-]+( (AND|OR) [\w.-]+)*\)?$/.test(license) ? { licence: license } : {}
-  if (name.startsWith('node-linux-')) return { name: 'node', version, purl: purlOf('generic/node', version), ...licence }
+  const { name, version, license } = JSON.parse(manifest) as {
+    name: string
+    version: string
+    license?: unknown
+  }
+  const licence =
+    typeof license === 'string' && /^\(?[\w.-]+( (AND|OR) [\w.-]+)*\)?$/.test(license)
+      ? { licence: license }
+      : {}
+  if (name.startsWith('node-linux-'))
+    return { name: 'node', version, purl: purlOf('generic/node', version), ...licence }
   return { name, version, purl: purlOf(`npm/${name}`, version), ...licence }
 }
 
@@ -90,5 +130,10 @@ export function musterComponent(version: string): Component {
 }
 
 export function k3sComponent(version: string): Component {
-  return { name: 'k3s', version, purl: purlOf('golang/github.com/k3s-io/k3s', version), licence: 'Apache-2.0' }
+  return {
+    name: 'k3s',
+    version,
+    purl: purlOf('golang/github.com/k3s-io/k3s', version),
+    licence: 'Apache-2.0',
+  }
 }

@@ -24,7 +24,13 @@ const hashOf = (text: string): string => createHash('sha256').update(text).diges
 /** An SBOM in SPDX 2.3. The same content gives the same bytes, and nothing in it tells where it was built. */
 export function encodeSbom({ version, distribution, components, epochSeconds }: SbomContent): Buffer {
   const unknown = { downloadLocation: 'NOASSERTION', filesAnalyzed: false }
-  const image = { SPDXID: 'SPDXRef-Image', name: 'muster-image', versionInfo: version, ...unknown, primaryPackagePurpose: 'ARCHIVE' }
+  const image = {
+    SPDXID: 'SPDXRef-Image',
+    name: 'muster-image',
+    versionInfo: version,
+    ...unknown,
+    primaryPackagePurpose: 'ARCHIVE',
+  }
   // Scanners choose the distribution's advisories by this entry.
   const system = {
     SPDXID: 'SPDXRef-OperatingSystem',
@@ -43,9 +49,16 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
       licenseDeclared: licence ?? 'NOASSERTION',
       externalRefs: [{ referenceCategory: 'PACKAGE-MANAGER', referenceType: 'purl', referenceLocator: purl }],
     }))
-  const relation = (spdxElementId: string, relationshipType: string, relatedSpdxElement: string): object => ({ spdxElementId, relationshipType, relatedSpdxElement })
+  const relation = (spdxElementId: string, relationshipType: string, relatedSpdxElement: string): object => ({
+    spdxElementId,
+    relationshipType,
+    relatedSpdxElement,
+  })
   const content = {
-    creationInfo: { created: new Date(epochSeconds * 1_000).toISOString().replace('.000', ''), creators: [`Tool: muster-${musterVersion}`] },
+    creationInfo: {
+      created: new Date(epochSeconds * 1_000).toISOString().replace('.000', ''),
+      creators: [`Tool: muster-${musterVersion}`],
+    },
     packages: [image, system, ...packages],
     relationships: [
       relation('SPDXRef-DOCUMENT', 'DESCRIBES', image.SPDXID),

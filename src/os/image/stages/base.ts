@@ -1,5 +1,13 @@
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join, resolve } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
 import { debianSources } from '../apt-sources.ts'
@@ -53,18 +61,21 @@ export async function provideBase(
         : `adding packages to the cached Debian root from ${dayOf(parent)}; --fresh updates all of them`,
     )
     const options = parent === undefined ? fromNothing(recipe, extras) : onTopOfParent
-    await runProgram(['mmdebstrap', '--mode=root', '--format=tar', ...options, suite, join(work, archiveName), ...sources], {
-      environment: {
-        DEBIAN_FRONTEND: 'noninteractive',
-        // The kernel's package would build an initrd that nothing boots.
-        INITRD: 'No',
-        SOURCE_DATE_EPOCH: '1',
-        TMPDIR: work,
-        MUSTER_PARENT: parent ?? '',
-        MUSTER_PACKAGES: extras.join(' '),
+    await runProgram(
+      ['mmdebstrap', '--mode=root', '--format=tar', ...options, suite, join(work, archiveName), ...sources],
+      {
+        environment: {
+          DEBIAN_FRONTEND: 'noninteractive',
+          // The kernel's package would build an initrd that nothing boots.
+          INITRD: 'No',
+          SOURCE_DATE_EPOCH: '1',
+          TMPDIR: work,
+          MUSTER_PARENT: parent ?? '',
+          MUSTER_PACKAGES: extras.join(' '),
+        },
+        onProgress: (step) => say(`  ${step}`),
       },
-      onProgress: (step) => say(`  ${step}`),
-    })
+    )
     writeFileSync(join(work, extrasName), extras.join('\n'))
     removeTree(directory)
     // The final name comes last: a cache entry that has it is complete.

@@ -24,7 +24,9 @@ export function cpioArchive(entries: readonly CpioEntry[], more: readonly CpioEn
 
 /** Entries for files by their paths, and for the directories above them. */
 export function cpioFiles(files: ReadonlyMap<string, Buffer>, mode: number): readonly CpioEntry[] {
-  const parents = [...files.keys()].flatMap((path) => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index)))
+  const parents = [...files.keys()].flatMap((path) =>
+    [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index)),
+  )
   return [
     ...[...new Set(parents)].map((path) => ({ path, mode: directoryType | 0o755, content: Buffer.alloc(0) })),
     ...[...files].map(([path, content]) => ({ path, mode: 0o100000 | mode, content })),

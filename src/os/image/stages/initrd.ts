@@ -28,7 +28,10 @@ export const applets: readonly string[] =
 export async function makeInitrd(root: Root, kernel: Kernel, work: string): Promise<Buffer> {
   const files = new Map([...programsOf(root), ...(await modulesOf(root, kernel, work))])
   const archive = cpioArchive(cpioFiles(files, 0o755), ownEntries())
-  return Buffer.concat([microcodeOf(root), zstdCompressSync(archive, { params: { [constants.ZSTD_c_compressionLevel]: 9 } })])
+  return Buffer.concat([
+    microcodeOf(root),
+    zstdCompressSync(archive, { params: { [constants.ZSTD_c_compressionLevel]: 9 } }),
+  ])
 }
 
 /** The kernel looks for microcode before it can decompress anything, in an archive at the start of the initrd. */
@@ -36,7 +39,9 @@ function microcodeOf(root: Root): Buffer {
   const vendors = { GenuineIntel: 'intel-ucode', AuthenticAMD: 'amd-ucode' }
   const files = Object.entries(vendors).flatMap(([vendor, folder]): [string, Buffer][] => {
     const directory = `usr/lib/firmware/${folder}`
-    const names = root.list(directory).filter((name) => /^([\da-f]{2}(-[\da-f]{2}){2}(\.initramfs)?|microcode_amd\w*\.bin)$/.test(name))
+    const names = root
+      .list(directory)
+      .filter((name) => /^([\da-f]{2}(-[\da-f]{2}){2}(\.initramfs)?|microcode_amd\w*\.bin)$/.test(name))
     const content = Buffer.concat(names.flatMap((name) => root.read(`${directory}/${name}`) ?? []))
     return content.length === 0 ? [] : [[`kernel/x86/microcode/${vendor}.bin`, content]]
   })
@@ -57,11 +62,14 @@ function programsOf(root: Root): ReadonlyMap<string, Buffer> {
 async function modulesOf(root: Root, kernel: Kernel, work: string): Promise<ReadonlyMap<string, Buffer>> {
   const text = (name: string): string => root.read(`${kernel.modules}/${name}`)?.toString() ?? ''
   const files = new Map<string, Buffer>()
-  const place = (path: string): string => `lib/modules/${kernel.release}/${path.replace(/\.(xz|zst|gz)$/, '')}`
+  const place = (path: string): string =>
+    `lib/modules/${kernel.release}/${path.replace(/\.(xz|zst|gz)$/, '')}`
   // Node has no xz. The temporary files have numbers, not names from the root.
   const packed = new Map<string, string>()
   mkdirSync(work, { recursive: true })
-  const paths = initrdModules(text('modules.dep')).filter((path) => root.file(`${kernel.modules}/${path}`) !== undefined)
+  const paths = initrdModules(text('modules.dep')).filter(
+    (path) => root.file(`${kernel.modules}/${path}`) !== undefined,
+  )
   for (const [index, path] of paths.entries()) {
     const bytes = root.read(`${kernel.modules}/${path}`) ?? Buffer.alloc(0)
     if (path.endsWith('.xz')) {
@@ -70,7 +78,8 @@ async function modulesOf(root: Root, kernel: Kernel, work: string): Promise<Read
     } else if (path.endsWith('.zst')) files.set(place(path), zstdDecompressSync(bytes))
     else files.set(place(path), path.endsWith('.gz') ? gunzipSync(bytes) : bytes)
   }
-  if (packed.size > 0) await runProgram(['xz', '--decompress', '--', ...[...packed.values()].map((file) => `${file}.xz`)])
+  if (packed.size > 0)
+    await runProgram(['xz', '--decompress', '--', ...[...packed.values()].map((file) => `${file}.xz`)])
   for (const [path, file] of packed) files.set(path, readFileSync(file))
   for (const [name, list] of moduleLists(text, paths)) files.set(place(name), Buffer.from(list))
   return files

@@ -134,14 +134,23 @@ export function initrdModules(modulesDep: string): readonly string[] {
 }
 
 /** The lists that busybox reads, by their file names, reduced to these modules, which are no longer compressed. */
-export function moduleLists(read: (name: string) => string, paths: readonly string[]): ReadonlyMap<string, string> {
+export function moduleLists(
+  read: (name: string) => string,
+  paths: readonly string[],
+): ReadonlyMap<string, string> {
   const names = new Set(paths.map((path) => moduleName(path)))
-  const reduced = (name: string, moduleOf: (words: readonly string[]) => string | undefined): [string, string] => {
+  const reduced = (
+    name: string,
+    moduleOf: (words: readonly string[]) => string | undefined,
+  ): [string, string] => {
     const lines = read(name).split('\n')
     const kept = lines.filter((line) => names.has(moduleName(moduleOf(line.split(/:? |:$/)) ?? '')))
     return [name, kept.map((line) => `${line.replaceAll(/\.ko\.(xz|zst|gz)\b/g, '.ko')}\n`).join('')]
   }
-  return new Map([reduced('modules.dep', (words) => words[0]), reduced('modules.alias', (words) => words.at(-1))])
+  return new Map([
+    reduced('modules.dep', (words) => words[0]),
+    reduced('modules.alias', (words) => words.at(-1)),
+  ])
 }
 
 function readDependencies(

@@ -97,5 +97,7 @@ export function makeUki({ stub, osRelease, commandLine, kernel, initrd }: UkiPar
     ['.initrd', initrd],
   ])
   if (bytes !== undefined) return bytes
-  throw new MusterError('ERR_IMAGE_CONTENT', { detail: "the root's UEFI stub has no room for more sections" })
+  throw new MusterError('ERR_IMAGE_CONTENT', {
+    detail: "the root's UEFI stub is damaged, or has no room for more sections",
+  })
 }
