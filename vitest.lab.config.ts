@@ -45,6 +45,7 @@ const long = [
   'witness',
   'backups',
   'clocks',
+  'channel',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

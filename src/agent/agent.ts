@@ -1,6 +1,6 @@
 import type { ShownBackups } from '../core/backups/shown.ts'
 import type { Effect, LocalAnswer } from '../core/effect.ts'
-import type { Input, LocalRequest } from '../core/input.ts'
+import type { ChannelReport, Input, LocalRequest } from '../core/input.ts'
 import type { ClusterNode, NodeView } from '../core/node.ts'
 import type {
   Distribution,
@@ -130,6 +130,11 @@ export class Agent {
   /** Publishes this node's backups in its record. */
   showBackups(shown: ShownBackups): void {
     this.#push({ kind: 'backups', shown })
+  }
+
+  /** Passes on what this node has found in the site's channel. */
+  reportChannel(report: ChannelReport): void {
+    this.#push({ kind: 'channel', report })
   }
 
   /** The current state of the node. Its time advances even while the core is blocked on an unwritable disk. */

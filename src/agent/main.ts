@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
+import { publishedImages } from '../components/registry.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import {
@@ -33,6 +34,8 @@ import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
 import type { ConfigHealth } from './releases/config-only.ts'
 import { configOnlyInstallations, judgeConfig } from './releases/config-only.ts'
+import type { ChannelPoller } from './releases/channel-poller.ts'
+import { channelPollerOf } from './releases/follow-channel.ts'
 import { ReleaseController } from './releases/release-controller.ts'
 import { realTime } from './releases/time.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
@@ -106,6 +109,7 @@ async function run(
     tokenPeers: token.bootstrapPeers,
     logger,
   })
+  const ended = new AbortController()
   try {
     const isWitness = config.isWitness === true && config.k3s.enabled
     const node = new ClusterNode({
@@ -170,6 +174,7 @@ async function run(
       installations,
       distribution,
       chunks: backups.sharedChunks(),
+      origin: (chunk) => poller.fetch(chunk),
       backups,
       run: components.run,
       node: {
@@ -180,6 +185,10 @@ async function run(
       time: realTime,
     })
     const agent = new Agent({ ...components, system, distribution: demotions.distribution(), node, logger })
+    const imageKeys = await imageKeysOf(options.root)
+    const open = publishedImages(options.root, imageKeys, ended.signal)
+    const poller: ChannelPoller = channelPollerOf({ agent, glance: view, open, logger })
+    if (components.installations !== undefined) void poller.run(ended.signal)
     if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, signal)
     const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
@@ -195,12 +204,12 @@ async function run(
         backups,
         time: time.k3s,
         siteConfig: own.site,
-        intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }),
+        intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
       },
       {
         socketPath: join(options.root, config.socket),
         token,
-        imageKeys: await imageKeysOf(options.root),
+        imageKeys,
       },
     )
     const checkHealth = (): ConfigHealth => ({
@@ -230,6 +239,7 @@ async function run(
       { end: signal, restart: restart.signal },
     )
   } finally {
+    ended.abort()
     // Also after a failed start: an open timer or socket would keep the process alive, and nothing would restart it.
     await components.close()
   }

@@ -3,7 +3,7 @@ import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant, NodeId } from '../core/model/ids.ts'
 import type { Liveness, MemberPhase } from '../core/model/member.ts'
 import type { NodeRole, PlanPhase } from '../core/model/plan.ts'
-import type { RolloutSettings } from '../core/model/rollout.ts'
+import type { Release, RolloutSettings } from '../core/model/rollout.ts'
 import type { ClusterSpec } from '../core/model/spec.ts'
 import type { TicketFault } from '../core/planner/notes.ts'
 import type { DiscoveredVia } from '../core/ports.ts'
@@ -353,6 +353,24 @@ export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, R
   readonly reason: string
   readonly message: string
   readonly hint: string
+  /** If the site follows a `channel`: the node that polls it, and what it last found. */
+  readonly poller?: { readonly name: string; readonly message: string }
+}
+
+export interface RegistryImageQuery {
+  /** `oci:REGISTRY/REPOSITORY:TAG` */
+  readonly reference: string
+}
+
+/** An image in a registry that the node trusts. */
+export interface RegistryImageResource extends Resource<'RegistryImage'> {
+  /** With the digest. */
+  readonly reference: string
+  readonly release: Release
+  readonly architecture: string
+  readonly rootBytes: number
+  /** The public image key that signed it, in hexadecimal. */
+  readonly key: string
 }
 
 /** The shared configuration file: that of the latest rollout unless it failed, or else this node's. It contains secrets. */
@@ -366,7 +384,10 @@ export interface ImageKeysResource extends Resource<'ImageKeys'> {
 }
 
 /** The image and the configuration to stage on a node, so that its peers can download them from it. */
-export type ReleasesRequest = Pick<RolloutSettings, 'image' | 'config'>
+export interface ReleasesRequest extends Pick<RolloutSettings, 'image' | 'config'> {
+  /** An `oci:` reference from which the node downloads the image, instead of asking for its chunks. */
+  readonly source?: string
+}
 
 /** One chunk of an upload. */
 export interface ChunkUpload {

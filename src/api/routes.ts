@@ -21,6 +21,8 @@ import type {
   PeerList,
   PlanResource,
   RecoveryResource,
+  RegistryImageQuery,
+  RegistryImageResource,
   ReleaseEvent,
   ReleasesRequest,
   Resource,
@@ -86,6 +88,8 @@ export interface Routes {
   'GET /v1/site-config': Call<SiteConfigResource>
   /** The public keys that this node trusts to sign images. */
   'GET /v1/image-keys': Call<ImageKeysResource>
+  /** Looks an image up in a registry with this node's registries.yaml, and verifies its signature. */
+  'GET /v1/registry-image': Call<RegistryImageResource, RegistryImageQuery>
   /** The current network token. It is a secret. */
   'GET /v1/token': Call<TokenResource>
   /** The state of the cluster and its nodes after a disaster. 404 if there is no plan yet. */

@@ -278,7 +278,7 @@ export class MusterClient {
 
   // Roll out images and configurations
 
-  /** Rolls out an image from a directory or a tar archive, and waits for the end. Calling it again resumes the wait. */
+  /** Rolls out an image from a directory, a tar archive or `oci:…`, and waits for the end. Calling it again resumes the wait. */
   async rollOutImage(source: string, options: ImageRolloutOptions = {}): Promise<RolloutResult> {
     const { rollOutImage } = await import('./rollout/image.ts')
     return rollOutImage(this.#session(options), source, options)

@@ -83,7 +83,12 @@ export type ClientEvent =
   /** What a configuration changes. Emitted before it is uploaded. */
   | { readonly type: 'config-preview'; readonly preview: ConfigPreview }
   /** The upload of an image to the first node. `share` goes from 0 to 1. */
-  | { readonly type: 'upload'; readonly release: Release; readonly share: number }
+  | {
+      readonly type: 'upload'
+      readonly release: Release
+      readonly share: number /** The node downloads it from this registry instead. */
+      readonly source?: string
+    }
   /** What a restore, a recovery or a heal is waiting for. */
   | { readonly type: 'recovering'; readonly message: string }
   /** `rekey` has replaced the network token. It is a secret. */
@@ -111,6 +116,7 @@ export type WarningCode =
   | 'k3s-flag'
   | 'invalid-config'
   | 'rollout-replaced'
+  | 'channel-ended'
   | 'failed-release-dropped'
 
 /** What became of a signed request within a few seconds. */
@@ -255,6 +261,10 @@ export interface ImageRolloutOptions extends RolloutOptions {
   readonly sshKey?: string | undefined
   /** The user on those nodes, if the client has no `host`. Default: $SUDO_USER, or the current user. */
   readonly sshUser?: string | undefined
+  /** The source is a tag in a registry, and the site also rolls out every newer image that is pushed to it. */
+  readonly follow?: boolean | undefined
+  /** How often one node checks that tag. Default: every five minutes. */
+  readonly pollMs?: number | undefined
 }
 
 /** How a rollout ended. */

@@ -2,6 +2,7 @@ import type { ShownBackups } from './backups/shown.ts'
 import type { NetworkEvent } from './ports.ts'
 import type { OverlayState } from './overlay/intent.ts'
 import type { K3sObservation, K3sStepResult, K3sUnseen } from './k3s/types.ts'
+import type { ShownChannel, SignedRelease } from './model/channel.ts'
 import type { NodeId } from './model/ids.ts'
 import type { SystemReport } from './model/rollout.ts'
 import type { SignedStatement } from './model/statement.ts'
@@ -24,6 +25,13 @@ export type LocalRequest =
   /** Leave the cluster permanently, or cancel that. */
   | { readonly kind: 'leave'; readonly cancel: boolean }
 
+/** What this node has found in the site's channel; empty if it does not poll. */
+export interface ChannelReport {
+  readonly shown?: ShownChannel
+  /** A newer image that every node can run, and `Rollout.since` when that was checked. */
+  readonly offer?: SignedRelease & { readonly since: number }
+}
+
 /** Everything that the core takes in. */
 export type Input =
   | NetworkEvent
@@ -44,6 +52,7 @@ export type Input =
   | { readonly kind: 'proven' }
   /** How far the system is with the last `system` effect. */
   | { readonly kind: 'system-reported'; readonly report: SystemReport }
+  | { readonly kind: 'channel'; readonly report: ChannelReport }
   /** What this node's record is to show of its backups. */
   | { readonly kind: 'backups'; readonly shown: ShownBackups }
   /** The machine's clock was set: seconds since 1970. */

@@ -256,6 +256,8 @@ export class ClusterNode {
         return this.#quarantine.lift()
       case 'system-reported':
         return this.#rollout.reported(input.report)
+      case 'channel':
+        return this.#rollout.polled(input.report)
       case 'proven':
         return this.#membership.update({ facts: provenFacts(this.#membership.own().record) }, now)
       case 'backups':

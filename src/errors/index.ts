@@ -489,9 +489,19 @@ const catalogue = {
     hint: '`muster image build --from` takes a container image. Installs and upgrades take the result, which `muster image push` uploads.',
     exitCode: 1,
   },
+  ERR_PUSH_KEY: {
+    message: 'The image at {source} was not signed with this key.',
+    hint: 'Pass the key of its build with `--key FILE`. Nothing was pushed.',
+    exitCode: 1,
+  },
+  ERR_CHANNEL_LEVEL: {
+    message: 'Following a channel needs muster 0.3.0 on every node.',
+    hint: 'Run the command once without --follow to upgrade the nodes. `muster get conditions` (AllUpgraded) lists the older ones.',
+    exitCode: 1,
+  },
   ERR_IMAGE_SOURCE: {
     message: 'The image at {source} cannot be read: {detail}.',
-    hint: 'Check the path. `--site` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory.',
+    hint: 'Check the path. `--site` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory. Both take `oci:REGISTRY/REPOSITORY:TAG`.',
     exitCode: 1,
   },
   ERR_IMAGE_UNSIGNED: {

@@ -1,10 +1,11 @@
 import { accessOf } from '../../core/model/access.ts'
+import { shownChannel } from '../../core/model/channel.ts'
 import { announced, levelOf } from '../../core/model/level.ts'
 import { membersById } from '../../core/model/member.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
-import type { RolloutSettings } from '../../core/model/rollout.ts'
-import { rolloutOf, shownSystem } from '../../core/model/rollout.ts'
+import { rolloutOf, rolloutSettingsOf, shownSystem } from '../../core/model/rollout.ts'
 import type { NodeView } from '../../core/node.ts'
+import { pollersOf } from '../../core/status/channel.ts'
 import { rolloutSummary } from '../../core/status/rollout.ts'
 import { pendingRequest } from './pending.ts'
 import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
@@ -36,11 +37,12 @@ export function presentRollout(view: NodeView, operatorKey: string, clock: numbe
     generation: plan?.header.generation ?? -1,
     operators:
       plan === undefined ? [operatorKey].filter((key) => key !== 'none') : accessOf(plan.body).operators,
-    ...settingsOf(pending?.statement ?? applied),
+    ...rolloutSettingsOf(pending?.statement ?? applied),
     ...(pending && { pending: pending.signed }),
     serial: pending?.statement.serial ?? applied.serial,
     applied: applied.serial,
     ...news,
+    ...pollerOf(view),
     items: machines.map(({ nodeId, progress, detail }): RolloutItem => {
       const record = members.get(nodeId)?.record
       const { name = '', role = 'worker' } = (plan && assignmentOf(plan.body, nodeId)) ?? {}
@@ -62,6 +64,11 @@ export function presentRollout(view: NodeView, operatorKey: string, clock: numbe
   }
 }
 
-function settingsOf({ image, config, pace, isPaused, without }: RolloutSettings): RolloutSettings {
-  return { image, config, pace, isPaused, without }
+function pollerOf({ chain, membership }: NodeView): Pick<RolloutResource, 'poller'> {
+  const body = chain.newest?.plan.body
+  const pollers = body === undefined ? [] : pollersOf(body, membership)
+  const record = pollers.findLast((one) => shownChannel(one) !== undefined) ?? pollers[0]
+  if (body === undefined || record === undefined) return {}
+  const name = assignmentOf(body, record.nodeId)?.name ?? ''
+  return { poller: { name, message: shownChannel(record)?.message ?? '' } }
 }

@@ -3,8 +3,8 @@ import { z } from 'zod'
 import type { ReleasesRequest } from '../../api/resources.ts'
 import type { RequestOf, Route } from '../../api/routes.ts'
 import type { Codec } from '../../core/model/codec.ts'
-import { CodecError, decodeStrict, nullable, struct } from '../../core/model/codec.ts'
-import { charterListMax, chunkBytesMax } from '../../core/model/limits.ts'
+import { CodecError, decodeStrict, nullable, structWith, text } from '../../core/model/codec.ts'
+import { charterListMax, chunkBytesMax, textBytesMax } from '../../core/model/limits.ts'
 import type { SignedStatement } from '../../core/model/statement.ts'
 import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { MusterError } from '../../errors/index.ts'
@@ -19,10 +19,10 @@ const drainMs = z
   .min(0)
   .max(24 * 3_600_000)
 
-const releasesCodec: Codec<ReleasesRequest> = struct({
-  image: nullable(releaseCodec),
-  config: nullable(releaseCodec),
-})
+const releasesCodec: Codec<ReleasesRequest> = structWith(
+  { image: nullable(releaseCodec), config: nullable(releaseCodec) },
+  { source: text(textBytesMax) },
+)
 
 type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promise<Request>
 
@@ -30,6 +30,7 @@ type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promis
 const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never : R]: Reader<RequestOf<R>> } =
   {
     'GET /v1/explain': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
+    'GET /v1/registry-image': (_, url) => ({ reference: url.searchParams.get('reference') ?? '' }),
     'POST /v1/order': json(
       z.strictObject({
         signed: z.string().regex(/^([0-9a-f]{2})+$/),

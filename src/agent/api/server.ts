@@ -76,7 +76,7 @@ export interface ApiComponents {
   readonly backups: BackupService
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
-  readonly intake: Pick<Intake, 'receive' | 'acceptChunk'>
+  readonly intake: Pick<Intake, 'receive' | 'acceptChunk' | 'lookUp'>
 }
 
 export interface ApiInit {
@@ -194,6 +194,7 @@ export class ApiServer {
       'GET /v1/rollout': () => presentRollout(agent.view(), token.operatorKey, Date.now() / 1_000),
       'GET /v1/site-config': () => this.#siteConfig(),
       'GET /v1/image-keys': () => ({ apiVersion, kind: 'ImageKeys', keys: imageKeys }),
+      'GET /v1/registry-image': ({ reference }) => intake.lookUp(reference),
       'GET /v1/token': () => presentToken(agent.view(), token),
       'GET /v1/recovery': () => {
         const recovery = presentRecovery(agent.view())

@@ -31,6 +31,8 @@ export interface ChunkFetcherInit {
   readonly chunks: Pick<ChunkExchange, 'fetch'>
   /** Peers that may have chunks, in order of preference. */
   readonly sources: () => readonly NodeId[]
+  /** Asked before the peers. It has chunks only on the node that downloads an image from a registry. */
+  readonly origin?: ((chunk: Hash) => Promise<Uint8Array | undefined>) | undefined
   readonly time: Time
 }
 
@@ -66,7 +68,9 @@ export class ChunkFetcher {
   }
 
   async #fetch(chunk: Hash, signal: AbortSignal): Promise<Uint8Array> {
-    const { time, sources } = this.#init
+    const { time, sources, origin } = this.#init
+    const pulled = origin && (await origin(chunk))
+    if (pulled !== undefined) return pulled
     let giveUpAt = time.now() + stallTimeoutMs
     for (;;) {
       for (const source of this.#candidates()) {

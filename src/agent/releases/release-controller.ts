@@ -17,6 +17,7 @@ import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
 import { failureOf, reasonOf, retryMs } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
+import type { ChunkFetcherInit } from './chunk-fetcher.ts'
 import { ChunkFetcher } from './chunk-fetcher.ts'
 import type { Time } from './time.ts'
 
@@ -46,7 +47,7 @@ const drainMsMax: number = drainMsDefault + 60_000
 const backupWaitMsMax: number = 5 * 60_000
 
 /** What `ReleaseController` needs. */
-export interface ReleaseControllerInit {
+export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> {
   readonly installations: Installations
   readonly chunks: ChunkExchange
   /** Drains this node before a reboot. */
@@ -100,9 +101,9 @@ export class ReleaseController implements MachineSystem {
   #loop: Promise<void> | undefined
 
   constructor(init: ReleaseControllerInit) {
-    const { chunks, installations, run, time } = init
+    const { chunks, installations, run, time, origin } = init
     this.#init = init
-    this.#fetcher = new ChunkFetcher({ chunks, time, sources: () => this.#intent?.sources ?? [] })
+    this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
     this.#check = new OperatorCheck({ run, time, onResult: () => this.#sendReport() })
     chunks.serve((chunk) => this.#fetcher.find(chunk) ?? installations.readPiece(chunk))
   }

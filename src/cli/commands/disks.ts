@@ -30,7 +30,7 @@ const rebootFlag: Readonly<Record<'reboot', Flag>> = {
 
 /** Flags of an upgrade of one machine. */
 const machineFlags: Readonly<Record<string, Flag>> = {
-  source: { type: 'string', value: 'REF', summary: 'the image: `dir:PATH` or `file:PATH`' },
+  source: { type: 'string', value: 'REF', summary: 'the image: `dir:PATH`, `file:PATH` or `oci:…`' },
   force: { type: 'boolean', summary: 'retry an image that this machine has rejected' },
   recovery: {
     type: 'boolean',
@@ -63,7 +63,7 @@ machine boots that disk instead. If \`--device\` is a regular file, it becomes a
       source: {
         type: 'string',
         value: 'REF',
-        summary: 'install this image (`dir:PATH` or `file:PATH`) instead of the one on the install media',
+        summary: 'install this image (`dir:`, `file:` or `oci:`) instead of the one on the install media',
       },
       config: {
         type: 'string',
@@ -98,9 +98,9 @@ machine boots that disk instead. If \`--device\` is a regular file, it becomes a
     description: `With --site, nodes download the image from each other and reboot into it in a rolling upgrade; see
 docs/upgrading.md. The flags from --site to --dry-run apply only to rollouts.
 
-With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media) or
-\`file:PATH\` (a tar archive). The image is written to a slot that holds neither the running nor the last good
-image, verified, and activated atomically for the next boot. If it is not healthy after three boot attempts, the
+With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media),
+\`file:PATH\` (a tar archive) or \`oci:REGISTRY/REPO:TAG\`. The image is written to a slot that holds neither the
+running nor the last good image, verified, and activated atomically for the next boot. If it is not healthy after three boot attempts, the
 machine rolls back to the current image and rejects the new one. If an upgrade is interrupted, run it again.
 
 With --reboot, the node is drained first and uncordoned when it is back. A server is not rebooted if another
@@ -119,6 +119,7 @@ server is down and etcd would lose quorum.`,
     },
     examples: [
       'muster --host admin@192.0.2.7 upgrade --site muster.tar --key muster-operator.key',
+      'muster upgrade --site oci:registry.example.com/os:stable --follow --key muster-operator.key',
       'muster upgrade --source file:/persist/muster-1.2.0.tar --reboot',
       'muster upgrade --source file:/persist/muster-1.2.0.tar --recovery',
     ],

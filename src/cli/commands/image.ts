@@ -4,11 +4,14 @@ import { apiVersion } from '../../api/resources.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { ImageFacts } from '../../os/image/inspect.ts'
 import { type KernelFlavour, kernelFlavours } from '../../os/image/packages.ts'
+import type { PushedImageFacts } from '../../os/install/inspect-pushed.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
+import { imagePushCommand } from './image-push.ts'
 
 const configFlag: Flag = {
   type: 'string',
@@ -79,6 +82,7 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
     ],
     run: build,
   },
+  imagePushCommand,
   {
     path: ['image', 'inject'],
     summary: 'Add a configuration to an existing ISO',
@@ -103,14 +107,16 @@ the source for upgrades. Only the ISO contains the configuration and its secrets
   },
   {
     path: ['image', 'inspect'],
-    summary: 'Show the contents of an ISO or an image directory',
-    positionals: [{ name: 'ISO|DIR' }],
+    summary: 'Show the contents of an ISO, an image directory or a pushed image',
+    positionals: [{ name: 'ISO|DIR|oci:…' }],
     flags: outputFlag,
     examples: ['muster image inspect muster.iso', 'muster image inspect .cache/image/image -o json'],
     run: async (invocation) => {
       const [path = ''] = invocation.words
       const { inspectImage } = await import('../../os/image/inspect.ts')
-      const facts = inspectImage(path)
+      const { inspectPushed } = await import('../../os/install/inspect-pushed.ts')
+      const user = { root: '', signal: invocation.signal }
+      const facts = isInRegistry(path) ? await inspectPushed(path, user) : inspectImage(path)
       const resource = { apiVersion, kind: 'ImageFacts', ...facts } as const
       await printResource(invocation.terminal, formatOf(invocation), resource, () => describe(facts))
       return facts.faults.length === 0 ? 0 : 1
@@ -181,7 +187,7 @@ async function contractTree(output: string): Promise<{ tree: string; packages: r
   return { tree, packages: packages.trim().split(/\s+/) }
 }
 
-function describe({ path, form, manifest, faults, configured }: ImageFacts): string {
+function describe({ path, form, manifest, faults, configured }: ImageFacts | PushedImageFacts): string {
   const lines = [
     ['image', manifest.imageId],
     ['version', manifest.version],

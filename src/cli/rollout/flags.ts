@@ -41,7 +41,13 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
   site: {
     type: 'string',
     value: 'SOURCE',
-    summary: 'the image for every node: a directory or a tar archive on this computer',
+    summary: 'the image for every node: a directory, a tar archive, or `oci:…` in a registry',
+  },
+  follow: { type: 'boolean', summary: 'also roll out every newer image that is pushed to this tag' },
+  'poll-interval': {
+    type: 'string',
+    value: 'TIME',
+    summary: 'how often one node checks the tag (default: 5m)',
   },
   ...startFlags,
   'ssh-key': {

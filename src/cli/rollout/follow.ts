@@ -1,6 +1,5 @@
 import type { RolloutResource } from '../../api/resources.ts'
 import type { ClientEvent, RolloutOptions, RolloutResult } from '../../client/types.ts'
-import type { Release } from '../../core/model/rollout.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { optionsOf } from '../agent-access.ts'
@@ -52,7 +51,7 @@ export class RolloutView {
   }
 
   onEvent(event: ClientEvent): void {
-    if (event.type === 'upload') this.#showUpload(event.release, event.share)
+    if (event.type === 'upload') this.#showUpload(event)
     if (event.type === 'legacy-upgrade')
       this.#afterInterrupt = 'Interrupted. Run the same command again to resume.\n'
     if (event.type === 'rollout-submitting')
@@ -97,9 +96,9 @@ export class RolloutView {
     this.#lastLine = line
   }
 
-  #showUpload({ version }: Release, share: number): void {
+  #showUpload({ release, share, source }: Extract<ClientEvent, { readonly type: 'upload' }>): void {
     const { stderr } = this.#invocation.terminal
-    const line = `Uploading image ${version}: ${Math.floor(share * 100)} %`
+    const line = `${source === undefined ? 'Uploading' : 'The node is pulling'} image ${release.version}: ${Math.floor(share * 100)} %`
     const tenths = Math.floor(share * 10)
     if (stderr.isTTY === true) this.#uploadLine.draw(line)
     else if (tenths > this.#uploadedTenths) stderr.write(`${line}\n`)

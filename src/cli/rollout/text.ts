@@ -1,5 +1,6 @@
 import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
 import type { RolloutPreview } from '../../client/types.ts'
+import type { Channel } from '../../core/model/rollout.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
 import { rolloutStatusText, targetText } from '../../core/status/rollout-machine.ts'
 import { type Column, folded, formatTable, type TableView } from '../../terminal/table.ts'
@@ -24,7 +25,7 @@ export function headline(rollout: RolloutResource): string {
 
 /** `rollout status` for people: the headline, the strategy, and the status of every node. */
 export function rolloutText(rollout: RolloutResource, view: TableView): string {
-  const { items, hint, state, pace, serial, applied } = rollout
+  const { items, hint, state, pace, serial, applied, channel, poller } = rollout
   const line = (text: string): string => `${folded(text, view.width, 0)}\n`
   const columns = hasTarget(rollout)
     ? [...nodeColumns, { title: 'STATUS', of: rolloutStatusText }]
@@ -36,9 +37,21 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
   ]
   return [
     summary.map(line).join(''),
-    ...(hasTarget(rollout) && state !== 'done' ? [strategy.map(line).join('')] : []),
+    ...(channel === undefined ? [] : [channelLines(channel, poller).map(line).join('')]),
+    ...(channel !== undefined || (hasTarget(rollout) && state !== 'done')
+      ? [strategy.map(line).join('')]
+      : []),
     ...(items.length === 0 ? [] : [formatTable(columns, items, view)]),
   ].join('\n')
+}
+
+function channelLines(
+  { reference, intervalSeconds }: Channel,
+  poller: RolloutResource['poller'],
+): readonly string[] {
+  const interval = intervalSeconds % 60 === 0 ? `${intervalSeconds / 60} min` : `${intervalSeconds} s`
+  const polls = poller === undefined ? 'No node can poll it' : `${poller.name} polls it every ${interval}`
+  return [`Following ${reference}. ${polls}.`, ...(poller?.message ? [poller.message] : [])]
 }
 
 /** What `upgrade --site --dry-run` prints. */

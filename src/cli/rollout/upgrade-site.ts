@@ -1,5 +1,6 @@
 import type { ExitCode } from '../../errors/index.ts'
 import { clientOf } from '../agent-access.ts'
+import { durationMs } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { rolloutOptionsOf, RolloutView } from './follow.ts'
@@ -11,6 +12,8 @@ export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
   const source = flags.text('site') ?? ''
   const view = new RolloutView(invocation, 'image')
   const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))
+  const interval = flags.text('poll-interval')
+  const pollMs = interval === undefined ? undefined : durationMs('poll-interval', interval)
   const client = await clientOf(invocation)
   if (flags.isSet('dry-run')) {
     const preview = await client.previewImage(source, options)
@@ -18,5 +21,7 @@ export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
     return 0
   }
   const login = { sshKey: flags.text('ssh-key'), sshUser: terminal.environment['SUDO_USER'] }
-  return view.finish(client.rollOutImage(source, { ...options, ...login }))
+  return view.finish(
+    client.rollOutImage(source, { ...options, ...login, follow: flags.isSet('follow'), pollMs }),
+  )
 }

@@ -1,13 +1,19 @@
 import { stat } from 'node:fs/promises'
-import { apiVersion, type RolloutResource } from '../../api/resources.ts'
+import { checkImage } from '../../api/check-image.ts'
+import { apiVersion, type RegistryImageResource, type RolloutResource } from '../../api/resources.ts'
+import type { Release } from '../../core/model/rollout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { openSiteImage, type SiteImage } from '../../os/install/site-image.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import type { Session } from '../session.ts'
 import type { ImageRolloutOptions, RolloutPreview, RolloutResult, StrategyOptions } from '../types.ts'
-import { checkImage } from './check-image.ts'
+import { channelOf, lookUpImage, reviewImage } from './registry-image.ts'
 import { readClusterRollout, type StartSettings, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
 import { uploadReleases } from './upload.ts'
+
+/** An image that this computer uploads, or one that the node downloads from a registry. */
+type FoundImage = (SiteImage & { readonly release: Release }) | RegistryImageResource
 
 /** Everything that can be checked is checked before anything is uploaded or signed. */
 export async function rollOutImage(
@@ -17,13 +23,20 @@ export async function rollOutImage(
 ): Promise<RolloutResult> {
   const key = await session.key()
   const current = await readClusterRollout(session)
+  const followed = channelOf(source, options, current.level)
   await key.open(current.operators)
-  return withCheckedImage(session, source, current, options, async (image, settings) => {
-    if (current.level === 1) {
+  return withCheckedImage(session, source, current, options, async (image, start) => {
+    if ('key' in image) await reviewImage(session, image, followed !== undefined)
+    else if (followed !== undefined) throw new MusterError('ERR_CHANNEL_LEVEL')
+    else if (current.level === 1) {
       const { upgradeLegacySite } = await import('../legacy/upgrade.ts')
-      await upgradeLegacySite(session, { ...options, image, change: settings })
+      await upgradeLegacySite(session, { ...options, image, change: start })
     }
-    const { release } = image.offer
+    const settings = {
+      ...start,
+      channel: followed && 'key' in image ? { ...followed, key: image.key } : undefined,
+    }
+    const { release } = image
     return rollOut(
       session,
       { kind: 'image', release, settings, upload: () => upload(session, image) },
@@ -38,10 +51,10 @@ export async function previewImage(
   options: StrategyOptions,
 ): Promise<RolloutPreview> {
   const current = await readClusterRollout(session)
-  return withCheckedImage(session, source, current, options, async ({ offer }, { pace, without }) => ({
+  return withCheckedImage(session, source, current, options, async ({ release }, { pace, without }) => ({
     apiVersion,
     kind: 'RolloutPreview',
-    image: offer.release,
+    image: release,
     pace,
     items: current.items.filter(({ nodeId }) => !without.includes(nodeId)),
   }))
@@ -53,24 +66,32 @@ async function withCheckedImage<T>(
   source: string,
   current: RolloutResource,
   options: StrategyOptions,
-  use: (image: SiteImage, settings: StartSettings) => Promise<T>,
+  use: (image: FoundImage, settings: StartSettings) => Promise<T>,
 ): Promise<T> {
   const { keys } = await session.call('GET /v1/image-keys')
   const firstNode = current.items.find(({ self }) => self)
   if (keys.length === 0 || firstNode?.system === null) throw new MusterError('ERR_SITE_ENTRY')
-  const image = await openSiteImage(await referenceOf(source), keys)
+  const openHere = async (): Promise<FoundImage> => {
+    const architecture = firstNode?.arch === 'arm64' ? 'aarch64' : 'x86_64'
+    const { signal } = session
+    const opened = await openSiteImage(await referenceOf(source), keys, { architecture, signal })
+    return { ...opened, release: opened.offer.release }
+  }
+  // Nodes with an older muster get an image in a registry through this computer.
+  const mayPull = isInRegistry(source) && current.level > 1
+  const image = (mayPull ? await lookUpImage(session, source) : undefined) ?? (await openHere())
   try {
     const settings = startSettings(current, options)
-    checkImage({ ...image, release: image.offer.release }, current, settings.without)
+    checkImage(image, current, settings.without)
     return await use(image, settings)
   } finally {
-    await image.close()
+    if ('close' in image) await image.close()
   }
 }
 
 /** Adds `dir:` or `file:` to a plain path. */
 async function referenceOf(source: string): Promise<string> {
-  if (/^(dir|file):/.test(source)) return source
+  if (/^(dir|file):/.test(source) || isInRegistry(source)) return source
   const isDirectory = await stat(source).then(
     (found) => found.isDirectory(),
     () => false,
@@ -78,14 +99,15 @@ async function referenceOf(source: string): Promise<string> {
   return `${isDirectory ? 'dir' : 'file'}:${source}`
 }
 
-async function upload(session: Session, { offer }: SiteImage): Promise<void> {
-  const { release } = offer
-  const onProgress = (share: number): void => session.emit({ type: 'upload', release, share })
+async function upload(session: Session, image: FoundImage): Promise<void> {
+  const { release } = image
+  const from = 'key' in image ? { source: image.reference } : {}
+  const onProgress = (share: number): void => session.emit({ type: 'upload', release, share, ...from })
   const read = async (chunk: string): Promise<Uint8Array> => {
-    const bytes = await offer.read(chunk)
+    const bytes = 'offer' in image ? await image.offer.read(chunk) : undefined
     if (bytes !== undefined) return bytes
     throw new MusterError('ERR_IMAGE_DAMAGED', { file: 'A chunk', detail: 'it changed during the upload' })
   }
-  await uploadReleases(session, { image: release, config: null }, { read, onProgress })
+  await uploadReleases(session, { image: release, config: null, ...from }, { read, onProgress })
   onProgress(1)
 }

@@ -3,7 +3,7 @@ import type { RolloutResource, SignedRequestBody } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
-import { hasTarget, isRunning, rolloutOf } from '../../core/model/rollout.ts'
+import { hasTarget, isRunning, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import { MusterError } from '../../errors/index.ts'
 import { didYouMean, usage } from '../input.ts'
@@ -41,7 +41,7 @@ async function changeRollout(
 ): Promise<RolloutResource> {
   const key = await session.key()
   const current = await readClusterRollout(session)
-  if (!hasTarget(current)) throw new MusterError('ERR_ROLLOUT_NONE')
+  if (!hasTarget(current) && current.channel === undefined) throw new MusterError('ERR_ROLLOUT_NONE')
   return awaitApplied(session, await submitRollout(session, key, current, change(current)))
 }
 
@@ -54,15 +54,18 @@ export async function readClusterRollout(session: Session): Promise<RolloutResou
 }
 
 /** The settings of a new rollout, except for its release. */
-export type StartSettings = Pick<RolloutSettings, 'pace' | 'without' | 'isPaused'>
+export type StartSettings = Pick<RolloutSettings, 'pace' | 'without' | 'isPaused' | 'channel'>
 
-/** Throws ERR_USAGE for an excluded node that the cluster does not have. */
+/**
+ * A site that follows a channel keeps its strategy, or the next push would reboot it outside its window. Throws ERR_USAGE for an
+ * excluded node that the cluster does not have.
+ */
 export function startSettings(
   current: RolloutResource,
   { strategy, without }: StrategyOptions,
 ): StartSettings {
   return {
-    pace: { ...rolloutOf({}).pace, ...strategy },
+    pace: { ...(current.channel ? current : rolloutOf({})).pace, ...strategy },
     without: excludedIds(current, without),
     isPaused: false,
   }
@@ -106,7 +109,7 @@ function rolloutRequest(
   change: Partial<RolloutSettings>,
 ): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId, generation, serial, operators } = current
-  const { image, config, pace, isPaused, without } = { ...current, ...change }
+  const settings = rolloutSettingsOf({ ...current, ...change })
   return signedSettings(
     key,
     { operatorKey: operators[0] ?? 'none', operators },
@@ -117,11 +120,8 @@ function rolloutRequest(
       clusterId,
       serial: serial + 1,
       generation,
-      image,
-      config,
-      pace,
-      isPaused,
-      without: [...new Set(without)],
+      ...settings,
+      without: [...new Set(settings.without)],
     },
     { ...current, settings: { ...current, kind: 'rollout' }, isPending: serial > current.applied },
   )
@@ -129,7 +129,7 @@ function rolloutRequest(
 
 /**
  * The settings that abort a rollout. They keep only what every node already runs, so that nodes that join later still get it.
- * No node reboots for them, and none rolls back.
+ * No node reboots for them, none rolls back, and the site stops following its channel.
  */
 export function abortedRollout({
   items,
@@ -137,7 +137,7 @@ export function abortedRollout({
   config,
   serial,
   applied,
-}: RolloutResource): Pick<RolloutSettings, 'image' | 'config' | 'isPaused' | 'without'> {
+}: RolloutResource): Omit<RolloutSettings, 'pace'> {
   // The nodes' progress refers to the last request that was applied.
   const over: readonly RolloutProgress[] = serial === applied ? ['foreign', 'done'] : ['foreign']
   const ifOnEveryNode = (kind: 'image' | 'config', release: Release | null): Release | null => {
@@ -152,5 +152,6 @@ export function abortedRollout({
     config: ifOnEveryNode('config', config),
     isPaused: false,
     without: [],
+    channel: undefined,
   }
 }

@@ -41,8 +41,10 @@ async function start(
   const before = await readRollout(session)
   const { serial, pace, without, [kind]: requested } = before
   // A halted or paused rollout stays so, or another node would try what has failed. Only `resumeRollout` continues it.
+  const { channel } = { ...before, ...settings }
   if (
     requested?.id === release.id &&
+    sameData(channel && { ...channel, after: '' }, before.channel && { ...before.channel, after: '' }) &&
     sameData({ pace, without }, { pace: settings.pace, without: settings.without })
   ) {
     // The only node that had the release may be gone.
@@ -52,6 +54,8 @@ async function start(
   }
   if (hasTarget(before) && before.state !== 'done')
     session.warn('rollout-replaced', `this replaces the unfinished rollout of ${targetText(before)}`)
+  if (before.channel !== undefined && channel === undefined)
+    session.warn('channel-ended', `the site will no longer follow ${before.channel.reference}`)
   await upload()
   // The upload took a while. If another operator made a request meanwhile, a person must decide.
   const current = await readRollout(session)
@@ -65,7 +69,10 @@ async function start(
     const failed = targetText({ image: null, config: null, [other]: current[other] })
     session.warn('failed-release-dropped', `${failed} failed, and is dropped from the rollout`)
   }
-  const change = { ...settings, [other]: kept, [kind]: release }
+  // The channel still has the image that failed, and must not bring it again.
+  const dropped = kind === 'config' && kept === null ? current.image : null
+  const after = dropped?.version ?? channel?.after ?? ''
+  const change = { ...settings, channel: channel && { ...channel, after }, [other]: kept, [kind]: release }
   const submitted = await submitRollout(session, await session.key(), current, change)
   session.emit({ type: 'rollout-started', release, isNew: true })
   return submitted

@@ -125,6 +125,7 @@ export function isGenuineTicket(
 /** Keys of `specKeys` that are no digests of settings. */
 export const shownKeys: readonly string[] = [
   'pass',
+  'channel',
   'voucher',
   'secret',
   'rollout',

@@ -18,6 +18,7 @@ export type SigningLabel =
   | 'muster/order/1'
   | 'muster/admission/1'
   | 'muster/backup/1'
+  | 'muster/release/1'
 
 /**
  * Port: signatures and digests over *values*, not bytes: the real one encodes them as canonical CBOR, a simulator can

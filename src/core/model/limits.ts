@@ -102,3 +102,9 @@ export const sendQueueMax = 256
 
 /** Inputs queued for the core. When the queue is full, network messages are dropped, never local results. */
 export const inputQueueMax = 8_192
+
+/** Shortest time between two polls of a channel, in seconds: registries limit the rate of requests. */
+export const pollSecondsMin = 5
+
+/** Longest time between two polls of a channel, in seconds: a security fix should not wait for more than a day. */
+export const pollSecondsMax = 86_400

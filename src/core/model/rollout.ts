@@ -1,4 +1,4 @@
-import type { Hash, NodeId } from './ids.ts'
+import type { Hash, NodeId, Signature } from './ids.ts'
 
 // A rollout brings all nodes to an image, a configuration, or both. From level 2 on, the plan names the target and the
 // nodes that may reboot into it now. A node reboots for a rollout only while it holds a lease (`turns` on the wire).
@@ -27,6 +27,17 @@ export interface RolloutStrategy {
   readonly check: string
 }
 
+/** A tag in a registry whose images are rolled out without further requests. From level 3 on. */
+export interface Channel {
+  /** `oci:REGISTRY/REPOSITORY:TAG` */
+  readonly reference: string
+  /** The public image key that must have signed them, in hexadecimal. */
+  readonly key: string
+  readonly intervalSeconds: number
+  /** Version of an image that failed and was dropped from the rollout: only newer ones count. Empty: none. */
+  readonly after: string
+}
+
 /** What the operator decides about a rollout. */
 export interface RolloutSettings {
   readonly image: Release | null
@@ -35,6 +46,7 @@ export interface RolloutSettings {
   readonly isPaused: boolean
   /** Machines for which the others do not wait, sorted. */
   readonly without: readonly NodeId[]
+  readonly channel?: Channel | undefined
 }
 
 /** Permission for one node to reboot. Its number is the generation of the plan that granted it. */
@@ -53,7 +65,7 @@ export interface RolloutFailure {
 
 /** A rollout as a plan says it. */
 export interface Rollout extends RolloutSettings {
-  /** Serial of the request. */
+  /** Serial of the request. Each image from a channel raises it too. */
   readonly serial: number
   /** Generation of the plan that last changed the rollout: a check must have succeeded since. */
   readonly since: number
@@ -61,6 +73,11 @@ export interface Rollout extends RolloutSettings {
   readonly turns: readonly RebootLease[]
   /** While there is one, no lease is granted. A new rollout request clears them. Sorted by node. */
   readonly failures: readonly RolloutFailure[]
+  /** Present if the image came from the channel: the image key's signature, and what the operator's request had instead. */
+  readonly followed?: {
+    readonly signature: Signature
+    readonly request: { readonly serial: number; readonly image: Release | null }
+  }
 }
 
 const idle: Rollout = {
@@ -78,6 +95,12 @@ const idle: Rollout = {
 /** The rollout of a plan; one without a target if none was ever requested. */
 export function rolloutOf(body: { readonly rollout?: Rollout | null }): Rollout {
   return body.rollout ?? idle
+}
+
+/** The operator's settings, without anything else that the object has. */
+export function rolloutSettingsOf(settings: RolloutSettings): RolloutSettings {
+  const { image, config, pace, isPaused, without, channel } = settings
+  return { image, config, pace, isPaused, without, ...(channel && { channel }) }
 }
 
 /** Whether the rollout has a target. A request without releases ends the previous rollout. */

@@ -3,7 +3,7 @@ import type { Crypto } from './crypto.ts'
 import type { Hash } from './ids.ts'
 import { sortedIds } from './ids.ts'
 import type { PlanBody } from './plan.ts'
-import { rolloutOf } from './rollout.ts'
+import { rolloutOf, rolloutSettingsOf } from './rollout.ts'
 import type { AccessStatement, RolloutStatement, SpecStatement, Statement } from './statement.ts'
 
 // The operator controls three groups of settings: the spec, access, and the rollout. Each has a serial, and a signed
@@ -39,8 +39,7 @@ export function settingsDigest(settings: Settings, { digest }: Pick<Crypto, 'dig
 export function valuesOf(settings: Settings): object {
   if (settings.kind === 'spec') return { spec: settings.spec }
   if (settings.kind === 'access') return accessSettingsOf(settings)
-  const { image, config, pace, isPaused, without } = settings
-  return { image, config, pace, isPaused, without: sortedIds(without) }
+  return { ...rolloutSettingsOf(settings), without: sortedIds(settings.without) }
 }
 
 /** Whether a statement is a request that was signed for other settings than those of this plan. */

@@ -1,4 +1,5 @@
 import type { AccessSettings } from './access.ts'
+import type { SignedRelease } from './channel.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { RolloutSettings } from './rollout.ts'
 import type { ClusterSpec } from './spec.ts'
@@ -176,6 +177,13 @@ export interface TurnOverStatement extends StatementBase {
   readonly fault: string
 }
 
+/** A node has found a newer image in the channel. The image key's signature counts, not the node's. From level 3 on. */
+export interface ReleaseStatement extends StatementBase, SignedRelease {
+  readonly kind: 'release'
+  /** `Rollout.since`: it is valid only until the rollout changes. */
+  readonly since: number
+}
+
 /** Where a new epoch gets etcd's data. */
 export type EtcdSource =
   /** etcd has its quorum and keeps running: only voters were lost. */
@@ -233,6 +241,7 @@ export type Statement =
   | AdmitStatement
   | RolloutStatement
   | TurnOverStatement
+  | ReleaseStatement
 
 /** A statement with its signer: a node id or, for signed requests, the operator's public key in hex. */
 export interface SignedStatement {
@@ -243,7 +252,7 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
-  if ('parentHash' in statement) return 3
+  if ('parentHash' in statement || 'channel' in statement || statement.kind === 'release') return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
   return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1
 }

@@ -127,6 +127,12 @@ const pace: Codec<RolloutStrategy> = struct({
   window: nullable(struct({ from: minute, until: minute })),
   check: line,
 })
+const channel = struct({
+  reference: short,
+  key: hexKey,
+  intervalSeconds: integer(limits.pollSecondsMin, limits.pollSecondsMax),
+  after: short,
+})
 const rolloutSettings = {
   image: nullable(releaseCodec),
   config: nullable(releaseCodec),
@@ -175,8 +181,9 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
   admit: struct({ kind: oneOf('admit'), networkId: hash, subject: id, serial: count }),
   rollout: structWith(
     { kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings },
-    { bases },
+    { bases, channel },
   ),
+  release: struct({ kind: oneOf('release'), ...base, since: count, image: releaseCodec, signature }),
   'turn-over': struct({ kind: oneOf('turn-over'), ...base, turn: count, fault: line }),
   without: struct({
     kind: oneOf('without'),
@@ -327,13 +334,17 @@ const access: Codec<Access> = structWith(
 )
 const pass: Codec<JoinTicket> = struct({ nodeId: id, serial: count, signer: hexKey, signature })
 
-const rollout: Codec<Rollout> = struct({
-  ...rolloutSettings,
-  serial: count,
-  since: count,
-  turns: list(struct({ nodeId: id, number: count }), limits.assignmentsMax),
-  failures: list(struct({ nodeId: id, fault: line, since: count }), limits.assignmentsMax),
-})
+const followed = struct({ signature, request: struct({ serial: count, image: nullable(releaseCodec) }) })
+const rollout: Codec<Rollout> = structWith(
+  {
+    ...rolloutSettings,
+    serial: count,
+    since: count,
+    turns: list(struct({ nodeId: id, number: count }), limits.assignmentsMax),
+    failures: list(struct({ nodeId: id, fault: line, since: count }), limits.assignmentsMax),
+  },
+  { channel, followed },
+)
 
 const retiredKeys = { nodeId: id, name: short, address4: short, reason }
 const retired = byKey<Retired>('after', struct({ ...retiredKeys, after: count }), struct(retiredKeys))

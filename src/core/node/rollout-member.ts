@@ -1,3 +1,5 @@
+import type { ChannelReport } from '../input.ts'
+import { mayAdvance, withChannel } from '../model/channel.ts'
 import type { Codec } from '../model/codec.ts'
 import { decodeTree, integer, ownState, text } from '../model/codec.ts'
 import type { Membership } from '../membership/membership.ts'
@@ -80,6 +82,16 @@ export class RolloutMember {
 
   reported(report: SystemReport): void {
     this.#report = report
+  }
+
+  /** Publishes what this node has found in the channel, and offers a newer image to the voters. */
+  polled({ shown, offer }: ChannelReport): void {
+    const { history, membership, statements } = this.#parts
+    const { init, moment, quarantine } = this.#context
+    membership.update({ specKeys: withChannel(membership.own().record.specKeys, shown) }, moment.now)
+    if (offer === undefined || quarantine.isActive) return
+    if (mayAdvance(rolloutOf(history.plan?.body ?? {}), offer, init.crypto))
+      statements.publish({ kind: 'release', ...offer })
   }
 
   /** Sends the system its intent, returns a finished lease, and publishes this node's progress. */

@@ -8,6 +8,7 @@ import type { ClusterPlan } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
 import { isOfEpoch } from '../model/statement.ts'
+import { compareVersions } from '../model/version.ts'
 
 /** What statements must be about, and by whom, to count. */
 export interface StatementScope {
@@ -166,6 +167,8 @@ export function isPending(statement: Statement, { header, body }: ClusterPlan): 
       return statement.serial > rolloutOf(body).serial
     case 'turn-over':
       return statement.turn > header.generation || hasLease(body, statement.turn)
+    case 'release':
+      return statement.since >= rolloutOf(body).since
     case 'without':
       return false
     // It is dropped when its machine shows it as a ticket.
@@ -208,6 +211,8 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
       return statement.serial <= rolloutOf(body).serial
     case 'turn-over':
       return statement.turn <= header.generation && !hasLease(body, statement.turn)
+    case 'release':
+      return statement.since < rolloutOf(body).since
     case 'dead':
     case 'remove':
     case 'admit':
@@ -248,6 +253,8 @@ function isOlder(offered: Statement, held: Statement): boolean {
     return offered.serial < held.serial
   }
   if (offered.kind === 'turn-over' && held.kind === 'turn-over') return offered.turn < held.turn
+  if (offered.kind === 'release' && held.kind === 'release')
+    return (offered.since - held.since || compareVersions(offered.image.version, held.image.version)) <= 0
   if (
     (offered.kind === 'members' || offered.kind === 'lost' || offered.kind === 'cannot-join') &&
     held.kind === offered.kind
@@ -282,6 +289,7 @@ function keyOf({ statement, signer }: SignedStatement): string {
     case 'access':
     case 'rollout':
     case 'turn-over':
+    case 'release':
     case 'without':
     case 'epoch':
     case 'heal':

@@ -600,6 +600,8 @@ function describeStatement(statement: OwnStatement): string {
       return `signed request ${statement.serial}: change the access settings`
     case 'rollout':
       return `signed request ${statement.serial}: roll out ${[statement.image, statement.config].flatMap((one) => one?.version ?? []).join(' and ') || 'nothing'}`
+    case 'release':
+      return `the channel has image ${statement.image.version}: requesting its rollout`
     case 'turn-over':
       return statement.fault === ''
         ? 'the rollout no longer needs to wait for this node'

@@ -1,3 +1,5 @@
+import { asRequested, isOfChannel, mayAdvance } from '../model/channel.ts'
+import type { Crypto } from '../model/crypto.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
@@ -9,10 +11,14 @@ import { violation } from './judge-rule.ts'
 import { changedRollout, serversWithLease, votersAtOnce } from './rollout.ts'
 
 /**
- * Checks a rollout: it changes only by signed request or when a node returns its lease, one server holds a lease at a
- * time, and no lease is granted after a failure.
+ * Checks a rollout: it changes only by signed request, for a newer image of its channel, or when a node returns its
+ * lease; one server holds a lease at a time, and no lease is granted after a failure.
  */
-export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan): Violation | undefined {
+export function judgeRollout(
+  parent: ClusterPlan | undefined,
+  plan: ClusterPlan,
+  crypto: Crypto,
+): Violation | undefined {
   const { header, body } = plan
   // `judgeShape` refuses these forms at level 1.
   if (levelOf(header) === 1) return undefined
@@ -28,9 +34,15 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
   if (requests.length > 1) return violation('RolloutOrders', 'the plan applies more than one rollout request')
   if (request !== undefined && request.statement.serial <= before.serial)
     return violation('SerialUsed', 'the rollout request is outdated')
+  const releases = statementsOf(body.evidence, 'release', header)
+  const [release] = releases
+  if (release !== undefined && requests.length + releases.length > 1)
+    return violation('RolloutOrders', 'the plan applies more than one change of the image')
+  if (release !== undefined && !mayAdvance(before, release.statement, crypto)) return notOfChannel
   const given = after.turns.filter(({ number }) => number === header.generation).map(({ nodeId }) => nodeId)
   const wanted = changedRollout(before, {
     request,
+    release,
     over: statementsOf(body.evidence, 'turn-over', header),
     given,
     assignments: body.assignments,
@@ -42,6 +54,23 @@ export function judgeRollout(parent: ClusterPlan | undefined, plan: ClusterPlan)
       'the rollout changed without a signed request or a report from the rebooting node',
     )
   return judgeLeases(parent, plan, given)
+}
+
+const notOfChannel = violation(
+  'RolloutChanged',
+  'its image is not a newer one of a channel that the operator signed',
+)
+
+/** Checks an image from a channel without the plan's parent. The provenance proves the channel itself. */
+export function judgeFollowed({ body }: ClusterPlan, crypto: Crypto): Violation | undefined {
+  const rollout = rolloutOf(body)
+  const { followed, image, serial } = rollout
+  if (followed === undefined) return undefined
+  const isProven =
+    image !== null &&
+    serial > followed.request.serial &&
+    isOfChannel(asRequested(rollout), { image, signature: followed.signature }, crypto)
+  return isProven ? undefined : notOfChannel
 }
 
 function judgeLeases(

@@ -13,7 +13,7 @@ import { judgeRequested } from './epoch.ts'
 import { provenEnds, readyProof, serversOf, sortedEvidence, stalledProof, statementsOf } from './evidence.ts'
 import { judgeAccess } from './judge-access.ts'
 import { judgeControlPlane } from './judge-control-plane.ts'
-import { judgeRollout } from './judge-rollout.ts'
+import { judgeFollowed, judgeRollout } from './judge-rollout.ts'
 import { judgeRoster } from './judge-roster.ts'
 import type { Violation } from './judge-rule.ts'
 import { violation } from './judge-rule.ts'
@@ -51,6 +51,7 @@ export function judgeAlone(plan: ClusterPlan, crypto: Crypto): PlanVerdict {
   return verdictOf(
     judgeShape(plan, crypto) ??
       judgeRoster(undefined, plan, crypto) ??
+      judgeFollowed(plan, crypto) ??
       (provenance && judgeReplay(provenance, plan, crypto)),
   )
 }
@@ -80,7 +81,7 @@ function judgeAnew(
     (parent === undefined ? judgeCharter(plan) : judgeDescent(parent, parentHash, plan)) ??
     judgeRoster(parent, plan, crypto) ??
     judgeAccess(parent, plan, crypto) ??
-    judgeRollout(parent, plan) ??
+    judgeRollout(parent, plan, crypto) ??
     (parent === undefined
       ? undefined
       : (judgeSpec(parent, plan, crypto) ??
@@ -165,6 +166,7 @@ function judgeEvidence(
 function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
   if (header.origin !== undefined || header.request !== undefined) return 3
+  if (body.rollout?.channel !== undefined || body.rollout?.followed !== undefined) return 3
   if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)
     return 3
   return Math.max(

@@ -28,6 +28,7 @@ export type PlanAction =
       readonly versions: readonly string[]
       readonly isPaused: boolean
     }
+  | { readonly code: 'channel-followed'; readonly version: string }
   | { readonly code: 'turns-over'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'turn-failed'; readonly node: NodeId; readonly fault: string }
   | { readonly code: 'turns-given'; readonly nodes: readonly NodeId[] }

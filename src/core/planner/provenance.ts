@@ -1,8 +1,10 @@
 import { accessOf } from '../model/access.ts'
+import { asRequested, isNewer } from '../model/channel.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash } from '../model/ids.ts'
 import { sortedIds } from '../model/ids.ts'
 import type { Baseline, ClusterPlan, PlanBody, Provenance } from '../model/plan.ts'
+import { rolloutOf } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
 import { isSettingsRequest, settingsDigest, settingsIn, settingsKinds } from '../model/settings.ts'
 import type { SignedStatement } from '../model/statement.ts'
@@ -12,7 +14,7 @@ import { violation } from './judge-rule.ts'
 // Only the newest plan is kept whole, so a node that catches up cannot judge it by its parent. From level 3 on, a plan
 // carries the signed requests that lead from a fixed baseline to its settings, and any node can replay them.
 
-/** The settings and bans of a plan, as the starting point of a replay. */
+/** The settings and bans of a plan as the operator signed them: the starting point of a replay. */
 export function baselineOf(body: PlanBody, crypto: Crypto): Baseline {
   const { operators, banned } = accessOf(body)
   const digestOf = (kind: (typeof settingsKinds)[number]): Hash =>
@@ -20,7 +22,7 @@ export function baselineOf(body: PlanBody, crypto: Crypto): Baseline {
   return {
     spec: digestOf('spec'),
     access: digestOf('access'),
-    rollout: digestOf('rollout'),
+    rollout: settingsDigest({ kind: 'rollout', ...asRequested(rolloutOf(body)) }, crypto),
     operators,
     banned,
   }
@@ -145,6 +147,10 @@ export function judgeSerials(held: PlanBody, offered: PlanBody, crypto: Crypto):
     if (after.serial === before.serial && settingsDigest(after, crypto) !== settingsDigest(before, crypto))
       return unsigned[kind]
   }
+  const [was, is] = [rolloutOf(held), rolloutOf(offered)]
+  const isAdvanced = is.serial > was.serial && asRequested(is).serial === asRequested(was).serial
+  if (isAdvanced && is.image !== null && !isNewer(was, is.image))
+    return violation('SerialUsed', 'it reverts to an earlier image of its channel')
   const { banned } = accessOf(offered)
   return accessOf(held).banned.every((id) => banned.includes(id)) ? undefined : unsigned.banned
 }

@@ -6,7 +6,7 @@ import { evidenceFits, isExactly, memberLists, serversOf } from './evidence.ts'
 import type { PlanAction } from './notes.ts'
 import { scheduleOf } from './schedule.ts'
 import type { RolloutChange } from './rollout.ts'
-import { changedRollout, pendingRollout } from './rollout.ts'
+import { changedRollout, pendingRelease, pendingRollout } from './rollout.ts'
 
 /** Applies a pending rollout request, ends returned reboot leases, and grants the next ones. */
 export function nextLeases(context: PlanningContext, draft: Draft): Draft {
@@ -15,7 +15,9 @@ export function nextLeases(context: PlanningContext, draft: Draft): Draft {
   const { request, over: returned } = pendingRollout(plan, context.statements)
   const over = returned.filter((_, index) => evidenceFits(draft.evidence.length + index + 2))
   const { assignments } = draft
-  const base: RolloutChange = { request, over, assignments, generation: plan.header.generation + 1 }
+  const isFree = request === undefined && evidenceFits(draft.evidence.length + 1)
+  const release = isFree ? pendingRelease(plan, context.statements, context.crypto) : undefined
+  const base: RolloutChange = { request, release, over, assignments, generation: plan.header.generation + 1 }
   const settled = changedRollout(draft.rollout, base)
   const { next } = scheduleOf({
     header: { ...plan.header, ...draft.header, voters: draft.voters },
@@ -33,12 +35,12 @@ export function nextLeases(context: PlanningContext, draft: Draft): Draft {
   return {
     ...draft,
     rollout,
-    evidence: [...draft.evidence, ...(request === undefined ? [] : [request]), ...over],
+    evidence: [...draft.evidence, ...[request, release].filter((one) => one !== undefined), ...over],
     done: [...draft.done, ...actionsOf({ ...base, given })],
   }
 }
 
-function actionsOf({ request, over = [], given = [] }: RolloutChange): readonly PlanAction[] {
+function actionsOf({ request, release, over = [], given = [] }: RolloutChange): readonly PlanAction[] {
   const well = over.filter(({ statement }) => statement.fault === '').map(({ signer }) => signer)
   return [
     ...(request === undefined
@@ -52,6 +54,9 @@ function actionsOf({ request, over = [], given = [] }: RolloutChange): readonly 
             isPaused: request.statement.isPaused,
           } as const,
         ]),
+    ...(release === undefined
+      ? []
+      : [{ code: 'channel-followed', version: release.statement.image.version } as const]),
     ...(well.length === 0 ? [] : [{ code: 'turns-over', nodes: well } as const]),
     ...over
       .filter(({ statement }) => statement.fault !== '')

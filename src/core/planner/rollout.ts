@@ -1,10 +1,12 @@
 import { accessOf } from '../model/access.ts'
+import { advanced, mayAdvance } from '../model/channel.ts'
+import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan, NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { Rollout, RebootLease, RolloutFailure } from '../model/rollout.ts'
-import { rolloutOf } from '../model/rollout.ts'
+import { rolloutOf, rolloutSettingsOf } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { SignedOf } from './evidence.ts'
 import { statementsOf } from './evidence.ts'
@@ -14,6 +16,8 @@ import { statementsOf } from './evidence.ts'
 /** What a plan changes in the rollout of its parent. */
 export interface RolloutChange {
   readonly request?: SignedOf<'rollout'> | undefined
+  /** A newer image from the channel. Never together with a request. */
+  readonly release?: SignedOf<'release'> | undefined
   /** Statements by which nodes return their reboot leases. */
   readonly over?: readonly SignedOf<'turn-over'>[]
   /** Nodes that get a reboot lease. */
@@ -28,11 +32,14 @@ export interface RolloutChange {
  *
  * A lease ends when its node returns it or leaves the cluster. The operator can also end the lease of a worker that
  * does not come back, but not that of a server: it may still be rebooting, and the next one would have to wait anyway.
- * Only a signed request clears failures, and only those that the operator could see. Removing the node does not.
+ * A signed request clears the failures that the operator could see, and a newer image from the channel all of them.
+ * Removing the node does not.
  */
-export function changedRollout(before: Rollout, change: RolloutChange): Rollout {
-  const { request, over = [], given = [], assignments, generation } = change
-  const { serial, image, config, pace, isPaused } = request?.statement ?? before
+export function changedRollout(parent: Rollout, change: RolloutChange): Rollout {
+  const { request, release, over = [], given = [], assignments, generation } = change
+  const before = release === undefined ? parent : advanced(parent, release.statement, generation)
+  const settings = request?.statement ?? before
+  const followed = request === undefined ? before.followed : undefined
   const without = request === undefined ? before.without : sortedIds(request.statement.without)
   const roles = new Map(assignments.map(({ nodeId, role }) => [nodeId, role]))
   const returned = over.filter(({ signer, statement }) =>
@@ -56,12 +63,10 @@ export function changedRollout(before: Rollout, change: RolloutChange): Rollout 
     known.length === before.failures.length
   if (isSame) return before
   return {
-    image,
-    config,
-    pace,
-    isPaused,
+    ...rolloutSettingsOf(settings),
+    ...(followed && { followed }),
     without,
-    serial,
+    serial: settings.serial,
     since: generation,
     turns: [...open, ...given.map((nodeId) => ({ nodeId, number: generation }))].toSorted(byNode),
     failures: [
@@ -90,6 +95,19 @@ export function pendingRollout(
     turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
   )
   return { request, over }
+}
+
+/** An image from the channel that the next plan may move to. */
+export function pendingRelease(
+  { header, body }: ClusterPlan,
+  statements: readonly SignedStatement[],
+  crypto: Crypto,
+): SignedOf<'release'> | undefined {
+  const rollout = rolloutOf(body)
+  if (rollout.channel === undefined) return undefined
+  return statementsOf(statements, 'release', header)
+    .filter(({ statement }) => mayAdvance(rollout, statement, crypto))
+    .toSorted((a, b) => compareIds(a.signer, b.signer))[0]
 }
 
 /** Servers that hold a reboot lease, by the roles in these assignments. */

@@ -86,6 +86,8 @@ export function actionSentence(action: PlanAction): string {
       return `The operator changed the access settings: admission is ${action.admission}.`
     case 'nodes-banned':
       return `The operator banned ${named(action.nodes)}.`
+    case 'channel-followed':
+      return `The channel has a newer image: rolling out ${action.version}.`
     case 'rollout-ordered': {
       if (action.versions.length === 0) return 'The operator ended the rollout.'
       const what = `The operator requested a rollout of ${action.versions.join(' and ')}`

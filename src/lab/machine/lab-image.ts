@@ -1,3 +1,4 @@
+import type { KeyObject } from 'node:crypto'
 import { createHash, createPrivateKey, createPublicKey, sign } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,7 +32,7 @@ export interface LabImage {
 }
 
 /** These images are only for trying things out. So everybody may sign them, and only hosts of labs trust the key. */
-const signingKey = createPrivateKey({
+export const labSigningKey: KeyObject = createPrivateKey({
   key: Buffer.concat([
     Buffer.from('302e020100300506032b657004220420', 'hex'),
     createHash('sha256').update('images for labs of muster').digest(),
@@ -41,7 +42,7 @@ const signingKey = createPrivateKey({
 })
 
 /** What hosts of labs trust, in PEM. */
-export const labImageKey: string = createPublicKey(signingKey)
+export const labImageKey: string = createPublicKey(labSigningKey)
   .export({ type: 'spki', format: 'pem' })
   .toString()
 
@@ -69,7 +70,7 @@ export function writeLabImage(
   const encoded = encodeManifest(manifest)
   mkdirSync(directory, { recursive: true })
   for (const [name, bytes] of Object.entries(files)) writeFileSync(join(directory, name), bytes)
-  writeFileSync(join(directory, imageFiles.signature), sign(null, encoded, signingKey))
+  writeFileSync(join(directory, imageFiles.signature), sign(null, encoded, labSigningKey))
   writeFileSync(join(directory, imageFiles.manifest), encoded)
 }
 

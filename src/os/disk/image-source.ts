@@ -17,7 +17,7 @@ const extendedBytesMax = 64 * 1_024
 export async function openImageSource(reference: string): Promise<ImageSource> {
   const [, kind, path] = /^(dir|file):(.+)$/s.exec(reference) ?? []
   if (kind === undefined || path === undefined)
-    throw unreadable(reference, 'it is neither `dir:PATH` nor `file:PATH`')
+    throw unreadable(reference, 'it does not begin with `dir:`, `file:` or `oci:`')
   return kind === 'dir' ? openDirectory(reference, path) : openTar(reference, path)
 }
 

@@ -35,6 +35,7 @@ import { hasEtcdData, requestReset } from './reset.ts'
 import type { OnProgress } from './steps.ts'
 import type { UpgradeResult } from './upgrade-image.ts'
 import { upgradeImage } from './upgrade-image.ts'
+import { withRegistries } from './with-registries.ts'
 
 // Functions that the command line calls to install, upgrade, roll back and reset this machine.
 
@@ -101,7 +102,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
       afterwards: 'nothing',
     }
   }
-  const installer = createInstaller()
+  const installer = withRegistries(createInstaller(), { root, say })
   const init = {
     options,
     source: options.source ?? `dir:${join(root, systemPaths.medium)}`,
@@ -219,7 +220,7 @@ export interface UpgradeRequest {
 /** Installs an image beside the running one, or replaces the recovery with the running one. */
 export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult> {
   const { root } = request
-  const installer = createInstaller()
+  const installer = withRegistries(createInstaller(), { root, say: request.say })
   const machine = await openInstalled(installer, root, 'write')
   try {
     const verify = await installer.readKeys(

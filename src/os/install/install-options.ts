@@ -1,5 +1,6 @@
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
+import { isInRegistry } from '../model/source-name.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import type { ReinstallPolicy, WipePolicy } from '../model/disk-choice.ts'
 
@@ -72,13 +73,13 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   if (install['reboot'] === true && install['poweroff'] === true) no('reboot', 'contradicts install.poweroff')
   const system = readImage('system', install['system'], no)
   const recovery = readImage('recovery-system', install['recovery-system'], no)
-  if (recovery.source !== undefined)
-    no('recovery-system.source', 'is not supported: the recovery slot gets the same image')
   const wishes = readSizes(install['partitions'], no)
   const stated = (['source', 'image'] as const).find((key) => textOf(install[key]) !== undefined)
   const source = stated === undefined ? system.source : textOf(install[stated])
-  if (source !== undefined && !/^(dir|file):/.test(source))
-    no(stated ?? 'system', 'must name an image that begins with `dir:` or `file:`')
+  if (source !== undefined && !/^(dir|file):/.test(source) && !isInRegistry(source))
+    no(stated ?? 'system', 'must name an image that begins with `dir:`, `file:` or `oci:`')
+  if (recovery.source !== undefined && recovery.source !== source)
+    no('recovery-system.source', 'is not supported: the recovery slot gets the same image')
   return {
     faults,
     options: {

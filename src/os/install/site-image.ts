@@ -6,6 +6,8 @@ import type { ImageSource } from '../ports.ts'
 import type { OfferedImage } from '../releases/chunk-store.ts'
 import { offerImage } from './offer-image.ts'
 import { openImage } from './open-image.ts'
+import type { RegistryUser } from './registries.ts'
+import { withRegistries } from './with-registries.ts'
 
 /** An image on this computer that a site can get. */
 export interface SiteImage {
@@ -20,10 +22,14 @@ export interface SiteImage {
 /**
  * Opens an image for the machines of a site, which trust these keys (PEM). Throws ERR_SITE_SIGNATURE, ERR_IMAGE_SOURCE,
  * ERR_IMAGE_DAMAGED.
- * @param reference `dir:PATH` or `file:PATH`
+ * @param reference `dir:PATH`, `file:PATH` or `oci:…`
  */
-export async function openSiteImage(reference: string, keys: readonly string[]): Promise<SiteImage> {
-  const installer = createInstaller()
+export async function openSiteImage(
+  reference: string,
+  keys: readonly string[],
+  user: Omit<RegistryUser, 'root'> = {},
+): Promise<SiteImage> {
+  const installer = withRegistries(createInstaller(), { ...user, root: '' })
   const source = await installer.openSource(reference)
   const close = (): Promise<void> => source.close()
   try {
@@ -40,7 +46,8 @@ export async function openSiteImage(reference: string, keys: readonly string[]):
   }
 }
 
-function untrusted(source: string, error: unknown): unknown {
+/** Turns an error about a signature into ERR_SITE_SIGNATURE. */
+export function untrusted(source: string, error: unknown): unknown {
   if (!(error instanceof MusterError)) return error
   const detail = {
     ERR_IMAGE_UNSIGNED: 'it is not signed',

@@ -1,19 +1,20 @@
-import type { RolloutItem, RolloutResource } from '../../api/resources.ts'
-import type { NodeId } from '../../core/model/ids.ts'
-import type { Release } from '../../core/model/rollout.ts'
-import { refuseSkew } from '../../core/node/rollout-requests.ts'
-import { listed } from '../../core/status/phrases.ts'
-import { MusterError } from '../../errors/index.ts'
-import type { SiteImage } from '../../os/install/site-image.ts'
-import type { Architecture } from '../../os/model/manifest.ts'
-import { compareVersions } from '../../os/model/version.ts'
+import type { RolloutItem, RolloutResource } from './resources.ts'
+import type { NodeId } from '../core/model/ids.ts'
+import type { Release } from '../core/model/rollout.ts'
+import { compareVersions } from '../core/model/version.ts'
+import { refuseSkew } from '../core/node/rollout-requests.ts'
+import { listed } from '../core/status/phrases.ts'
+import { MusterError } from '../errors/index.ts'
 
 /** What must be known about an image before it is rolled out. */
-export interface ImageSummary extends Pick<SiteImage, 'architecture' | 'rootBytes'> {
+export interface ImageSummary {
+  readonly architecture: string
+  /** Bytes of its largest file. */
+  readonly rootBytes: number
   readonly release: Pick<Release, 'id' | 'version' | 'k3sVersion'>
 }
 
-const architectures: Readonly<Record<string, Architecture>> = { x64: 'x86_64', arm64: 'aarch64' }
+const architectures: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }
 
 /**
  * Refuses an image that some node cannot run, before anything is signed or uploaded. Excluded nodes do not

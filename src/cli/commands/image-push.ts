@@ -1,0 +1,63 @@
+import { stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { apiVersion } from '../../api/resources.ts'
+import { Redraw } from '../../terminal/redraw.ts'
+import { type Command, type Invocation, outputFlag } from '../command.ts'
+import { formatOf, printResource } from '../render.ts'
+
+export const imagePushCommand: Command = {
+  path: ['image', 'push'],
+  summary: 'Push a built image to a container registry',
+  description: `Uploads the image with its SBOM, signs it for \`cosign verify\`, and prints its reference with the digest. Files that
+the registry already has are skipped, and the tag moves last. Uses the logins of Docker or Podman; see
+docs/registries.md.`,
+  positionals: [{ name: 'oci:REGISTRY/REPO:TAG' }],
+  flags: {
+    image: {
+      type: 'string',
+      value: 'PATH',
+      default: '.cache/image/image',
+      summary: 'the image directory, or a tar archive of it',
+    },
+    key: {
+      type: 'string',
+      value: 'FILE',
+      summary: 'the key that signed the image (default: signing.key next to the image)',
+    },
+    ...outputFlag,
+  },
+  examples: [
+    'muster image push oci:registry.example.com/os:1.4.0',
+    'muster image push oci:registry.example.com/os:stable --image out/image --key release.pem',
+  ],
+  run: push,
+}
+
+async function push(invocation: Invocation): Promise<void> {
+  const { words, flags, terminal, signal } = invocation
+  const { pushImage } = await import('../../os/install/push-image.ts')
+  const { signingKey } = await import('../../os/image/signing.ts')
+  const path = flags.text('image') ?? ''
+  const isFile = (await stat(path).catch(() => undefined))?.isFile() === true
+  const key = signingKey(flags.text('key') ?? join(dirname(resolve(path)), 'signing.key'), false)
+  const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
+  const screen = new Redraw(terminal.stderr)
+  let last = ''
+  const pushed = await pushImage({
+    root: '',
+    source: `${isFile ? 'file' : 'dir'}:${path}`,
+    destination: words[0] ?? '',
+    key: key.privateKey,
+    signal,
+    say,
+    onProgress(file, share) {
+      const isTerminal = terminal.stderr.isTTY === true
+      const line = `uploading ${file}: ${isTerminal ? Math.floor(share * 100) : 10 * Math.floor(share * 10)} %`
+      if (line !== last && isTerminal) screen.draw(line)
+      else if (line !== last) say(line)
+      last = line
+    },
+  })
+  const resource = { apiVersion, kind: 'ImagePush', ...pushed } as const
+  await printResource(terminal, formatOf(invocation), resource, () => `${pushed.reference}\n`)
+}

@@ -1,0 +1,67 @@
+import { callRoute } from '../../api/call.ts'
+import type { RegistryImageResource } from '../../api/resources.ts'
+import { pollSecondsMax, pollSecondsMin } from '../../core/model/limits.ts'
+import type { Channel } from '../../core/model/rollout.ts'
+import { MusterError } from '../../errors/index.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
+import { usage } from '../input.ts'
+import { printable } from '../review.ts'
+import { hasCode, type Session } from '../session.ts'
+import type { ImageRolloutOptions } from '../types.ts'
+
+/** The node retries a registry that does not answer, and waits for one that limits its rate. */
+const lookupMsMax = 600_000
+
+const pollMsDefault = 300_000
+
+/** The limit of a plan. */
+const referenceLengthMax = 256
+
+/** Has the node look an image up. Undefined if the node runs an older muster, which cannot. */
+export async function lookUpImage(
+  { socket, signal }: Session,
+  reference: string,
+): Promise<RegistryImageResource | undefined> {
+  try {
+    return await callRoute(
+      socket,
+      'GET /v1/registry-image',
+      { reference },
+      { signal, timeoutMs: lookupMsMax },
+    )
+  } catch (error) {
+    if (hasCode(error, 'ERR_USAGE')) return undefined
+    throw error
+  }
+}
+
+/** The channel that the options ask for, without its key. Throws ERR_USAGE, ERR_CHANNEL_LEVEL. */
+export function channelOf(
+  reference: string,
+  { follow, pollMs }: Pick<ImageRolloutOptions, 'follow' | 'pollMs'>,
+  level: number,
+): Omit<Channel, 'key'> | undefined {
+  if (follow !== true) {
+    if (pollMs !== undefined) throw usage('a poll interval applies only to a channel: add --follow')
+    return undefined
+  }
+  if (!isInRegistry(reference) || reference.includes('@') || reference.length > referenceLengthMax)
+    throw usage('only a tag in a registry can be followed, such as oci:registry.example.com/os:stable')
+  const intervalSeconds = Math.round((pollMs ?? pollMsDefault) / 1_000)
+  if (!(intervalSeconds >= pollSecondsMin && intervalSeconds <= pollSecondsMax))
+    throw usage(`the poll interval must be between ${pollSecondsMin}s and ${pollSecondsMax / 3_600}h`)
+  if (level < 3) throw new MusterError('ERR_CHANNEL_LEVEL')
+  return { reference, intervalSeconds, after: '' }
+}
+
+/** Has confirmed what the node found in the registry, because the operator key signs it. Throws ERR_NOT_CONFIRMED. */
+export function reviewImage(
+  { confirm }: Session,
+  { release, reference, key }: RegistryImageResource,
+  isFollowed: boolean,
+): Promise<void> {
+  const settings = { reference, version: release.version, id: release.id, ...(isFollowed ? { key } : {}) }
+  const lines = Object.entries(settings).map(([name, value]) => `  ${name}: ${printable(value)}\n`)
+  const text = `The request rolls out this image, as the node found it in the registry:\n${lines.join('')}`
+  return confirm({ action: 'settings', nodes: [], addresses: [], settings, text })
+}

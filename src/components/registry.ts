@@ -1,0 +1,17 @@
+import type { PublishedImage } from '../os/install/published-image.ts'
+
+export type { PublishedImage }
+
+/** Opens an image in a registry that this node trusts. Throws ERR_SITE_SIGNATURE, ERR_IMAGE_*, ERR_REGISTRY_*. */
+export type OpenPublished = (reference: string) => Promise<PublishedImage>
+
+/**
+ * How this node reaches registries. Most nodes never do, and do not load the client.
+ * @param keys the image keys, in PEM
+ */
+export function publishedImages(root: string, keys: readonly string[], signal: AbortSignal): OpenPublished {
+  return async (reference) => {
+    const { openPublishedImage } = await import('../os/install/published-image.ts')
+    return openPublishedImage(reference, keys, { root, signal })
+  }
+}

@@ -1,0 +1,80 @@
+import type { Crypto } from './crypto.ts'
+import type { Signature } from './ids.ts'
+import type { MemberRecord } from './member.ts'
+import type { Release, Rollout, RolloutSettings } from './rollout.ts'
+import { oneLine } from './rollout.ts'
+import { compareVersions } from './version.ts'
+
+// A site that follows a channel lets one image key replace the image of its rollout with a newer one, and nothing else.
+
+/** An image with the signature of an image key. */
+export interface SignedRelease {
+  readonly image: Release
+  readonly signature: Signature
+}
+
+/** Whether an image is newer than all that the channel has brought. So none is tried twice, and none is a downgrade. */
+export function isNewer(
+  { image, channel }: Pick<RolloutSettings, 'image' | 'channel'>,
+  { version }: Release,
+): boolean {
+  const earlier = [image?.version ?? '', channel?.after ?? ''].filter((one) => one !== '')
+  return earlier.every((one) => compareVersions(version, one) > 0)
+}
+
+/** Whether the operator's settings allow this image to replace theirs. */
+export function isOfChannel(
+  settings: RolloutSettings,
+  { image, signature }: SignedRelease,
+  { verifyOperator }: Pick<Crypto, 'verifyOperator'>,
+): boolean {
+  const { channel, isPaused } = settings
+  if (channel === undefined || isPaused || !isNewer(settings, image)) return false
+  return verifyOperator(channel.key, 'muster/release/1', image, signature)
+}
+
+/**
+ * Whether the next plan may move to this image. Not while a node reboots: its failure would be blamed on the new image.
+ * @param offer `since` is that of the rollout in which a node found that all can run the image
+ */
+export function mayAdvance(
+  rollout: Rollout,
+  offer: SignedRelease & { readonly since: number },
+  crypto: Pick<Crypto, 'verifyOperator'>,
+): boolean {
+  return offer.since === rollout.since && rollout.turns.length === 0 && isOfChannel(rollout, offer, crypto)
+}
+
+/** The rollout of a newer image from the channel. The failures of the previous image do not halt it. */
+export function advanced(before: Rollout, { image, signature }: SignedRelease, generation: number): Rollout {
+  const { serial, image: requested } = asRequested(before)
+  const followed = { signature, request: { serial, image: requested } }
+  return { ...before, image, serial: before.serial + 1, since: generation, failures: [], followed }
+}
+
+/** A rollout with the serial and the image that the operator signed. */
+export function asRequested(rollout: Rollout): Rollout {
+  return { ...rollout, ...rollout.followed?.request }
+}
+
+/** What a node found when it last polled the channel, under the key `channel` of its record. */
+export interface ShownChannel {
+  /** Whether the registry answered. If not, another node polls too. */
+  readonly isReached: boolean
+  readonly message: string
+}
+
+/** These `specKeys`, with what they show of the channel replaced. */
+export function withChannel(
+  { channel: _, ...others }: MemberRecord['specKeys'],
+  shown: ShownChannel | undefined,
+): MemberRecord['specKeys'] {
+  if (shown === undefined) return others
+  const message = oneLine(shown.message).replaceAll(/[^ -~]/g, '?')
+  return { ...others, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }
+}
+
+export function shownChannel({ specKeys }: Pick<MemberRecord, 'specKeys'>): ShownChannel | undefined {
+  const [, result, message = ''] = /^(reached|failed) (.*)$/.exec(specKeys['channel'] ?? '') ?? []
+  return result === undefined ? undefined : { isReached: result === 'reached', message }
+}

@@ -1,0 +1,65 @@
+import type { KeyObject } from 'node:crypto'
+import { MusterError } from '../../errors/index.ts'
+import type { ImageManifest } from '../model/manifest.ts'
+import { artifactType, ociArchitectures, titleAnnotation, versionAnnotation } from './artifact.ts'
+import type { RegistryOptions } from './connection.ts'
+import { pushCosignSignature } from './cosign.ts'
+import type { Descriptor } from './manifest.ts'
+import { mediaTypes } from './manifest.ts'
+import { parseReference, referenceText } from './reference.ts'
+import type { Blob } from './uploader.ts'
+import { blobOf, Uploader } from './uploader.ts'
+
+export interface Artifact extends Pick<ImageManifest, 'version' | 'architecture'> {
+  readonly files: ReadonlyMap<string, Blob>
+  /** The image key, for cosign's signature. */
+  readonly key: KeyObject
+}
+
+/** Where a push can go: a tag. Throws ERR_REGISTRY_REFERENCE. */
+export function parseDestination(text: string): ReturnType<typeof parseReference> & { readonly tag: string } {
+  const { tag, ...reference } = parseReference(text)
+  if (tag !== undefined && reference.digest === undefined) return { ...reference, tag }
+  throw new MusterError('ERR_REGISTRY_REFERENCE', {
+    reference: text,
+    detail: 'a push needs a tag, not a digest',
+  })
+}
+
+/**
+ * Pushes an image, and returns its reference with the digest. The tag moves last, so it never points to an image that is
+ * incomplete or lacks its signature. Other architectures of the same version stay under the tag. Throws ERR_REGISTRY_*.
+ */
+export async function pushArtifact(
+  destination: string,
+  { version, architecture, files, key }: Artifact,
+  options: RegistryOptions,
+): Promise<string> {
+  const reference = parseDestination(destination)
+  const uploader = new Uploader(reference, options)
+  try {
+    const layers: Descriptor[] = []
+    for (const [name, blob] of files)
+      layers.push({ ...(await uploader.putBlob(blob)), annotations: { [titleAnnotation]: name } })
+    const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
+    const annotations = { [versionAnnotation]: version }
+    const about = { schemaVersion: 2, artifactType, annotations }
+    const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
+    const platform = { os: 'linux', architecture: ociArchitectures[architecture] }
+    const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
+    const present = (await uploader.manifest(reference.tag))?.content
+    const others = (present !== undefined && 'manifests' in present ? present.manifests : []).filter(
+      (entry) =>
+        entry.annotations?.[versionAnnotation] === version &&
+        entry.platform?.architecture !== platform.architecture,
+    )
+    const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
+    const index = { ...about, mediaType: mediaTypes.index, manifests }
+    const { digest } = await uploader.putManifest(index)
+    await pushCosignSignature(uploader, reference, digest, key)
+    await uploader.putManifest(index, reference.tag)
+    return referenceText({ ...reference, digest })
+  } finally {
+    await uploader.close()
+  }
+}

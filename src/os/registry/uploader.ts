@@ -1,0 +1,88 @@
+import { MusterError } from '../../errors/index.ts'
+import { defaultPatience, endpointOf } from './access.ts'
+import type { RegistryOptions } from './connection.ts'
+import { Connection } from './connection.ts'
+import type { Descriptor } from './manifest.ts'
+import { digestOf } from './manifest.ts'
+import type { RegistryReference } from './reference.ts'
+import type { FetchedManifest } from './repository.ts'
+import { fetchManifest } from './repository.ts'
+import type { HttpRequest, HttpResponse } from './transport.ts'
+
+/** The content of a blob. */
+export interface Blob extends Descriptor {
+  readonly open: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+}
+
+/** A registry is silent while it moves a large upload into its storage. */
+const commitMsMax = 300_000
+
+export function blobOf(mediaType: string, bytes: Uint8Array): Blob {
+  return { mediaType, digest: digestOf(bytes), size: bytes.byteLength, open: () => [bytes] }
+}
+
+/** Pushes to a repository, never to a mirror. Everything throws ERR_REGISTRY_*. */
+export class Uploader {
+  readonly #connection: Connection
+
+  constructor(reference: RegistryReference, { access, ...options }: RegistryOptions) {
+    const patience = access.patience ?? { ...defaultPatience, silenceMs: commitMsMax }
+    this.#connection = new Connection(endpointOf(reference), 'pull,push', {
+      ...options,
+      access: { ...access, patience },
+    })
+  }
+
+  /** Uploads a blob, unless the repository has it. */
+  async putBlob({ open, ...descriptor }: Blob): Promise<Descriptor> {
+    const { digest, size } = descriptor
+    await this.#connection.retrying(async () => {
+      const known = await this.#connection.request(`blobs/${digest}`, { method: 'HEAD' })
+      known.message.resume()
+      if (known.status !== 404) return
+      const { url, message } = await this.#write('blobs/uploads/', { method: 'POST' })
+      const target = URL.parse(message.headers.location ?? '', url.href)
+      if (target === null || ![url.protocol, 'https:'].includes(target.protocol))
+        throw this.#refused('it asks for an upload without HTTPS')
+      target.search += `${target.search === '' ? '' : '&'}digest=${digest}`
+      const headers = { 'content-type': 'application/octet-stream' }
+      await this.#write(target.href, { method: 'PUT', headers, body: { bytes: size, open } })
+    })
+    return descriptor
+  }
+
+  /** Stores a manifest or an index under a tag, or else under its digest. */
+  async putManifest(content: { readonly mediaType: string }, tag?: string): Promise<Descriptor> {
+    const { open, ...descriptor } = blobOf(content.mediaType, Buffer.from(JSON.stringify(content)))
+    const { digest, mediaType, size } = descriptor
+    await this.#connection.retrying(() =>
+      this.#write(`manifests/${tag ?? digest}`, {
+        method: 'PUT',
+        headers: { 'content-type': mediaType },
+        body: { bytes: size, open },
+      }),
+    )
+    return descriptor
+  }
+
+  /** Undefined if there is no such tag. */
+  manifest(tag: string): Promise<FetchedManifest | undefined> {
+    return fetchManifest(this.#connection, tag)
+  }
+
+  close(): Promise<void> {
+    return this.#connection.close()
+  }
+
+  async #write(path: string, request: HttpRequest): Promise<HttpResponse> {
+    const response = await this.#connection.request(path, request)
+    response.message.resume()
+    if (response.status === 404)
+      throw this.#refused('the repository does not exist, and must be created first')
+    return response
+  }
+
+  #refused(detail: string): MusterError {
+    return new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.#connection.host, detail })
+  }
+}
