@@ -11,12 +11,15 @@ import {
   kernelFlavours,
   suites,
 } from '../../os/image/packages.ts'
+import type { PushedImageFacts } from '../../os/install/inspect-pushed.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
 import { imageDiffCommand } from './image-diff.ts'
+import { imagePushCommand } from './image-push.ts'
 
 const configFlag: Flag = {
   type: 'string',
@@ -99,12 +102,13 @@ directory, which is the source for upgrades. Only the ISO contains the configura
     },
     examples: [
       'muster image build',
-      'muster image build --from oci:registry.example/edge/root:1 --image-version 1.0.0',
+      'muster image build --from oci:registry.example.com/edge/root:1 --image-version 1.0.0',
       'muster image build --config site.yaml --k3s v1.36.3 --airgap v1.36.3',
       'muster image build --image-version 1.4.0 --epoch 2 --key release.pem --compression 19',
     ],
     run: build,
   },
+  imagePushCommand,
   {
     path: ['image', 'check'],
     summary: 'Check that a container image has what muster needs',
@@ -113,7 +117,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
     positionals: [{ name: 'ROOT' }],
     flags: outputFlag,
     examples: [
-      'muster image check oci:registry.example/edge/root:1',
+      'muster image check oci:registry.example.com/edge/root:1',
       'muster image check docker-archive:root.tar',
     ],
     run: check,
@@ -143,14 +147,16 @@ directory, which is the source for upgrades. Only the ISO contains the configura
   },
   {
     path: ['image', 'inspect'],
-    summary: 'Show the contents of an ISO or an image directory',
-    positionals: [{ name: 'ISO|DIR' }],
+    summary: 'Show the contents of an ISO, an image directory or a pushed image',
+    positionals: [{ name: 'ISO|DIR|oci:…' }],
     flags: outputFlag,
     examples: ['muster image inspect muster.iso', 'muster image inspect .cache/image/image -o json'],
     run: async (invocation) => {
       const [path = ''] = invocation.words
       const { inspectImage } = await import('../../os/image/inspect.ts')
-      const facts = inspectImage(path)
+      const { inspectPushed } = await import('../../os/install/inspect-pushed.ts')
+      const user = { root: '', signal: invocation.signal }
+      const facts = isInRegistry(path) ? await inspectPushed(path, user) : inspectImage(path)
       const resource = { apiVersion, kind: 'ImageFacts', ...facts } as const
       await printResource(invocation.terminal, formatOf(invocation), resource, () => describe(facts))
       return facts.faults.length === 0 ? 0 : 1
@@ -259,7 +265,7 @@ async function contractTree(output: string): Promise<{ tree: string; packages: r
   return { tree, packages: packages.trim().split(/\s+/) }
 }
 
-function describe({ path, form, manifest, faults, configured }: ImageFacts): string {
+function describe({ path, form, manifest, faults, configured }: ImageFacts | PushedImageFacts): string {
   const lines = [
     ['image', manifest.imageId],
     ['version', manifest.version],
