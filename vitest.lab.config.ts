@@ -45,6 +45,7 @@ const long = [
   'witness',
   'backups',
   'clocks',
+  'dockerfile',
   'channel',
 ].map((name) => `test/lab/${name}.lab.ts`)
 

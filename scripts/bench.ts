@@ -16,7 +16,7 @@ import type { ClusterPart } from './bench/cluster.ts'
 import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures } from './bench/figures.ts'
-import { measureImage } from './bench/image.ts'
+import { measureImage, measureRebuild } from './bench/image.ts'
 import { measureMachines } from './bench/machines.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
@@ -72,7 +72,7 @@ if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
-if (isWanted('image')) figures.push(...measureImage(source, runs))
+if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
 process.stdout.write(`\n${formatFigures(figures)}\n`)
 process.stdout.write(`took ${((performance.now() - begin) / 60_000).toFixed(1)} min, ${load()}\n`)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { apiVersion } from '../../api/resources.ts'
 import type { ImageDiff, ImageSummary, PackageChange } from '../../os/image/diff.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { type Command, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -12,24 +13,27 @@ export const imageDiffCommand: Command = {
 arguments and SBOMs, but not single files. It does not check signatures.`,
   positionals: [{ name: 'A' }, { name: 'B' }],
   flags: outputFlag,
-  examples: ['muster image diff oci:registry.example/edge/os:1.0.0 .cache/image/image'],
+  examples: ['muster image diff oci:registry.example.com/edge/os:1.0.0 .cache/image/image'],
   run: async (invocation) => {
     const [a = '', b = ''] = invocation.words
     const { diffImages } = await import('../../os/image/diff.ts')
-    const diff = diffImages(await summaryOf(a), await summaryOf(b))
+    const diff = diffImages(await summaryOf(a, invocation.signal), await summaryOf(b, invocation.signal))
     const resource = { apiVersion, kind: 'ImageDiff', ...diff } as const
     await printResource(invocation.terminal, formatOf(invocation), resource, () => describe(diff))
   },
 }
 
-async function summaryOf(reference: string): Promise<ImageSummary> {
+async function summaryOf(reference: string, signal: AbortSignal): Promise<ImageSummary> {
   const { summarise } = await import('../../os/image/diff.ts')
   if (existsSync(reference) || !/^[a-z]+:/.test(reference)) {
     const { mediaAsSource, openMedia } = await import('../../os/image/media.ts')
     return summarise(mediaAsSource(openMedia(reference)))
   }
-  const { openImageSource } = await import('../../os/disk/image-source.ts')
-  const source = await openImageSource(reference)
+  const { openInRegistry } = await import('../../os/install/registries.ts')
+  const { createInstaller } = await import('../../os/wiring/installer.ts')
+  const source = await (isInRegistry(reference)
+    ? openInRegistry(reference, { root: '', signal })
+    : createInstaller().openSource(reference))
   return summarise(source).finally(() => source.close())
 }
 

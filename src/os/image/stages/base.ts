@@ -6,6 +6,7 @@ import {
   readFileSync,
   renameSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -73,9 +74,12 @@ export async function provideBase(
           MUSTER_PARENT: parent ?? '',
           MUSTER_PACKAGES: extras.join(' '),
         },
-        onProgress: (step) => say(`  ${step}`),
+        onProgress: (step) => (/skipping$|tempdir/.test(step) ? undefined : say(`  ${step}`)),
       },
     )
+    // The time of a root tells how old its packages are. It is a little newer than its parent, which has fewer.
+    const seconds = parent === undefined ? Date.now() / 1_000 : statSync(parent).mtimeMs / 1_000 + 1
+    utimesSync(join(work, archiveName), seconds, seconds)
     writeFileSync(join(work, extrasName), extras.join('\n'))
     removeTree(directory)
     // The final name comes last: a cache entry that has it is complete.

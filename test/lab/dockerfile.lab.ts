@@ -1,0 +1,78 @@
+// Proves that the default Dockerfile keeps the contract, and that an ordinary user makes the same image of it from
+// different forms. Needs root, buildah, mmdebstrap and a mirror of Debian; the first run takes five minutes.
+import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process'
+import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { BuildResult } from '../../src/os/image/build.ts'
+import { signingKey } from '../../src/os/image/signing.ts'
+import { imageToolsLacking } from '../support/image-tools.ts'
+import { skipNote } from '../support/skip-note.ts'
+import { buildah, provideDefaultRoot } from '../vm/support/containers.ts'
+
+const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
+const hasBuildah = spawnSync('buildah', ['--version']).status === 0
+const lacking = process.getuid?.() === 0 && hasBuildah ? imageToolsLacking : 'it needs root and buildah'
+
+describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, () => {
+  let directory = ''
+  const at = (name: string): string => join(directory, name)
+  const muster = (uid: number, ...args: readonly string[]): SpawnSyncReturns<string> =>
+    spawnSync(process.execPath, [main, 'image', ...args], {
+      cwd: directory,
+      uid,
+      gid: uid,
+      env: { PATH: '/usr/bin' },
+      encoding: 'utf8',
+    })
+
+  beforeAll(() => {
+    directory = mkdtempSync(join(tmpdir(), 'muster-dockerfile-'))
+    chmodSync(directory, 0o777)
+    provideDefaultRoot()
+    buildah('push', '--quiet', 'muster-root', `docker-archive:${at('root.tar')}`)
+    buildah('push', '--quiet', 'muster-root', `oci:${at('layout')}:root`)
+    buildah('push', '--quiet', 'debian:13', `docker-archive:${at('debian.tar')}`)
+    signingKey(at('image.key'), true)
+    execFileSync('chmod', ['-R', 'a+rX', directory])
+  })
+  afterAll(() => rmSync(directory, { recursive: true, force: true }))
+
+  it('adds what a plain Debian lacks', () => {
+    const plain = muster(60_001, 'check', 'docker-archive:debian.tar')
+    expect(plain.status).toBe(1)
+    expect(plain.stdout).toContain('\n  no nft (package nftables)\n')
+    expect(muster(60_001, 'check', 'docker-archive:root.tar').stdout).toContain(
+      'has everything that muster needs',
+    )
+  })
+
+  it('gives two ordinary users the same image, from an archive and from a layout', () => {
+    const [first, second] = ['docker-archive:root.tar', 'oci:layout:root'].map((from, index) => {
+      const built = muster(
+        60_001 + index,
+        'build',
+        '--from',
+        from,
+        '--key',
+        'image.key',
+        '--out',
+        `out${index}`,
+        '-o',
+        'json',
+      )
+      expect(built.status, built.stderr).toBe(0)
+      return (JSON.parse(built.stdout) as BuildResult).manifest
+    })
+    expect(second).toEqual(first)
+    const inside = execFileSync('unsquashfs', [
+      '-cat',
+      at('out0/image/root.img'),
+      'usr/lib/muster/sbom.spdx.json',
+    ])
+    expect(inside.equals(readFileSync(at('out0/image/sbom.spdx.json')))).toBe(true)
+    expect(muster(60_001, 'diff', 'out0/muster.iso', 'out1/image').stdout).toContain('the same packages')
+  })
+})
