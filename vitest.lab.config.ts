@@ -45,6 +45,8 @@ const long = [
   'witness',
   'backups',
   'clocks',
+  'dockerfile',
+  'channel',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

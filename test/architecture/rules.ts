@@ -76,6 +76,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/disk': ['core', 'os/model', 'os/ports', 'os/disk'],
+  'os/registry': ['core', 'os/model', 'os/ports', 'os/releases', 'os/registry'],
   'os/releases': ['core', 'os/model', 'os/ports', 'os/releases'],
   'site-config': [
     'core',
@@ -95,6 +96,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/model',
     'os/ports',
     'os/releases',
+    'os/registry',
     'os/wiring',
     'os/install',
   ],
@@ -109,7 +111,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/install',
     'os/boot',
   ],
-  'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/boot', 'os/image'],
+  'os/image': ['core', 'config', 'os/model', 'os/ports', 'os/registry', 'os/boot', 'os/image'],
   client: [
     'core',
     'config',
