@@ -1,9 +1,10 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|image|machines]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|registry|image|machines]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH]
 // Measured only on request, as root: `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools. `--wireguard-go` names a newer one.
+// wireguard-go and wireguard-tools; `registry`, which needs docker-registry and skopeo.
+// `--wireguard-go` names a newer one.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
 import { spawnSync } from 'node:child_process'
@@ -21,6 +22,7 @@ import { measureMachines } from './bench/machines.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
+import { measureRegistry } from './bench/registry.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
@@ -33,6 +35,7 @@ const measurements = [
   'roll-out',
   'backups',
   'recovery',
+  'registry',
   'image',
   'machines',
 ] as const
@@ -72,6 +75,7 @@ if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
+if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
 if (isWanted('image')) figures.push(...measureImage(source, runs))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
 process.stdout.write(`\n${formatFigures(figures)}\n`)

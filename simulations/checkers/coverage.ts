@@ -128,6 +128,7 @@ export const coverageNames = [
   'roll-out halted',
   'roll-out waits for a machine',
   'roll-out stopped by order',
+  'image came from a channel',
   ...disasterNames,
   'real keys and bytes',
   'fork by surplus machines',

@@ -69,7 +69,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
   },
   versions: { seeds: 100, names: ['other version named', 'active certified', 'healed and formed'] },
   releases: { seeds: 100, names: [...upgrades, 'active certified', 'healed and formed'] },
-  'roll-outs': { seeds: 100, names: rollOuts },
+  'roll-outs': { seeds: 100, names: [...rollOuts, 'image came from a channel'] },
   access: {
     seeds: 200,
     names: [

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
-import type { Rollout } from '../../src/core/model/rollout.ts'
+import type { Release, Rollout } from '../../src/core/model/rollout.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
 import type { RolloutStatement } from '../../src/core/model/statement.ts'
 import type { Machine } from '../world/machine.ts'
@@ -15,13 +15,30 @@ const noticedMs = 15_000
 
 /** The operator's settings of a roll-out. */
 export function rolloutSettings(one: Rollout | RolloutStatement | undefined): unknown {
-  const { image = null, config = null, pace = null, isPaused = false, without = [] } = one ?? {}
-  return [image, config, pace, isPaused, without.toSorted()]
+  const {
+    image = null,
+    config = null,
+    pace = null,
+    isPaused = false,
+    without = [],
+    channel = null,
+  } = one ?? {}
+  return [image, config, pace, isPaused, without.toSorted(), channel]
+}
+
+/** Whether these settings let their channel bring this image. The simulator's versions are plain numbers. */
+export function mayFollow(
+  { channel, isPaused, image }: Rollout | RolloutStatement,
+  { version }: Release,
+): boolean {
+  const isNewer = version.localeCompare(image?.version ?? '', 'en', { numeric: true }) > 0
+  return channel !== undefined && !isPaused && isNewer
 }
 
 /**
- * S21, S23, S25: how one plan changes the roll-out of its parent. Only an order changes what the operator decides, a turn
- * ends by the word of its machine, and failures stay until an order that has seen them.
+ * S21, S23, S25: how one plan changes the roll-out of its parent. Only an order changes what the operator decides, except
+ * for a newer image of its channel. A turn ends by the word of its machine, and failures stay until an order that has seen them,
+ * or such an image.
  */
 export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   const [was, is] = [before, after].map(({ body }) => body.rollout ?? undefined)
@@ -29,7 +46,11 @@ export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): read
   const { evidence, assignments } = after.body
   const order = evidence.flatMap(({ statement }) => (statement.kind === 'rollout' ? statement : []))[0]
   const findings: Finding[] = []
-  if (!sameData(rolloutSettings(is), rolloutSettings(order ?? was)))
+  const pushed = evidence.flatMap(({ statement }) => (statement.kind === 'release' ? statement.image : []))[0]
+  const isFollowed = pushed !== undefined && was?.turns.length === 0 && mayFollow(was, pushed)
+  if (
+    !sameData(rolloutSettings(is), rolloutSettings(order ?? (isFollowed ? { ...was, image: pushed } : was)))
+  )
     findings.push(['S21', 'what is rolled out changes, and nobody ordered that'])
   const words = evidence.flatMap(({ signer, statement }) =>
     statement.kind === 'turn-over' &&
@@ -45,7 +66,9 @@ export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): read
       findings.push(['S23', `the turn of ${nodeId} ends without its word`])
   }
   const failed = [
-    ...(was?.failures ?? []).filter(({ since }) => order === undefined || since > order.generation),
+    ...(was?.failures ?? []).filter(({ since }) =>
+      order === undefined ? !isFollowed : since > order.generation,
+    ),
     ...words.filter(({ fault }) => fault !== ''),
   ].filter(({ nodeId }) => !is.without.includes(nodeId))
   if (failed.some(({ nodeId }) => !is.failures.some((one) => one.nodeId === nodeId)))
@@ -131,6 +154,8 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
         newest = plan
         for (const { nodeId, number } of plan.body.rollout?.turns ?? []) issued.add(`${nodeId} ${number}`)
         checkTurns(plan)
+        if (plan.body.evidence.some(({ statement }) => statement.kind === 'release'))
+          coverage.count('image came from a channel')
       }
     },
     stopping: ({ index }) => void offSince.set(index, world().timeline.now),

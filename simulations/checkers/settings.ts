@@ -6,7 +6,7 @@ import type { World } from '../world/world.ts'
 import { accessSettings } from './access.ts'
 import type { Coverage } from './coverage.ts'
 import { bannedIn } from './evidence.ts'
-import { rolloutSettings } from './roll-outs.ts'
+import { mayFollow, rolloutSettings } from './roll-outs.ts'
 import type { Violations } from './violations.ts'
 
 /**
@@ -37,7 +37,10 @@ export function settingsChecker(world: () => World, violations: Violations, cove
 }
 
 /** What in a plan is neither from the files of the machines nor from a request of the operator. */
-function unsignedIn(plan: ClusterPlan, { keys, accessOperator, plan: site }: World): readonly string[] {
+function unsignedIn(
+  plan: ClusterPlan,
+  { keys, accessOperator, releaser, plan: site }: World,
+): readonly string[] {
   const { spec, rollout } = plan.body
   const access = accessSettings(plan)
   const requests = [...keys.requests.keys()]
@@ -49,9 +52,11 @@ function unsignedIn(plan: ClusterPlan, { keys, accessOperator, plan: site }: Wor
     accessSettings({ admission: site.admission ?? 'open', operators: [keys.all[0].id], secret: '' }),
     ...requests.flatMap((request) => (request.kind === 'access' ? [accessSettings(request)] : [])),
   ]
-  const rollouts = [undefined, ...requests.filter((request) => request.kind === 'rollout')].map(
-    rolloutSettings,
+  const ordered = requests.filter((request) => request.kind === 'rollout')
+  const followed = ordered.flatMap((request) =>
+    releaser.pushed.filter((image) => mayFollow(request, image)).map((image) => ({ ...request, image })),
   )
+  const rollouts = [undefined, ...ordered, ...followed].map(rolloutSettings)
   return [
     ...(isAmong(spec, specs) ? [] : ['a spec']),
     ...(isAmong(access, accesses) ? [] : ['access settings']),

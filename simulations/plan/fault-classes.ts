@@ -89,6 +89,7 @@ const classes: Readonly<Record<string, readonly Preset[]>> = {
   'dated-voucher': ['access', 'hostile'],
   hasty: ['access', 'hostile', 'releases'],
   conspire: ['access'],
+  channel: ['roll-outs'],
 }
 
 /** The classes of the preset `witness`, in whose sites the last machine is a witness. */

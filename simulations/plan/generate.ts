@@ -7,7 +7,7 @@ import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
-import { rollOuts, withConfigurations } from './roll-outs.ts'
+import { rollOuts, withChannel, withConfigurations } from './roll-outs.ts'
 import { withPreviousRelease } from './upgrades.ts'
 
 /** What a plan is made from. */
@@ -115,6 +115,7 @@ export function generatePlan(options: GenerateOptions): Plan {
   if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))
+  if (has('channel')) plan = withChannel(plan, draw('channel'))
   if (plan.admission === 'voucher' && has('short-voucher'))
     plan = withShortVoucher(plan, draw('short-voucher'))
   if (plan.admission === 'voucher' && has('dated-voucher'))

@@ -188,7 +188,11 @@ export const faultSchema = z.discriminatedUnion('kind', [
     kind: z.literal('roll-out'),
     at: ms,
     node,
-    how: z.enum(['image', 'config', 'pause', 'resume', 'abort']),
+    how: z.enum(['image', 'config', 'pause', 'resume', 'abort', 'push']),
+    /** With `image`: the site follows a channel from now on. `push` puts an image there, which this machine finds. */
+    follows: z.boolean().optional(),
+    /** With `push`: another key than the site's has signed the image. */
+    isForeign: z.boolean().optional(),
     /** Number of the image, or of the configuration. */
     image: z.number().int().min(1).max(255).optional(),
     flaws: z.array(z.object({ node, how: z.enum(['hangs', 'breaks k3s', 'does not fit']) })).optional(),

@@ -46,6 +46,24 @@ export function withConfigurations(plan: Plan, random: Random): Plan {
   return { ...plan, faults }
 }
 
+/** The site follows a channel, to which newer images are pushed, and older ones, and those of another signer. */
+export function withChannel(plan: Plan, random: Random): Plan {
+  const nodes = plan.boots.length
+  const orders = plan.faults.map((fault): Fault =>
+    fault.kind === 'roll-out' && fault.how === 'image' ? { ...fault, follows: true } : fault,
+  )
+  const pushes = Array.from({ length: 2 + random.below(3) }, (): RollOut => ({
+    kind: 'roll-out',
+    at: Math.floor(random.between(0.2, 1) * plan.horizonMs),
+    node: random.below(nodes),
+    how: 'push',
+    image: 3 + random.below(4),
+    flaws: flawsOf(random, nodes),
+    isForeign: random.unit() < 0.2,
+  }))
+  return { ...plan, faults: [...orders, ...pushes].toSorted((a, b) => a.at - b.at) }
+}
+
 /** Every second image is good. The others fail on some machines, or on all. */
 function flawsOf(random: Random, nodes: number): NonNullable<RollOut['flaws']> {
   if (random.unit() < 0.5) return []

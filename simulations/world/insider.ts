@@ -9,6 +9,7 @@ import type { Message } from '../../src/core/model/message.ts'
 import type { CertifiedPlan, ClusterPlan, PlanBody } from '../../src/core/model/plan.ts'
 import { bodyHash, planHash } from '../../src/core/model/plan-hash.ts'
 import { childPlan } from '../../src/core/planner/draft.ts'
+import { advanced } from '../../src/core/model/channel.ts'
 import { baselineHash, baselineOf } from '../../src/core/planner/provenance.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Random } from '../../src/core/model/random.ts'
@@ -179,7 +180,9 @@ export class Insider {
       const image = { id, version: '6.6.6', pieces: id, bytes: 1, k3sVersion: '' }
       const before = rolloutOf(body)
       const rollout = { ...before, image, serial: before.serial + 1, since: header.generation + 1 }
-      return { ...body, ...passes, rollout }
+      if (before.channel === undefined) return { ...body, ...passes, rollout }
+      const signed = { image, signature: self.crypto.sign('muster/release/1', image) }
+      return { ...body, ...passes, rollout: advanced(before, signed, header.generation + 1) }
     }
     const victim = assignments.find(({ nodeId }) => nodeId !== self.id && !access.banned.includes(nodeId))
     const banned = victim && [...access.banned, victim.nodeId].toSorted()

@@ -10,11 +10,14 @@ import { signedBy } from './wishes.ts'
 /** The keys of a site's operator: the first is in the token, the second can take its place. */
 export class OperatorKeys {
   readonly all: readonly [Identity, Identity]
+  /** The key that signs the site's images. */
+  readonly image: Identity
   /** Every request about the spec, access or a rollout that the operator has signed, and with which key. */
   readonly requests = new Map<SettingsRequest, string>()
 
   constructor(plan: Plan) {
     this.all = [makeOperator(plan), makeOperator(plan, 'operator/second')]
+    this.image = makeOperator(plan, 'image')
   }
 
   /** Signs a statement with a key that may order under this plan. */

@@ -2,7 +2,7 @@ import type { NodeId } from '../../src/core/model/ids.ts'
 import { levelOf } from '../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Release, RolloutSettings } from '../../src/core/model/rollout.ts'
-import { rolloutOf } from '../../src/core/model/rollout.ts'
+import { rolloutOf, rolloutSettingsOf } from '../../src/core/model/rollout.ts'
 import type { RolloutStatement } from '../../src/core/model/statement.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import type { Fault } from '../plan/plan.ts'
@@ -28,6 +28,8 @@ export class Releaser {
   readonly #given: RolloutStatement[] = []
   /** Orders that a machine has accepted, and under which identity it did. */
   readonly accepted: { readonly order: RolloutStatement; readonly by: NodeId }[] = []
+  /** Images that the site's image key has signed. */
+  readonly pushed: Release[] = []
 
   constructor(keys: OperatorKeys, timeline: Timeline, systems: Systems) {
     this.#keys = keys
@@ -37,13 +39,14 @@ export class Releaser {
 
   /** Gives an order on this machine, and repeats it until it is accepted. */
   order(machine: Machine, fault: RollOut): void {
+    if (fault.how === 'push') return this.#push(machine, fault)
     const until = this.#timeline.now + insistsMs
     let last: RolloutStatement | undefined
     const ask = (): void => {
       if (this.accepted.some(({ order }) => order === last)) return
       const plan = machine.core?.glance().chain.newest?.plan
       if (plan !== undefined && levelOf(plan.header) > 1 && this.#isThere(machine, fault))
-        last = this.#give(machine, plan, changeOf(fault, plan))
+        last = this.#give(machine, plan, changeOf(fault, plan, this.#keys.image.id))
       if (this.#timeline.now < until) this.#timeline.after(againMs, ask)
     }
     ask()
@@ -53,6 +56,23 @@ export class Releaser {
   answered({ id }: Machine, requestId: number, isAccepted: boolean): void {
     const order = this.#given[requestId - firstRequest]
     if (order !== undefined && id !== undefined && isAccepted) this.accepted.push({ order, by: id })
+  }
+
+  /** The machine offers whatever it finds in the channel, without the agent's checks, and pulls it once the plan names it. */
+  #push(machine: Machine, fault: RollOut): void {
+    const until = this.#timeline.now + insistsMs
+    const image = releaseOf('image', fault.image ?? 1)
+    const key = fault.isForeign === true ? this.#keys.all[1] : this.#keys.image
+    const signature = key.crypto.sign('muster/release/1', image)
+    if (key === this.#keys.image) this.pushed.push(image)
+    const poll = (): void => {
+      const rollout = machine.core?.glance().chain.newest?.plan.body.rollout
+      if (rollout?.image?.id === image.id) return void this.#isThere(machine, { ...fault, how: 'image' })
+      if (rollout?.channel !== undefined)
+        machine.push({ kind: 'channel', report: { offer: { since: rollout.since, image, signature } } })
+      if (this.#timeline.now < until) this.#timeline.after(againMs, poll)
+    }
+    poll()
   }
 
   /** A release enters the site at the machine on which it is ordered. */
@@ -66,20 +86,14 @@ export class Releaser {
   #give(machine: Machine, plan: ClusterPlan, change: Partial<RolloutSettings>): RolloutStatement {
     const { networkId, epoch, clusterId, generation } = plan.header
     const { settings, binding } = reportedBy(machine, plan, 'rollout')
-    const { serial, image, config, pace, isPaused, without } = settings
     const order: RolloutStatement = {
       kind: 'rollout',
       networkId,
       epoch,
       clusterId,
-      serial: serial + 1,
+      serial: settings.serial + 1,
       generation,
-      image,
-      config,
-      pace,
-      isPaused,
-      without,
-      ...change,
+      ...rolloutSettingsOf({ ...settings, ...change }),
       ...binding,
     }
     const requestId = firstRequest + this.#given.push(order) - 1
@@ -91,16 +105,20 @@ export class Releaser {
 
 /** What the operator changes in the newest order. */
 function changeOf(
-  { how, image, workers, isChecked }: RollOut,
-  { body }: ClusterPlan,
+  { how, image, workers, isChecked, follows }: RollOut,
+  { header, body }: ClusterPlan,
+  key: string,
 ): Partial<RolloutSettings> {
   const { failures, pace } = rolloutOf(body)
+  const isFollowing = follows === true && levelOf(header) > 2
+  const channel = isFollowing ? { reference: 'oci:os:stable', key, intervalSeconds: 5, after: '' } : undefined
   switch (how) {
     case 'image':
     case 'config':
       return {
         // The other kind stays, unless the rollout has failed.
         ...(failures.length > 0 ? { image: null, config: null } : {}),
+        ...(how === 'image' ? { channel } : {}),
         [how]: releaseOf(how, image ?? 1),
         pace: { ...pace, workers: workers ?? 1, check: isChecked === true ? 'true' : '' },
         isPaused: false,
@@ -111,7 +129,9 @@ function changeOf(
     case 'resume':
       return { isPaused: false, without: failures.map(({ nodeId }) => nodeId).toSorted() }
     case 'abort':
-      return { image: null, config: null, isPaused: false, without: [] }
+      return { image: null, config: null, isPaused: false, without: [], channel: undefined }
+    case 'push':
+      return {}
   }
 }
 

@@ -355,7 +355,7 @@ describe('config', () => {
       '  grub_options:',
       '    a: b',
     ]
-    lines.push('  source: oci:quay.io/x', '  encrypted_partitions: [COS_PERSISTENT]', 'hostnme: x', '')
+    lines.push('  source: https://quay.io/x', '  encrypted_partitions: [COS_PERSISTENT]', 'hostnme: x', '')
     writeFileSync(path, lines.join('\n'))
     const ran = await muster(words.map((word) => (word === 'FILE' ? path : word)))
     expect(ran.code).toBe(4)

@@ -6,6 +6,8 @@ import type { InstallReceipt } from '../model/receipt.ts'
 import { planPartitions } from '../model/partitions.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
 import type { VerifySignature } from '../model/manifest.ts'
+import { manifestFiles } from '../model/manifest.ts'
+import { isInRegistry } from '../model/source-name.ts'
 import type { DiskTarget, Firmware, InstallerComponents } from '../ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { version } from '../../version.ts'
@@ -17,6 +19,7 @@ import { architectureOfMachine } from './machine-facts.ts'
 import type { OpenImage } from './open-image.ts'
 import { openImage } from './open-image.ts'
 import { repairTable } from './partition-table.ts'
+import { drain } from './stages.ts'
 import type { OnProgress } from './steps.ts'
 
 /** Name of the loader in the firmware's list. */
@@ -67,21 +70,31 @@ export async function installMachine(
   init: InstallMachineInit,
 ): Promise<InstallOutcome> {
   const { options, say } = init
+  const choose = async (image?: OpenImage): Promise<DiskChoice> =>
+    chooseDisk(await factsOf(installer), {
+      device: options.device,
+      minimumBytes: image === undefined ? 0 : minimumBytes(image, options),
+      wipe: options.wipe,
+      reinstall: options.reinstall,
+      medium: init.again
+        ? undefined
+        : { imageId: image?.manifest.imageId, configDigest: digestOf(init.cloudConfig) },
+      wasInstalled: !init.again && (await installer.firmware.wasInstalled()),
+    })
+  // With its install media attached, a machine must boot while the registry is down, and must not be wiped by a push.
+  const early = isInRegistry(init.source) ? await choose() : undefined
+  if (early?.kind === 'boot-installed') {
+    init.onTable(early)
+    say(early.reason)
+    if (init.dryRun) return { kind: 'dry-run', disk: early.disk.path, reason: early.reason }
+    return bootInstalled(installer, early.disk, say)
+  }
   const source = await installer.openSource(init.source)
   try {
     const image = await openImage(source, init.verify)
     const { manifest } = image
     say(`image ${manifest.version} (${manifest.imageId.slice(0, 12)}) is signed`)
-    const choice = chooseDisk(await factsOf(installer), {
-      device: options.device,
-      minimumBytes: minimumBytes(image, options),
-      wipe: options.wipe,
-      reinstall: options.reinstall,
-      medium: init.again
-        ? undefined
-        : { imageId: manifest.imageId, configDigest: digestOf(init.cloudConfig) },
-      wasInstalled: !init.again && (await installer.firmware.wasInstalled()),
-    })
+    const choice = await choose(image)
     init.onTable(choice)
     say(choice.reason)
     if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
@@ -121,10 +134,11 @@ async function installOn(
   installer: InstallerComponents,
   path: string,
   image: OpenImage,
-  { options, cloudConfig, onProgress }: Pick<InstallMachineInit, 'options' | 'cloudConfig' | 'onProgress'>,
+  { options, cloudConfig, onProgress, source, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
 ): Promise<InstallReceipt> {
   const disk = await installer.openDisk(path, 'claim')
   try {
+    if (isInRegistry(source)) await verifyBeforeErasing(disk, image, say)
     return await installImage(
       { disk, image, fileSystems: installer.fileSystems },
       {
@@ -139,6 +153,19 @@ async function installOn(
     )
   } finally {
     await disk.close()
+  }
+}
+
+/** A download can fail halfway, and the image may not fit into memory. So a disk with data costs one more download. */
+async function verifyBeforeErasing(
+  disk: DiskTarget,
+  image: OpenImage,
+  say: (line: string) => void,
+): Promise<void> {
+  if ((await disk.read(0, headBytes)).every((byte) => byte === 0)) return
+  for (const file of manifestFiles) {
+    say(`verifying ${file} before ${disk.path} is erased`)
+    await drain(image.open(file))
   }
 }
 

@@ -15,7 +15,7 @@ import { offerImage } from './offer-image.ts'
 import { openImage } from './open-image.ts'
 import type { RegistryUser } from './registries.ts'
 import { accessOf } from './registries.ts'
-import { countBytes } from './stages.ts'
+import { countBytes, drain } from './stages.ts'
 
 export interface PushRequest extends RegistryUser {
   /** `dir:PATH` or `file:PATH`. */
@@ -49,6 +49,8 @@ export async function pushImage(request: PushRequest): Promise<PushedImage> {
     })
     say?.(`verifying image ${manifest.version}`)
     const { release, list } = await offerImage(source, verify)
+    // `offerImage` has verified the other two.
+    for (const name of [imageFiles.recovery, imageFiles.loader]) await drain(open(name))
     const files = new Map<string, Blob>()
     const add = (name: string, bytes: Uint8Array | undefined): void => {
       if (bytes !== undefined) files.set(name, blobOf(mediaTypeOf(name), bytes))
@@ -59,7 +61,7 @@ export async function pushImage(request: PushRequest): Promise<PushedImage> {
       const { bytes: size, sha256 } = manifest.files[name]
       const stream = (): AsyncIterable<Uint8Array> => {
         let sent = 0
-        return countBytes((bytes) => onProgress?.(name, (sent += bytes) / size))(open(name))
+        return countBytes((bytes) => onProgress?.(name, (sent += bytes) / size))(source.open(name))
       }
       files.set(name, { mediaType: mediaTypeOf(name), digest: `sha256:${sha256}`, size, open: stream })
     }

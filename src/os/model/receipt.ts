@@ -15,7 +15,8 @@ export interface InstallReceipt {
 
 /** What makes two installations the same one: the image and the configuration. */
 export interface InstallOrigin {
-  readonly imageId: string
+  /** Undefined: the configuration names the image, by a tag that may have moved since. */
+  readonly imageId: string | undefined
   readonly configDigest: string
 }
 
@@ -46,5 +47,6 @@ export function parseReceipt(text: string): InstallReceipt | undefined {
 
 /** Whether an installation is what this install media would make again. */
 export function isFrom(receipt: InstallReceipt | undefined, origin: InstallOrigin): boolean {
-  return receipt?.imageId === origin.imageId && receipt.configDigest === origin.configDigest
+  if (receipt?.configDigest !== origin.configDigest) return false
+  return origin.imageId === undefined || receipt.imageId === origin.imageId
 }

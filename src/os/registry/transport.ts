@@ -2,9 +2,10 @@ import http from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import https from 'node:https'
 import { pipeline } from 'node:stream/promises'
-import { getCACertificates } from 'node:tls'
+import type { SecureContext } from 'node:tls'
+import { createSecureContext, getCACertificates } from 'node:tls'
 import { version } from '../../version.ts'
-import type { RegistryAccess } from './access.ts'
+import type { HostTls, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { proxyOf } from './proxy.ts'
 
@@ -101,11 +102,21 @@ export class Transport {
     if (url.protocol === 'http:') return new http.Agent(options)
     const { authorities, client, skipsVerification } = await this.#access.tlsOf(url.host)
     const inherited = registry === url.host ? [] : (await this.#access.tlsOf(registry)).authorities
-    const system = getCACertificates('system')
-    const known = system.length > 0 ? [...system, ...getCACertificates('extra')] : getCACertificates()
-    const ca = [...known, ...authorities, ...inherited]
-    return new https.Agent({ ...options, ...client, ca, rejectUnauthorized: skipsVerification !== true })
+    const secureContext = contextOf([...authorities, ...inherited], client)
+    return new https.Agent({ ...options, secureContext, rejectUnauthorized: skipsVerification !== true })
   }
+}
+
+/** Parsing the system's authorities blocks the event loop, so the last result is kept. */
+let lastContext: { readonly of: string; readonly context: SecureContext } | undefined
+
+function contextOf(authorities: readonly string[], client: HostTls['client']): SecureContext {
+  const of = JSON.stringify([[...new Set(authorities)], client])
+  if (lastContext?.of === of) return lastContext.context
+  const system = getCACertificates('system')
+  const known = system.length > 0 ? [...system, ...getCACertificates('extra')] : getCACertificates()
+  lastContext = { of, context: createSecureContext({ ...client, ca: [...known, ...authorities] }) }
+  return lastContext.context
 }
 
 /** Drops a response. A short one is read to its end, so that the connection can be used again. */

@@ -36,7 +36,7 @@ export const crypto: Crypto = {
   verifyOperator: (key, label, value, signature) => equal(signature, signatureOf(key, label, value)),
 }
 
-function signatureOf(signer: string, label: string, value: object): Uint8Array {
+export function signatureOf(signer: string, label: string, value: object): Uint8Array {
   return createHash('sha256').update(`${signer} ${label} `).update(encodeCanonical(value)).digest()
 }
 

@@ -71,7 +71,7 @@ export async function insertMedia(
   }
   const outcome = await installMachine(installer as InstallerComponents, {
     options: readInstallOptions({ auto: true, ...block }).options,
-    source: 'memory:',
+    source: readInstallOptions(block).options.source ?? 'memory:',
     verify: verifySignature,
     cloudConfig,
     again,

@@ -1,0 +1,290 @@
+// Proves the client for registries against mocks on loopback: logins, redirects, mirrors, proxies, and every bad answer.
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import type { RegistryAccess } from '../../../src/os/registry/access.ts'
+import { openContainerImage } from '../../../src/os/registry/container-image.ts'
+import { dockerAccess } from '../../../src/os/registry/docker-access.ts'
+import { mediaTypes } from '../../../src/os/registry/manifest.ts'
+import { nodeAccess } from '../../../src/os/registry/node-access.ts'
+import { proxyOf } from '../../../src/os/registry/proxy.ts'
+import { parseReference, referenceText } from '../../../src/os/registry/reference.ts'
+import { collect } from '../../../src/os/releases/offer.ts'
+import type { Interception } from './mock.ts'
+import { MockRegistry, plainAccess } from './mock.ts'
+
+const layer = randomBytes(100_000)
+const login = { username: 'me', password: 'se:cret' }
+const basic = `Basic ${btoa('me:se:cret')}`
+let registry: MockRegistry
+let directory = ''
+let layerDigest = ''
+let said: string[] = []
+
+beforeEach(async () => {
+  registry = await MockRegistry.start()
+  directory = mkdtempSync(join(tmpdir(), 'muster-registry-'))
+  said = []
+  const entry = (architecture: string, bytes: Uint8Array): object => {
+    const config = registry.put('application/vnd.docker.container.image.v1+json', {
+      os: 'linux',
+      architecture,
+    })
+    const layers = [registry.put('application/vnd.docker.image.rootfs.diff.tar.gzip', bytes)]
+    layerDigest = layers[0]!.digest
+    const manifest = registry.put(
+      mediaTypes.dockerManifest,
+      { schemaVersion: 2, config, layers },
+      architecture,
+    )
+    return { ...manifest, platform: { os: 'linux', architecture } }
+  }
+  const manifests = [entry('s390x', randomBytes(10)), entry('amd64', layer)]
+  registry.put(mediaTypes.dockerList, { schemaVersion: 2, manifests }, 'stable')
+})
+afterEach(async () => {
+  await registry[Symbol.asyncDispose]()
+  rmSync(directory, { recursive: true })
+})
+
+/** Pulls the one layer, and returns whether it is the right one. */
+async function pull(
+  access: Partial<RegistryAccess> = {},
+  name = `${registry.host}/os:stable`,
+): Promise<boolean> {
+  const say = (line: string): void => void said.push(line)
+  const image = await openContainerImage(`oci:${name}`, {
+    architecture: 'amd64',
+    access: { ...plainAccess, ...access },
+    say,
+  })
+  try {
+    expect(image.layers).toMatchObject([{ compression: 'gzip' }])
+    return layer.equals(await collect(image.layers[0]!.open()))
+  } finally {
+    await image.close()
+  }
+}
+
+function onLayer(answer: Interception): void {
+  registry.intercept = (request, response) => request.url!.includes(layerDigest) && answer(request, response)
+}
+
+function write(path: string, content: string): void {
+  mkdirSync(dirname(join(directory, path)), { recursive: true })
+  writeFileSync(join(directory, path), content, { mode: 0o700 })
+}
+
+describe('references', () => {
+  const digest = `sha256:${'a'.repeat(64)}`
+  it.each([
+    ['oci:debian', 'oci:docker.io/library/debian:latest'],
+    ['docker://index.docker.io/me/os:1.2', 'oci:docker.io/me/os:1.2'],
+    ['oci:localhost:5000/os', 'oci:localhost:5000/os:latest'],
+    [`oci:[::1]:5000/a/b:c@${digest}`, `oci:[::1]:5000/a/b:c@${digest}`],
+  ])('%s is %s', (short, full) => expect(referenceText(parseReference(short))).toBe(full))
+
+  it.each([
+    'oci:',
+    'oci:a.example/OS',
+    'oci:a.example/../x',
+    'oci:https://a.example/os',
+    'oci:os:',
+    'oci:os@sha256:1',
+    'oci:me:hunter2@a.example/os',
+  ])('%s is refused', (name) =>
+    expect(() => parseReference(name)).toThrow(/^(?!.*hunter2).*not a valid image reference/),
+  )
+})
+
+describe('a pull', () => {
+  it('chooses the platform, and names those that an image has instead', async () => {
+    expect(await pull()).toBe(true)
+    await expect(pull({}, `${registry.host}/os:s390x`)).rejects.toThrow(
+      'not available for linux/amd64, only for linux/s390x',
+    )
+  })
+
+  it.each([true, false])('resumes a truncated body (the server knows ranges: %s)', async (hasRanges) => {
+    onLayer(({ headers }, response) => {
+      if (headers.range !== undefined) return !hasRanges && response.end(layer)
+      response.writeHead(200, { 'content-length': layer.length })
+      return response.write(layer.subarray(0, 1_000), () => response.socket?.end()) || true
+    })
+    expect(await pull()).toBe(true)
+    expect(registry.requests.at(-1)?.headers.range).toBe('bytes=1000-99999')
+  })
+
+  it('waits as long as a 429 asks', async () => {
+    onLayer((_, response) => said.length === 0 && response.writeHead(429, { 'retry-after': '2' }).end())
+    const stop = new AbortController()
+    const say = (line: string): void => stop.abort(said.push(line))
+    const options = { architecture: 'amd64', access: plainAccess, say, signal: stop.signal } as const
+    const image = await openContainerImage(`oci:${registry.host}/os:stable`, options)
+    await expect(collect(image.layers[0]!.open())).rejects.toMatchObject({ name: 'AbortError' })
+    expect(said).toEqual([`${registry.host}: it answered with status 429; retrying in 2 s`])
+  })
+
+  it('gives up on a silent registry', async () => {
+    registry.intercept = () => true
+    const patience = { silenceMs: 100, pausesMs: [], retryAfterMsMax: 1 }
+    await expect(pull({ patience })).rejects.toThrow('it was silent for 0.1 s')
+  })
+
+  it.each<[string, Interception, string, string]>([
+    ['a body that stays short', (_, to) => to.end(layer.subarray(0, 10)), 'UNREACHABLE', 'closed early'],
+    ['a changed byte', (_, to) => to.end(layer.with(5, layer[5]! ^ 1)), 'DAMAGED', 'another digest'],
+    ['401', (_, to) => to.writeHead(401).end(), 'DENIED', 'has no credentials'],
+    ['404', (_, to) => to.writeHead(404).end(), 'NOT_FOUND', 'is missing'],
+    [
+      'a long Retry-After',
+      (_, to) => to.writeHead(429, { 'retry-after': '900' }).end(),
+      'RATE_LIMIT',
+      'rate',
+    ],
+    ['503', (_, to) => to.writeHead(503).end(), 'RESPONSE', 'status 503'],
+    [
+      'a loop',
+      ({ url }, to) => to.writeHead(307, { location: url }).end(),
+      'UNREACHABLE',
+      'redirects too often',
+    ],
+  ])('reports %s', async (_, answer, code, words) => {
+    onLayer(answer)
+    await expect(pull()).rejects.toMatchObject({
+      code: `ERR_REGISTRY_${code}`,
+      message: expect.stringContaining(words),
+    })
+  })
+
+  it('reports an unknown tag, a web page, and a manifest with another digest', async () => {
+    await expect(pull({}, `${registry.host}/os:none`)).rejects.toThrow('no such repository or tag')
+    registry.put('', Buffer.from('<html>'), 'page')
+    await expect(pull({}, `${registry.host}/os:page`)).rejects.toThrow('not an OCI or Docker manifest')
+    const digest = `sha256:${'0'.repeat(64)}`
+    registry.stored.set(digest, registry.stored.get('stable')!)
+    await expect(pull({}, `${registry.host}/os@${digest}`)).rejects.toMatchObject({
+      code: 'ERR_REGISTRY_DAMAGED',
+    })
+  })
+})
+
+describe('credentials', () => {
+  const credentialsOf = async (): Promise<typeof login> => login
+
+  it('answer a basic challenge, and do not follow a redirect to another origin', async () => {
+    await using storage = await MockRegistry.start()
+    storage.put('', layer)
+    registry.intercept = ({ headers, url }, response) => {
+      if (headers.authorization !== basic)
+        return response.writeHead(401, { 'www-authenticate': 'Basic realm="r"' }).end()
+      return (
+        url!.includes(layerDigest) &&
+        response.writeHead(307, { location: `http://${storage.host}${url}` }).end()
+      )
+    }
+    expect(await pull({ credentialsOf })).toBe(true)
+    expect(storage.requests.map(({ headers }) => headers.authorization)).toEqual([undefined])
+    await expect(pull({ credentialsOf: async () => ({ ...login, password: 'x' }) })).rejects.toThrow(
+      'credentials are wrong',
+    )
+  })
+
+  it('are traded for a token, and again when it expires', async () => {
+    const asked: string[] = []
+    registry.intercept = (request, response) => {
+      const { url = '', headers } = request
+      if (url.startsWith('/token'))
+        return text(request).then((body) => {
+          const count = asked.push(decodeURIComponent(`${headers.authorization} ${url} ${body}`))
+          return response.end(JSON.stringify({ access_token: `t${count}` }))
+        })
+      const isValid =
+        /^Bearer t/.test(headers.authorization ?? '') && !(url.includes(layerDigest) && asked.length === 1)
+      const challenge = `Bearer realm="http://${registry.host}/token",service="s",scope="other"`
+      return !isValid && response.writeHead(401, { 'www-authenticate': challenge }).end()
+    }
+    expect(await pull({ credentialsOf })).toBe(true)
+    expect(asked).toEqual(
+      Array.from({ length: 2 }, () => `${basic} /token?service=s&scope=repository:os:pull `),
+    )
+    expect(await pull({ credentialsOf: async () => ({ identityToken: 'refresh' }) })).toBe(true)
+    expect(asked.at(-1)).toMatch(/grant_type=refresh_token.*refresh_token=refresh$/)
+  })
+
+  it("come from Docker's file and its helpers", async () => {
+    const auths = { 'https://index.docker.io/v1/': { auth: btoa('me:se:cret') } }
+    const credHelpers = { 'a.example': 'test', 'b.example': 'missing' }
+    write('config.json', JSON.stringify({ auths, credHelpers }))
+    write(
+      'docker-credential-test',
+      '#!/bin/sh\nread -r host\necho "{\\"Username\\":\\"$1\\",\\"Secret\\":\\"$host\\"}"\n',
+    )
+    const access = dockerAccess({ DOCKER_CONFIG: directory, PATH: directory })
+    expect(await access.credentialsOf('registry-1.docker.io')).toEqual(login)
+    expect(await access.credentialsOf('a.example')).toEqual({ username: 'get', password: 'a.example' })
+    expect(await access.credentialsOf('c.example')).toBeUndefined()
+    await expect(access.credentialsOf('b.example')).rejects.toThrow(
+      'docker-credential-missing is not installed',
+    )
+  })
+})
+
+describe('registries.yaml', () => {
+  const path = 'etc/rancher/k3s/registries.yaml'
+
+  it('names mirrors in their order, with rewrites and their own credentials', async () => {
+    await using empty = await MockRegistry.start()
+    await using origin = await MockRegistry.start()
+    write(
+      path,
+      `mirrors:\n  "*":\n    endpoint: [http://${empty.host}, "http://${registry.host}/v2/"]\n    rewrite: {"^(.*)$": "cache/$1"}\n` +
+        `configs:\n  "${registry.host}":\n    auth: {username: me, password: 0123}\n`,
+    )
+    registry.intercept = ({ headers }, response) =>
+      headers.authorization !== `Basic ${btoa('me:0123')}` && response.writeHead(401).end()
+    expect(await pull(await nodeAccess(directory, {}), `${origin.host}/os:stable`)).toBe(true)
+    expect(empty.requests.map(({ url }) => decodeURIComponent(url!))).toEqual([
+      `/v2/cache/os/manifests/stable?ns=${origin.host}`,
+    ])
+    expect(origin.requests).toEqual([])
+  })
+
+  it('is reported without its secrets if it is broken', async () => {
+    write(path, 'configs:\n  a: {auth: {password: "hunter2}}\n')
+    await expect(nodeAccess(directory, {})).rejects.toThrow(/^(?!.*hunter2).*line \d is not valid YAML/s)
+  })
+})
+
+describe('a proxy', () => {
+  it('gets the requests', async () => {
+    const mirrorsOf: RegistryAccess['mirrorsOf'] = () => [
+      { url: 'http://registry.invalid/v2', repository: 'os' },
+    ]
+    expect(
+      await pull({ mirrorsOf, environment: { HTTP_PROXY: registry.host } }, 'registry.invalid/os:stable'),
+    ).toBe(true)
+    expect(registry.requests[0]?.url).toBe('http://registry.invalid/v2/os/manifests/stable')
+  })
+
+  it.each([
+    ['10.1.2.3', false],
+    ['11.1.2.3', true],
+    ['a.corp.example', false],
+    ['corp.example', false],
+    ['mycorp.example', true],
+    ['b.example:5000', false],
+    ['b.example', true],
+    ['[fd00::1]', false],
+    ['localhost', false],
+  ])('is used for %s: %s', (host, isUsed) => {
+    const environment = {
+      https_proxy: 'proxy:3128',
+      NO_PROXY: '10.0.0.0/8, corp.example,b.example:5000,fd00::/8,',
+    }
+    expect(proxyOf(new URL(`https://${host}`), environment)).toBe(isUsed ? 'http://proxy:3128' : undefined)
+  })
+})

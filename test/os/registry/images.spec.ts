@@ -1,0 +1,163 @@
+// Proves what is pushed, and that installs and rollouts take only a whole image of a trusted key from a registry.
+import { generateKeyPairSync } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { inspectPushed } from '../../../src/os/install/inspect-pushed.ts'
+import { installOnPath } from '../../../src/os/install/install-machine.ts'
+import { readInstallOptions } from '../../../src/os/install/install-options.ts'
+import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
+import { openImage } from '../../../src/os/install/open-image.ts'
+import { openPublishedImage } from '../../../src/os/install/published-image.ts'
+import { pushImage } from '../../../src/os/install/push-image.ts'
+import { openInRegistry } from '../../../src/os/install/registries.ts'
+import { withRegistries } from '../../../src/os/install/with-registries.ts'
+import { decodeChunkList } from '../../../src/os/releases/chunk-list.ts'
+import { collect } from '../../../src/os/releases/offer.ts'
+import { createInstaller } from '../../../src/os/wiring/installer.ts'
+import { createMemoryFileSystems } from '../../../src/testing/memory-file-systems.ts'
+import { writeLabImage, labImageKey, labSigningKey } from '../../../src/lab/machine/lab-image.ts'
+import type { FakeImage } from '../install/support/fake-image.ts'
+import { fakeImage } from '../install/support/fake-image.ts'
+import { insertMedia } from '../install/support/media.ts'
+import { blankMachine, MemoryMachine } from '../install/support/world.ts'
+import { imageKey, imageKeyPem, MockRegistry, writeImage } from './mock.ts'
+
+const architecture = architectureOfMachine()
+const other = architecture === 'x86_64' ? 'aarch64' : 'x86_64'
+const [one, two] = [fakeImage({ version: '1', architecture }), fakeImage({ version: '2', architecture })]
+const verify = createInstaller().trustKeys([imageKeyPem])
+const strangers = generateKeyPairSync('ed25519')
+let registry: MockRegistry
+let root = ''
+let name = ''
+
+beforeEach(async () => {
+  registry = await MockRegistry.start()
+  root = mkdtempSync(join(tmpdir(), 'muster-push-'))
+  name = `oci:${registry.host}/os:stable`
+  vi.stubEnv('DOCKER_CONFIG', root)
+})
+afterEach(async () => {
+  await registry[Symbol.asyncDispose]()
+  rmSync(root, { recursive: true })
+  vi.unstubAllEnvs()
+})
+
+function push(image: FakeImage, key = imageKey): ReturnType<typeof pushImage> {
+  return pushImage({ root, source: `dir:${writeImage(root, image)}`, destination: name, key })
+}
+
+function changeByte({ manifest }: FakeImage): void {
+  const digest = `sha256:${manifest.files['root.img'].sha256}`
+  const bytes = registry.stored.get(digest)!
+  registry.stored.set(digest, bytes.with(9, bytes[9]! ^ 1))
+}
+
+describe('a push', () => {
+  it('has the SBOM, no configuration, and moves the tag last', async () => {
+    for (const file of ['sbom.spdx.json', 'config.yaml'])
+      writeFileSync(join(writeImage(root, one), file), file)
+    const { reference } = await push(one)
+    expect(registry.requests.at(-1)).toMatchObject({ method: 'PUT', url: '/v2/os/manifests/stable' })
+    expect(await inspectPushed(name, { root })).toMatchObject({
+      path: reference,
+      manifest: one.manifest,
+      faults: [],
+    })
+    const source = await openInRegistry(name, { root })
+    expect(String(await source.read('sbom.spdx.json', 100))).toBe('sbom.spdx.json')
+    expect(await source.read('config.yaml', 100)).toBeUndefined()
+    await source.close()
+    registry.requests.length = 0
+    expect(await push(one)).toMatchObject({ reference })
+    expect(registry.requests.filter(({ method }) => method === 'POST')).toEqual([])
+  })
+
+  it('needs the key of the image, and leaves the tag alone if a file is damaged', async () => {
+    await expect(push(one, strangers.privateKey)).rejects.toMatchObject({ code: 'ERR_PUSH_KEY' })
+    const damaged = { ...one, files: { ...one.files, 'loader.efi': two.files['loader.efi'] } }
+    await expect(push(damaged)).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+    expect(registry.stored.has('stable')).toBe(false)
+  })
+
+  it('keeps another architecture of the same version only', async () => {
+    await push(one)
+    await push(fakeImage({ version: '1', architecture: other }))
+    expect(await inspectPushed(name, { root })).toMatchObject({ manifest: one.manifest })
+    await push(fakeImage({ version: '2', architecture: other }))
+    await expect(inspectPushed(name, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_PLATFORM' })
+  })
+})
+
+it('a tag that moves does not change an open image', async () => {
+  await push(one)
+  const source = await openInRegistry(name, { root })
+  expect(await source.isCurrent()).toBe(true)
+  await push(two)
+  const image = await openImage(source, verify)
+  expect(Buffer.compare(await collect(image.open('root.img')), one.root)).toBe(0)
+  expect(await source.isCurrent()).toBe(false)
+  await source.close()
+})
+
+describe('an install', () => {
+  it('leaves a disk with data as it was if a byte has changed', async () => {
+    const machine = new MemoryMachine(blankMachine)
+    const ports = { fileSystems: createMemoryFileSystems(), openDisk: async () => machine.disk }
+    const install = (): ReturnType<typeof installOnPath> =>
+      installOnPath(withRegistries({ ...createInstaller(), ...ports }, { root }), '/dev/vda', {
+        options: readInstallOptions({}).options,
+        source: name,
+        verify,
+        cloudConfig: [],
+        onProgress: () => undefined,
+        say: () => undefined,
+        runStage: async () => {},
+      })
+    await push(one)
+    expect(await install()).toMatchObject({ imageId: one.manifest.imageId })
+    await push(two)
+    changeByte(two)
+    const writes = vi.spyOn(machine.disk, 'write')
+    await expect(install()).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+    expect(writes).not.toHaveBeenCalled()
+  })
+
+  it('is not repeated by attached media after the tag has moved', async () => {
+    const machine = new MemoryMachine(blankMachine)
+    const block = { source: name, reinstall: 'wipe' }
+    expect((await insertMedia([machine], { image: one, block })).outcome.kind).toBe('installed')
+    expect((await insertMedia([machine], { image: two, block })).outcome.kind).toBe('boot-installed')
+  })
+})
+
+describe('a rollout', () => {
+  it('reads consecutive chunks in few requests, and a single one alone', async () => {
+    writeLabImage(join(root, 'image'), { version: '1', faults: {} })
+    await pushImage({ root, source: `dir:${root}/image`, destination: name, key: labSigningKey })
+    const published = await openPublishedImage(name, [imageKeyPem, labImageKey], { root })
+    const { pieces } = decodeChunkList((await published.read(published.image.pieces))!).files.at(-1)!
+    registry.requests.length = 0
+    expect(await published.read(pieces[0]!.id)).toHaveLength(pieces[0]!.bytes)
+    expect(registry.requests.map(({ headers }) => headers.range)).toEqual([`bytes=0-${pieces[0]!.bytes - 1}`])
+    await Promise.all(pieces.slice(1).map(({ id }) => published.read(id)))
+    expect(pieces.length).toBeGreaterThan(40)
+    expect(registry.requests.length).toBeLessThan(8)
+    await published.close()
+  })
+
+  it('refuses another signer and a changed chunk', async () => {
+    await push(one)
+    await expect(openPublishedImage(name, [labImageKey], { root })).rejects.toMatchObject({
+      code: 'ERR_SITE_SIGNATURE',
+    })
+    changeByte(one)
+    const published = await openPublishedImage(name, [imageKeyPem], { root })
+    const { files } = decodeChunkList((await published.read(published.image.pieces))!)
+    const chunk = files.find((file) => file.name === 'root.img')!.pieces[0]!
+    await expect(published.read(chunk.id)).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+    await published.close()
+  })
+})

@@ -1,0 +1,76 @@
+// Proves push and pull against Debian's docker-registry with TLS and a password, and the signature against cosign.
+import { execFile, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { labImageKey } from '../../../src/lab/machine/lab-image.ts'
+import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
+import { pushImage } from '../../../src/os/install/push-image.ts'
+import { openInRegistry } from '../../../src/os/install/registries.ts'
+import { collect } from '../../../src/os/releases/offer.ts'
+import type { TestRegistry } from '../../support/registry.ts'
+import { hasRegistry, startRegistry } from '../../support/registry.ts'
+import { skipNote } from '../../support/skip-note.ts'
+import { fakeImage } from '../install/support/fake-image.ts'
+import { imageKey, imageKeyPem, writeImage } from './mock.ts'
+
+const hasCosign = spawnSync('which', ['cosign']).status === 0
+const image = fakeImage({ version: '1', architecture: architectureOfMachine() })
+
+describe.skipIf(!hasRegistry)(
+  `docker-registry${skipNote(hasRegistry ? '' : 'needs docker-registry')}`,
+  () => {
+    let registry: TestRegistry
+    let root = ''
+    let name = ''
+    const write = (path: string, text: string): string => {
+      mkdirSync(dirname(join(root, path)), { recursive: true })
+      writeFileSync(join(root, path), text)
+      return join(root, path)
+    }
+
+    beforeAll(async () => {
+      registry = await startRegistry()
+      root = mkdtempSync(join(tmpdir(), 'muster-pushed-'))
+      name = `oci:${registry.host}/site/os:1`
+      vi.stubEnv('DOCKER_CONFIG', registry.dockerConfig)
+      await pushImage({ root, source: `dir:${writeImage(root, image)}`, destination: name, key: imageKey })
+    })
+    afterAll(async () => {
+      vi.unstubAllEnvs()
+      rmSync(root, { recursive: true })
+      await registry[Symbol.asyncDispose]()
+    })
+
+    it('serves a node by its registries.yaml alone', async () => {
+      const path = 'etc/rancher/k3s/registries.yaml'
+      write('run/muster/boot.json', '{}')
+      write('etc/ca.crt', registry.certificate)
+      await expect(openInRegistry(name, { root })).rejects.toThrow('self-signed certificate')
+      write(path, registry.registriesYaml('/etc/ca.crt').replace(registry.login.password, 'wrong'))
+      await expect(openInRegistry(name, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_DENIED' })
+      write(path, registry.registriesYaml('/etc/ca.crt'))
+      const source = await openInRegistry(name, { root })
+      const part = await collect(source.open('root.img', { offset: 5, bytes: 9_000 }))
+      expect(Buffer.compare(part, image.root.subarray(5, 9_005))).toBe(0)
+      await source.close()
+    })
+
+    it.skipIf(!hasCosign)(
+      `has a signature that cosign accepts${skipNote(hasCosign ? '' : 'needs cosign')}`,
+      async () => {
+        const env = { ...process.env, HOME: root, SSL_CERT_FILE: registry.certificateFile }
+        const verify = (pem: string): Promise<{ stdout: string }> =>
+          promisify(execFile)(
+            'cosign',
+            ['verify', '--key', write('key.pub', pem), '--insecure-ignore-tlog', name.slice(4)],
+            { env },
+          )
+        expect((await verify(imageKeyPem)).stdout).toContain('docker-manifest-digest')
+        await expect(verify(labImageKey)).rejects.toThrow('no matching signatures')
+      },
+    )
+  },
+)
