@@ -112,8 +112,8 @@ export class FakeSite {
         const signed = Buffer.from((JSON.parse(body) as SignedRequestBody).signed, 'hex')
         const order = decodeStrict(signedStatementCodec, signed).statement as RolloutStatement
         this.orders.push(order)
-        const { image, config, pace, isPaused, without, serial } = order
-        this.change({ image, config, pace, isPaused, without, serial })
+        const { image, config, pace, isPaused, without, channel, serial } = order
+        this.change({ image, config, pace, isPaused, without, channel, serial })
         this.change(this.onOrder(order))
         return { accepted: true, reason: '', message: '' }
       },

@@ -11,7 +11,9 @@ import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Installations } from '../../src/core/ports.ts'
 import { MusterError } from '../../src/errors/index.ts'
 import { decodeChunkList } from '../../src/os/releases/chunk-list.ts'
+import { pushImage } from '../../src/os/install/push-image.ts'
 import { type FakeImage, fakeImage, type FakeImageOptions } from '../os/install/support/fake-image.ts'
+import { MockRegistry } from '../os/registry/mock.ts'
 import { muster } from './fake-agent.ts'
 import { FakeSite, machine } from './fake-site.ts'
 
@@ -109,6 +111,31 @@ it('sends it through one connection of ssh to the machine that --host names', as
   vi.unstubAllEnvs()
   expect(ran).toMatchObject({ code: 0, stdout: expect.stringMatching(/^All have it\./) })
   expect([site.orders.length, site.sshCalls]).toEqual([1, 1])
+})
+
+it('pulls an image itself for a node with an older muster, which cannot follow a channel', async () => {
+  await using registry = await MockRegistry.start()
+  const destination = `oci:${registry.host}/os:stable`
+  await pushImage({ root: site.agent.directory, source: `dir:${source}`, destination, key: privateKey })
+  const followed = await site.sign('upgrade', '--site', destination, '--follow')
+  expect(followed.stderr).toContain('ERR_CHANNEL_LEVEL')
+  expect(await site.sign('upgrade', '--site', destination)).toMatchObject({ code: 0 })
+  expect(site.orders).toMatchObject([{ image: { id: image.manifest.imageId } }])
+  expect(site.orders[0]).not.toHaveProperty('channel')
+})
+
+it('keeps a channel in a pause, and ends it with another image', async () => {
+  const channel = {
+    reference: 'oci:a.example/os:stable',
+    key: 'a1'.repeat(32),
+    intervalSeconds: 300,
+    after: '',
+  }
+  site.change({ level: 3, channel })
+  expect((await site.sign('rollout', 'pause')).stdout).toContain('Following oci:a.example/os:stable.')
+  expect((await upgrade('--follow')).stderr).toContain('only a tag in a registry can be followed')
+  expect((await upgrade()).stderr).toContain('will no longer follow oci:a.example/os:stable')
+  expect(site.orders.map((order) => order.channel)).toEqual([channel, undefined])
 })
 
 it('shows what it would do, without a key', async () => {

@@ -1,6 +1,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -16,7 +17,7 @@ export interface RegistryInit {
   readonly address?: string
   /** Default: a free one. */
   readonly port?: number
-  /** The address by which clients name it, if that is another one, such as QEMU's 10.0.2.2. */
+  /** The address or name by which clients name it, if that is another one, such as QEMU's 10.0.2.2. */
   readonly seenAs?: string
   /** Words before its command, to start it in a network namespace. */
   readonly enter?: readonly string[]
@@ -45,7 +46,7 @@ export async function startRegistry(init: RegistryInit = {}): Promise<TestRegist
   const directory = mkdtempSync(join(tmpdir(), 'muster-registry-'))
   const at = (name: string): string => join(directory, name)
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=registry'
-  const names = `subjectAltName=IP:${address},IP:${seenAs}`
+  const names = `subjectAltName=IP:${address},${isIP(seenAs) === 0 ? 'DNS' : 'IP'}:${seenAs}`
   const files = ['-keyout', at('key.pem'), '-out', at('ca.crt')]
   execFileSync('openssl', [...request.split(' '), '-addext', names, ...files], { stdio: 'ignore' })
   writeFileSync(at('htpasswd'), htpasswd)

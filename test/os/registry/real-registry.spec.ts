@@ -1,8 +1,13 @@
 // Proves push and pull against Debian's docker-registry with TLS and a password, and the signature against cosign.
 import { execFile, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { labImageKey } from '../../../src/lab/machine/lab-image.ts'
@@ -32,7 +37,7 @@ describe.skipIf(!hasRegistry)(
     }
 
     beforeAll(async () => {
-      registry = await startRegistry()
+      registry = await startRegistry({ seenAs: 'registry.invalid' })
       root = mkdtempSync(join(tmpdir(), 'muster-pushed-'))
       name = `oci:${registry.host}/site/os:1`
       vi.stubEnv('DOCKER_CONFIG', registry.dockerConfig)
@@ -44,15 +49,25 @@ describe.skipIf(!hasRegistry)(
       await registry[Symbol.asyncDispose]()
     })
 
-    it('serves a node by its registries.yaml alone', async () => {
+    it('serves a node by its registries.yaml, through the proxy of its k3s', async () => {
       const path = 'etc/rancher/k3s/registries.yaml'
+      const seen = name.replace(registry.host, registry.seenHost)
+      await using proxy = createServer().on('connect', (_, client) => {
+        client.write('HTTP/1.1 200 OK\r\n\r\n')
+        pipeline(client, connect(Number(registry.host.split(':')[1]), '127.0.0.1'), client, () => undefined)
+      })
+      await once(proxy.listen(0, '127.0.0.1'), 'listening')
+      const env = `HTTPS_PROXY: "http://127.0.0.1:${(proxy.address() as AddressInfo).port}"`
+      for (const variable of ['HTTPS_PROXY', 'https_proxy', 'NO_PROXY', 'no_proxy'])
+        vi.stubEnv(variable, undefined)
+      write('etc/muster/site.yaml', `#cloud-config\nk3s:\n  env: { ${env} }\n`)
       write('run/muster/boot.json', '{}')
       write('etc/ca.crt', registry.certificate)
-      await expect(openInRegistry(name, { root })).rejects.toThrow('self-signed certificate')
+      await expect(openInRegistry(seen, { root })).rejects.toThrow('self-signed certificate')
       write(path, registry.registriesYaml('/etc/ca.crt').replace(registry.login.password, 'wrong'))
-      await expect(openInRegistry(name, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_DENIED' })
+      await expect(openInRegistry(seen, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_DENIED' })
       write(path, registry.registriesYaml('/etc/ca.crt'))
-      const source = await openInRegistry(name, { root })
+      const source = await openInRegistry(seen, { root })
       const part = await collect(source.open('root.img', { offset: 5, bytes: 9_000 }))
       expect(Buffer.compare(part, image.root.subarray(5, 9_005))).toBe(0)
       await source.close()

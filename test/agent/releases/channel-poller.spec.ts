@@ -1,0 +1,125 @@
+// Proves what the node that polls a channel offers, and when it downloads for the others.
+import { afterEach, describe, expect, it } from 'vitest'
+import { ChannelPoller } from '../../../src/agent/releases/channel-poller.ts'
+import type { RolloutItem, RolloutResource } from '../../../src/api/resources.ts'
+import type { PublishedImage } from '../../../src/components/registry.ts'
+import type { ChannelReport } from '../../../src/core/input.ts'
+import type { Release, Rollout } from '../../../src/core/model/rollout.ts'
+import { rolloutOf } from '../../../src/core/model/rollout.ts'
+import { MusterError } from '../../../src/errors/index.ts'
+import { machine } from '../../cli/fake-site.ts'
+import { VirtualTime } from '../../support/virtual-time.ts'
+
+const key = 'a1'.repeat(32)
+const channel = { reference: 'oci:a.example/os:stable', key, intervalSeconds: 60, after: '' }
+const signature = new Uint8Array(64)
+const followed = { signature, request: { serial: 1, image: null } }
+const imageOf = (version: string): Release => ({
+  id: version,
+  version,
+  pieces: version,
+  bytes: 1,
+  k3sVersion: '',
+})
+
+let stop = new AbortController()
+afterEach(() => stop.abort())
+
+class Rig {
+  readonly time = new VirtualTime()
+  rollout: Rollout = { ...rolloutOf({}), image: imageOf('1'), channel, since: 7 }
+  items: readonly RolloutItem[] = [machine('h1'), machine('h2')]
+  isPoller = true
+  /** What the tag points to. */
+  tagged: Partial<PublishedImage> | Error = { image: imageOf('2') }
+  opened = 0
+  closed = 0
+  report: ChannelReport = {}
+  readonly poller = new ChannelPoller({
+    situation: () => this,
+    progress: () => ({ serial: 1, applied: 1, items: this.items }) as RolloutResource,
+    open: async () => this.#open(),
+    report: (report) => (this.report = report),
+    logger: { warn: () => undefined },
+    time: this.time,
+  })
+
+  async start(): Promise<this> {
+    stop = new AbortController()
+    void this.poller.run(stop.signal)
+    await this.time.pass(10_000)
+    return this
+  }
+
+  #open(): PublishedImage {
+    const { tagged } = this
+    if (tagged instanceof Error) throw tagged
+    const image = tagged.image ?? imageOf('2')
+    this.opened += 1
+    return {
+      image,
+      signature,
+      key,
+      architecture: 'x86_64',
+      rootBytes: 1,
+      pinned: '',
+      isCurrent: async () => this.tagged === tagged,
+      read: async () => Buffer.from(image.version),
+      close: async () => void (this.closed += 1),
+      ...tagged,
+    }
+  }
+}
+
+describe('the poller', () => {
+  it('offers a newer image, opens it once, and lets go when another node polls', async () => {
+    const rig = await new Rig().start()
+    await rig.time.pass(300_000)
+    expect(rig.report.offer).toEqual({ since: 7, image: imageOf('2'), signature })
+    rig.isPoller = false
+    await rig.time.pass(5_000)
+    expect([rig.report, rig.opened, rig.closed]).toEqual([{}, 1, 1])
+  })
+
+  const failures = [{ nodeId: machine('h2').nodeId, fault: 'no network', since: 7 }]
+  it.each<[string, Partial<PublishedImage>, Partial<Rollout>]>([
+    ['another image key', { key: 'b1'.repeat(32) }, {}],
+    ['another architecture', { architecture: 'aarch64' }, {}],
+    ['are smaller', { rootBytes: 2 ** 40 }, {}],
+    ['not newer than 3', {}, { image: imageOf('3') }],
+    ['paused', {}, { isPaused: true }],
+    ['a configuration has failed', {}, { config: imageOf('c'), failures }],
+  ])('offers nothing, and says: %s', async (words, tagged, rollout) => {
+    const rig = new Rig()
+    rig.tagged = tagged
+    rig.rollout = { ...rig.rollout, ...rollout }
+    expect((await rig.start()).report).toEqual({
+      shown: { isReached: true, message: expect.stringMatching(words) },
+    })
+  })
+
+  it('reports a registry that it cannot reach, and recovers', async () => {
+    const rig = new Rig()
+    rig.tagged = new MusterError('ERR_REGISTRY_UNREACHABLE', { registry: 'a.example', detail: 'no route' })
+    expect((await rig.start()).report.shown).toMatchObject({ isReached: false })
+    rig.tagged = {}
+    await rig.time.pass(60_000)
+    expect(rig.report).toMatchObject({ shown: { isReached: true }, offer: { since: 7 } })
+  })
+
+  it('takes a download over, finishes it although the tag moves, and prefers a peer that has the image', async () => {
+    const rig = new Rig()
+    rig.rollout = { ...rig.rollout, image: imageOf('2'), followed }
+    rig.items = [machine('h1', { progress: 'getting' }), machine('h2', { progress: 'off' })]
+    rig.isPoller = false
+    await rig.start()
+    expect([await rig.poller.fetch('chunk'), rig.opened]).toEqual([undefined, 0])
+    rig.isPoller = true
+    expect(String(await rig.poller.fetch('chunk'))).toBe('2')
+    rig.tagged = { image: imageOf('1') }
+    await rig.time.pass(70_000)
+    expect([String(await rig.poller.fetch('chunk')), rig.opened, rig.closed]).toEqual(['2', 2, 0])
+    rig.items = [machine('h1', { progress: 'getting' }), machine('h2', { progress: 'ready' })]
+    expect(await rig.poller.fetch('chunk')).toBeUndefined()
+  })
+})
