@@ -131,6 +131,7 @@ export const coverageNames = [
   'roll-out halted',
   'roll-out waits for a machine',
   'roll-out stopped by order',
+  'image came from a channel',
   ...disasterNames,
   ...clockNames,
   'real keys and bytes',
