@@ -1,5 +1,6 @@
 import { basename } from 'node:path'
 import { version as musterVersion } from '../../version.ts'
+import { systemPaths } from '../model/layout.ts'
 import type { AgentFiles } from './agent-files.ts'
 import { lateUnits, unitsAmong, unitsOf } from './late-units.ts'
 import { distributionOf } from './root/boot-parts.ts'
@@ -12,6 +13,8 @@ import type { NewEntry } from './tar.ts'
 /** What a build adds to a root. */
 export interface Additions extends Omit<SystemContent, 'like'> {
   readonly agent: AgentFiles
+  /** The boot loader, which an installed machine takes from a good image. */
+  readonly loader: Buffer
   readonly k3s: { readonly program: Buffer; readonly version: string } | undefined
   /** Paths of archives of container images. */
   readonly airgap: readonly string[]
@@ -46,6 +49,7 @@ export async function assemble(
   const entries: readonly NewEntry[] = [
     ...systemEntries({ ...additions, like: distribution.ids }),
     ...agent.entries,
+    { path: systemPaths.loader.slice(1), kind: 'file', mode: 0o644, content: additions.loader },
     ...(k3s === undefined ? [] : k3sEntries(k3s.program)),
     ...additions.airgap.map((from): NewEntry => ({
       path: `${airgapDirectory}/${basename(from)}`,
