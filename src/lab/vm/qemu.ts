@@ -39,8 +39,15 @@ export interface StartOptions {
   readonly otherDisk?: string
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
   readonly clock?: string
-  /** A second network card, which reaches only this port of the host's loopback, at `forwardedAddress`. Needs socat. */
-  readonly forwardedPort?: number
+  /** A second network card, which connects only these ports of the host's loopback. Needs socat. */
+  readonly hostPorts?: HostPorts
+}
+
+interface HostPorts {
+  /** The machine reaches it at `forwardedAddress`. */
+  readonly forwarded: number
+  /** Leads to the machine's sshd. */
+  readonly ssh: number
 }
 
 export const forwardedAddress = '10.0.2.100'
@@ -70,7 +77,7 @@ export function qemuArguments(
   special: StartOptions = {},
 ): string[] {
   const paths = machinePaths(machine.directory)
-  const { otherDisk, clock, forwardedPort } = special
+  const { otherDisk, clock, hostPorts } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
@@ -101,7 +108,7 @@ export function qemuArguments(
     ],
     // An empty romfile, so that the firmware does not try to boot from the network.
     ...device({ '': 'virtio-net-pci', netdev: 'link', mac: machineMac(machine.index), romfile: '' }),
-    ...(forwardedPort === undefined ? [] : forwardingCard(forwardedPort)),
+    ...(hostPorts === undefined ? [] : forwardingCard(hostPorts)),
     ...device({ '': 'virtio-rng-pci' }),
     ...device({ '': 'virtio-serial-pci' }),
     ...chardev({ '': 'socket', id: guestAgentPort, path: paths.guestAgent, server: 'on', wait: 'off' }),
@@ -117,10 +124,11 @@ export function qemuArguments(
   ]
 }
 
-function forwardingCard(port: number): string[] {
+function forwardingCard({ forwarded: port, ssh }: HostPorts): string[] {
   const guestfwd = `tcp:${forwardedAddress}:${port}-cmd:socat STDIO TCP:127.0.0.1:${port}`
+  const hostfwd = `tcp:127.0.0.1:${ssh}-:22`
   return [
-    ...['-netdev', options({ '': 'user', id: 'host', restrict: 'on', ipv6: 'off', guestfwd })],
+    ...['-netdev', options({ '': 'user', id: 'host', restrict: 'on', ipv6: 'off', guestfwd, hostfwd })],
     ...device({ '': 'virtio-net-pci', netdev: 'host', romfile: '' }),
   ]
 }
