@@ -1,12 +1,16 @@
 // Pulls and verifies an image as an upgrade does, but into a directory, as skopeo does. Prints its peak memory in MB.
 //   node registry-pull.ts oci:… PUBLIC_KEY DIRECTORY
-import { open } from 'node:fs/promises'
+import { open, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readImageKeys } from '../../src/os/disk/image-keys.ts'
-import { openImage } from '../../src/os/install/open-image.ts'
-import { openInRegistry } from '../../src/os/install/registries.ts'
-import { chunkBytesDefault, inChunks } from '../../src/os/install/stages.ts'
-import { manifestFiles } from '../../src/os/model/manifest.ts'
+import { keepHeapSmall } from '../../src/system/small-heap.ts'
+
+// In the same order as the command.
+keepHeapSmall()
+const { readImageKeys } = await import('../../src/os/disk/image-keys.ts')
+const { openImage } = await import('../../src/os/install/open-image.ts')
+const { openInRegistry } = await import('../../src/os/install/registries.ts')
+const { chunkBytesDefault, inChunks } = await import('../../src/os/install/stages.ts')
+const { manifestFiles } = await import('../../src/os/model/manifest.ts')
 
 const [reference = '', key = '', directory = ''] = process.argv.slice(2)
 const source = await openInRegistry(reference, { root: '' })
@@ -17,4 +21,6 @@ for (const name of manifestFiles) {
   await file.sync()
 }
 await source.close()
-process.stdout.write(`${(process.resourceUsage().maxRSS * 1_024) / 1e6}\n`)
+// Unlike getrusage, this does not count the parent's memory.
+const peakKiB = Number(/VmHWM:\s*(\d+)/.exec(await readFile('/proc/self/status', 'utf8'))?.[1])
+process.stdout.write(`${(peakKiB * 1_024) / 1e6}\n`)

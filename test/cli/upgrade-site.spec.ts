@@ -14,7 +14,7 @@ import { decodeChunkList } from '../../src/os/releases/chunk-list.ts'
 import { pushImage } from '../../src/os/install/push-image.ts'
 import { type FakeImage, fakeImage, type FakeImageOptions } from '../os/install/support/fake-image.ts'
 import { MockRegistry } from '../os/registry/mock.ts'
-import { muster } from './fake-agent.ts'
+import { errorBody, muster } from './fake-agent.ts'
 import { FakeSite, machine } from './fake-site.ts'
 
 const { publicKey, privateKey } = generateKeyPairSync('ed25519')
@@ -119,6 +119,12 @@ it('pulls an image itself for a node with an older muster, which cannot follow a
   await pushImage({ root: site.agent.directory, source: `dir:${source}`, destination, key: privateKey })
   const followed = await site.sign('upgrade', '--site', destination, '--follow')
   expect(followed.stderr).toContain('ERR_CHANNEL_LEVEL')
+  const { onRequest } = site.agent
+  const noRoute = JSON.stringify(errorBody('ERR_USAGE', 'the agent has no such route', 2))
+  site.agent.onRequest = (request, response) =>
+    request.url!.startsWith('/v1/registry-image')
+      ? Boolean(response.writeHead(400).end(noRoute))
+      : onRequest(request, response)
   expect(await site.sign('upgrade', '--site', destination)).toMatchObject({ code: 0 })
   expect(site.orders).toMatchObject([{ image: { id: image.manifest.imageId } }])
   expect(site.orders[0]).not.toHaveProperty('channel')

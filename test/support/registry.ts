@@ -1,9 +1,10 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 const login = { username: 'operator', password: 'correct-horse' } as const
 /** The login as `htpasswd -B` writes it. */
@@ -58,18 +59,18 @@ export async function startRegistry(init: RegistryInit = {}): Promise<TestRegist
   }
   writeFileSync(at('config.yml'), JSON.stringify(config))
   const [program = '', ...words] = [...enter, 'docker-registry', 'serve', at('config.yml')]
-  const child = spawn(program, words, { stdio: ['ignore', 'pipe', 'pipe'] })
+  // Files, not pipes: the registry must keep answering while a test blocks.
+  const logs = ['access.log', 'log'].map((name) => openSync(at(name), 'w'))
+  const child = spawn(program, words, { stdio: ['ignore', ...logs] })
+  for (const descriptor of logs) closeSync(descriptor)
   const exit = once(child, 'exit')
-  let [accessLog, log] = ['', '']
-  child.stdout.on('data', (part: Buffer) => (accessLog += part.toString()))
-  const listening = await new Promise<string>((resolve, reject) => {
-    child.stderr.on('data', (part: Buffer) => {
-      log = (log + part.toString()).slice(-8_192)
-      const found = /listening on \S+:(\d+), tls/.exec(log)?.[1]
-      if (found !== undefined) resolve(found)
-    })
-    exit.then(() => reject(new Error(`docker-registry exited: ${log}`)), reject)
-  })
+  let listening: string | undefined
+  while (listening === undefined) {
+    const hasExited = (await Promise.race([exit, sleep(50)])) !== undefined
+    const log = readFileSync(at('log'), 'utf8')
+    if (hasExited) throw new Error(`docker-registry exited: ${log}`)
+    listening = /listening on \S+:(\d+), tls/.exec(log)?.[1]
+  }
   const [host, seenHost] = [`${address}:${listening}`, `${seenAs}:${listening}`]
   const certificate = readFileSync(at('ca.crt'), 'utf8')
   mkdirSync(at(`docker/certs.d/${host}`), { recursive: true })
@@ -86,7 +87,7 @@ export async function startRegistry(init: RegistryInit = {}): Promise<TestRegist
     registriesYaml: (caFile) =>
       `configs:\n  "${seenHost}":\n    auth: ${JSON.stringify(login)}\n    tls: { ca_file: ${caFile} }\n`,
     requests: () =>
-      [...accessLog.matchAll(/^(\S+) .*?"(\w+) (\S+) [^"]*" (\d+) (\d+)/gm)].map(
+      [...readFileSync(at('access.log'), 'utf8').matchAll(/^(\S+) .*?"(\w+) (\S+) [^"]*" (\d+) (\d+)/gm)].map(
         ([, from = '', method = '', path = '', status, bytes]) => ({
           from,
           method,

@@ -4,6 +4,7 @@ import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
 import { systemPaths } from '../../os/model/layout.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
+import { keepHeapSmall } from '../../system/small-heap.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
 import type { UpgradeResult } from '../../os/install/upgrade-image.ts'
@@ -215,6 +216,7 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
 
 async function install(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
+  keepHeapSmall()
   const { runInstall, endWith } = await import('../../os/install/commands.ts')
   const { formatDiagnostic } = await import('../../config/index.ts')
   const root = rootOf(invocation)
@@ -279,6 +281,7 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
   if (source === undefined)
     throw usage('specify the image: --site SOURCE for all nodes, or --source REF for this machine')
   drainMsOf(invocation)
+  keepHeapSmall()
   const { runUpgrade, readSlots } = await import('../../os/install/commands.ts')
   const { healthBaseline } = await import('../../os/boot/health.ts')
   const root = rootOf(invocation)

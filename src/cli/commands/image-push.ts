@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { apiVersion } from '../../api/resources.ts'
+import { keepHeapSmall } from '../../system/small-heap.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -35,6 +36,7 @@ docs/registries.md.`,
 
 async function push(invocation: Invocation): Promise<void> {
   const { words, flags, terminal, signal } = invocation
+  keepHeapSmall()
   const { pushImage } = await import('../../os/install/push-image.ts')
   const { signingKey } = await import('../../os/image/signing.ts')
   const path = flags.text('image') ?? ''

@@ -84,7 +84,7 @@ describe('the poller', () => {
   const failures = [{ nodeId: machine('h2').nodeId, fault: 'no network', since: 7 }]
   it.each<[string, Partial<PublishedImage>, Partial<Rollout>]>([
     ['another image key', { key: 'b1'.repeat(32) }, {}],
-    ['another architecture', { architecture: 'aarch64' }, {}],
+    ['it is for aarch64', { architecture: 'aarch64' }, {}],
     ['are smaller', { rootBytes: 2 ** 40 }, {}],
     ['not newer than 3', {}, { image: imageOf('3') }],
     ['paused', {}, { isPaused: true }],
