@@ -58,7 +58,7 @@ export async function startRegistry(init: RegistryInit = {}): Promise<TestRegist
     auth: { htpasswd: { realm: 'test', path: at('htpasswd') } },
   }
   writeFileSync(at('config.yml'), JSON.stringify(config))
-  const [program = '', ...words] = [...enter, 'docker-registry', 'serve', at('config.yml')]
+  const [program, ...words] = [...enter, 'docker-registry', 'serve', at('config.yml')]
   // Files, not pipes: the registry must keep answering while a test blocks.
   const logs = ['access.log', 'log'].map((name) => openSync(at(name), 'w'))
   const child = spawn(program, words, { stdio: ['ignore', ...logs] })

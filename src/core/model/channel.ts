@@ -66,9 +66,10 @@ export interface ShownChannel {
 
 /** These `specKeys`, with what they show of the channel replaced. */
 export function withChannel(
-  { channel: _, ...others }: MemberRecord['specKeys'],
+  specKeys: MemberRecord['specKeys'],
   shown: ShownChannel | undefined,
 ): MemberRecord['specKeys'] {
+  const { channel: _, ...others } = specKeys
   if (shown === undefined) return others
   const message = oneLine(shown.message).replaceAll(/[^ -~]/g, '?')
   return { ...others, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }

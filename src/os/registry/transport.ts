@@ -43,7 +43,10 @@ export class Transport {
       const isOwn = authorization !== undefined && url.origin === first.origin
       const headers = { ...request.headers, ...(isOwn ? { authorization } : {}) }
       const message = await this.#sendOnce(url, { ...request, headers }, first.host)
-      const { statusCode: status = 0, headers: { location } = {} } = message
+      const {
+        statusCode: status = 0,
+        headers: { location },
+      } = message
       // The body of a token request holds a secret.
       const mayFollow = request.method !== 'POST' || request.body === undefined
       if (![301, 302, 303, 307, 308].includes(status) || location === undefined || !mayFollow)

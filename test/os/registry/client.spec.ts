@@ -203,7 +203,8 @@ describe('credentials', () => {
           return response.end(JSON.stringify({ access_token: `t${count}` }))
         })
       const isValid =
-        /^Bearer t/.test(headers.authorization ?? '') && !(url.includes(layerDigest) && asked.length === 1)
+        (headers.authorization ?? '').startsWith('Bearer t') &&
+        !(url.includes(layerDigest) && asked.length === 1)
       const challenge = `Bearer realm="http://${registry.host}/token",service="s",scope="other"`
       return !isValid && response.writeHead(401, { 'www-authenticate': challenge }).end()
     }
