@@ -363,7 +363,7 @@ describe('config', () => {
     const errors = said.split('\n').filter((line) => line.startsWith(path) && line.includes(' error: '))
     expect(errors).toEqual([
       `${path}:5:3: error: install.grub_options: is not supported`,
-      `${path}:7:3: error: install.source: must name an image that begins with \`dir:\` or \`file:\``,
+      `${path}:7:3: error: install.source: must name an image that begins with \`dir:\`, \`file:\` or \`oci:\``,
       `${path}:8:3: error: install.encrypted_partitions: is not supported`,
       `${path}:9:1: error: hostnme: unknown key \`hostnme\``,
     ])
