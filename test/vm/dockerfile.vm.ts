@@ -46,7 +46,10 @@ it.skipIf(isSkipped || lacking.length > 0)(
       const functions = textOf('release').replace(/^release 1\.0\.0\n/m, '')
       await step('default-root', 'dockerfile', 'key', 'release', 'configure')
       await shell(`openssl pkey -in image.key -pubout -out image.pub
-cosign verify --key image.pub --insecure-ignore-tlog --registry-cacert ${registry.certificateFile} "$REPOSITORY:1.0.0"
+verify() { SSL_CERT_FILE=${registry.certificateFile} HOME=$PWD cosign verify --key "$1" --insecure-ignore-tlog "$REPOSITORY:1.0.0"; }
+verify image.pub
+openssl genpkey -algorithm ed25519 | openssl pkey -pubout -out other.pub
+verify other.pub 2>&1 | grep 'no matching signatures'
 skopeo copy --quiet --authfile docker/config.json --src-cert-dir "docker/certs.d/${registry.host}" "docker://$REPOSITORY:1.0.0" dir:pulled
 mv "$(grep -l '"spdxVersion"' $(find pulled -type f -size -8M))" pulled.spdx.json
 grep -q 'pkg:deb/debian/socat@' pulled.spdx.json
@@ -55,27 +58,34 @@ pyspdxtools -i pulled.spdx.json`)
       await step('iso')
 
       const config = readFileSync(join(directory, 'site.yaml'), 'utf8')
-      await withVms({ name: 'dockerfile', nodes: 1, iso: join(directory, 'site.iso'), config, start: false }, async (lab) => {
-        const pulled = (): number =>
-          registry.requests().reduce((sum, { method, bytes }) => sum + (method === 'GET' ? bytes : 0), 0)
-        const before = pulled()
-        await lab.start('m1', { hostPorts: { forwarded: Number(registry.host.split(':')[1]), ssh: sshPort } })
-        await runs(lab, '1.0.0', 2)
-        const installed = pulled() - before
-        expect(installed).toBeGreaterThan(100e6)
-        expect(await step('verify')).toContain('hello from 1.0.0')
+      await withVms(
+        { name: 'dockerfile', nodes: 1, iso: join(directory, 'site.iso'), config, start: false },
+        async (lab) => {
+          const pulled = (): number =>
+            registry.requests().reduce((sum, { method, bytes }) => sum + (method === 'GET' ? bytes : 0), 0)
+          const before = pulled()
+          await lab.start('m1', {
+            hostPorts: { forwarded: Number(registry.host.split(':')[1]), ssh: sshPort },
+          })
+          await runs(lab, '1.0.0', 2)
+          const installed = pulled() - before
+          expect(installed).toBeGreaterThan(100e6)
+          expect(await step('verify')).toContain('hello from 1.0.0')
 
-        expect(await shell(`${functions}${textOf('next-release')}`)).toMatch(/\bjq\b/)
-        await step('upgrade')
-        await runs(lab, '1.1.0', 3)
-        process.stdout.write(`pulled ${installed} bytes to install, ${pulled() - before - installed} to upgrade\n`)
-        expect(await step('verify')).toContain('hello from 1.1.0')
+          expect(await shell(`${functions}${textOf('next-release')}`)).toMatch(/\bjq\b/)
+          await step('upgrade')
+          await runs(lab, '1.1.0', 3)
+          process.stdout.write(
+            `pulled ${installed} bytes to install, ${pulled() - before - installed} to upgrade\n`,
+          )
+          expect(await step('verify')).toContain('hello from 1.1.0')
 
-        // The reboot may end the connection first.
-        await shell(`${textOf('rollback').trimEnd()} || [ $? = 255 ]`)
-        await runs(lab, '1.0.0', 4)
-        expect(await step('verify')).toContain('hello from 1.0.0')
-      })
+          // The reboot may end the connection first.
+          await shell(`${textOf('rollback').trimEnd()} || [ $? = 255 ]`)
+          await runs(lab, '1.0.0', 4)
+          expect(await step('verify')).toContain('hello from 1.0.0')
+        },
+      )
     } finally {
       rmSync(directory, { recursive: true, force: true })
     }

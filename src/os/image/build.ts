@@ -126,7 +126,15 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     )
     await stage('root', async () => {
       trimRoot(root, typeof options.root === 'string' ? [] : unusedPaths)
-      const additions = { ...options, agent, loader: boot.loader, k3s, trees, imageKey: key.publicPem, epochSeconds }
+      const additions = {
+        ...options,
+        agent,
+        loader: boot.loader,
+        k3s,
+        trees,
+        imageKey: key.publicPem,
+        epochSeconds,
+      }
       writeFileSync(at(sbomFile), await assemble(root, additions, work, say))
       await makeSquashfs(root, at(imageFiles.root), { epochSeconds, compression: options.compression })
     })

@@ -1,5 +1,4 @@
-// Proves push and pull against Debian's docker-registry with TLS and a password, and the signature against cosign.
-import { execFile, spawnSync } from 'node:child_process'
+// Proves push and pull against Debian's docker-registry with TLS and a password. test/vm/dockerfile.vm.ts has cosign.
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -8,9 +7,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { labImageKey } from '../../../src/lab/machine/lab-image.ts'
 import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
 import { pushImage } from '../../../src/os/install/push-image.ts'
 import { openInRegistry } from '../../../src/os/install/registries.ts'
@@ -19,9 +16,8 @@ import type { TestRegistry } from '../../support/registry.ts'
 import { hasRegistry, startRegistry } from '../../support/registry.ts'
 import { skipNote } from '../../support/skip-note.ts'
 import { fakeImage } from '../install/support/fake-image.ts'
-import { imageKey, imageKeyPem, writeImage } from './mock.ts'
+import { imageKey, writeImage } from './mock.ts'
 
-const hasCosign = spawnSync('which', ['cosign']).status === 0
 const image = fakeImage({ version: '1', architecture: architectureOfMachine() })
 
 describe.skipIf(!hasRegistry)(
@@ -72,20 +68,5 @@ describe.skipIf(!hasRegistry)(
       expect(Buffer.compare(part, image.root.subarray(5, 9_005))).toBe(0)
       await source.close()
     })
-
-    it.skipIf(!hasCosign)(
-      `has a signature that cosign accepts${skipNote(hasCosign ? '' : 'needs cosign')}`,
-      async () => {
-        const env = { ...process.env, HOME: root, SSL_CERT_FILE: registry.certificateFile }
-        const verify = (pem: string): Promise<{ stdout: string }> =>
-          promisify(execFile)(
-            'cosign',
-            ['verify', '--key', write('key.pub', pem), '--insecure-ignore-tlog', name.slice(4)],
-            { env },
-          )
-        expect((await verify(imageKeyPem)).stdout).toContain('docker-manifest-digest')
-        await expect(verify(labImageKey)).rejects.toThrow('no matching signatures')
-      },
-    )
   },
 )
