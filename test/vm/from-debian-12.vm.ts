@@ -58,9 +58,10 @@ it.skipIf(iso === undefined)(
         expect(await describe(lab)).toEqual({ ...before, debian: '13', loader: '257' })
         const recorded = await recorder.finish({ a: bootImage('a'), b: bootImage('a') })
         recorder = undefined
+        // The firmware of a disk that was installed elsewhere boots the fallback path.
         expect(loadersAfterCuts(recorded, join(lab.state.directory, 'esp.img'))).toEqual([
           'old old',
-          'old new',
+          'new old',
           'new new',
         ])
 
