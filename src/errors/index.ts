@@ -378,6 +378,11 @@ const catalogue = {
     hint: 'Rebuild the root filesystem: with `--fresh`, or from its Dockerfile.',
     exitCode: 1,
   },
+  ERR_IMAGE_SQUASHFS: {
+    message: 'mksquashfs {version} cannot build an image for this user.',
+    hint: 'Install squashfs-tools 4.6 or later. Version 4.5 works only as root, or where `unshare --map-root-user` is allowed.',
+    exitCode: 1,
+  },
   ERR_IMAGE_ROOT: {
     message: 'The root filesystem {source} cannot be used: {detail}.',
     hint: 'Check the name, or build and export the container image again. No image was written, and the previous one is intact.',

@@ -34,7 +34,11 @@ async function summaryOf(reference: string, signal: AbortSignal): Promise<ImageS
   const source = await (isInRegistry(reference)
     ? openInRegistry(reference, { root: '', signal })
     : createInstaller().openSource(reference))
-  return summarise(source).finally(() => source.close())
+  try {
+    return await summarise(source)
+  } finally {
+    await source.close()
+  }
 }
 
 function describe({ from, to, kernelArguments: { added, removed }, packages }: ImageDiff): string {

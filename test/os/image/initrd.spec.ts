@@ -71,6 +71,14 @@ describe('makeInitrd', () => {
     expect((await make(files.toReversed())).equals(initrd)).toBe(true)
   })
 
+  it('names a damaged module', async () => {
+    const files = [
+      file(`${tinyModules}/loop.ko.gz`, 'text'),
+      file(`${tinyModules}/modules.dep`, 'loop.ko.gz:\n'),
+    ]
+    await expect(make(files)).rejects.toThrow('the kernel module loop.ko.gz is damaged')
+  })
+
   it('begins with the microcode, uncompressed', async () => {
     const names = [
       'intel-ucode/06-97-02',

@@ -220,7 +220,7 @@ describe('the forms of a root', () => {
 })
 
 describe('bad input', () => {
-  const refused = async (opening: Promise<Root>, detail: string): Promise<void> => {
+  const expectRefused = async (opening: Promise<Root>, detail: string): Promise<void> => {
     await expect(opening).rejects.toMatchObject({
       code: 'ERR_IMAGE_ROOT',
       message: expect.stringContaining(detail) as string,
@@ -260,9 +260,10 @@ describe('bad input', () => {
       'the hard link "a" points to "c", which is not a file',
     ],
     ['a name that Linux cannot store', () => [file('a'.repeat(256))], 'is too long'],
-  ])('%s', (_, entries, detail) => refused(layered(good, archive(...entries())), detail))
+  ])('%s', (_, entries, detail) => expectRefused(layered(good, archive(...entries())), detail))
 
-  it('a bomb', () => refused(plain(zstdCompressSync(Buffer.alloc(2 ** 27))), 'like a decompression bomb'))
+  it('a bomb', () =>
+    expectRefused(plain(zstdCompressSync(Buffer.alloc(2 ** 27))), 'like a decompression bomb'))
 
   it('too many files', () => {
     writeFileSync(at('input'), good)
@@ -277,14 +278,17 @@ describe('bad input', () => {
     ['in gzip', gzipSync(good).subarray(0, -20), 'the compressed data is damaged'],
     ['in zstd', zstdCompressSync(good).subarray(0, -20), 'cannot be used'],
     ['to nothing', Buffer.alloc(0), 'the tar archive is truncated'],
-  ])('an archive that is truncated %s', (_, bytes, detail) => refused(plain(bytes), detail))
+  ])('an archive that is truncated %s', (_, bytes, detail) => expectRefused(plain(bytes), detail))
 
   it('a changed header, another format, or no file', async () => {
-    await refused(plain(Buffer.from(good).fill('c', 5_632, 5_633)), 'the tar header at byte 5632 is damaged')
-    await refused(plain(Buffer.alloc(2_000, 'text')), 'it is not a tar archive')
-    await refused(plain(Buffer.from('fd377a585a000000', 'hex')), 'it is compressed with xz')
-    await refused(open(`oci:${at('nowhere')}`), 'nowhere does not exist')
-    await refused(open(`dir:${at('input')}`), 'input is not a directory')
+    await expectRefused(
+      plain(Buffer.from(good).fill('c', 5_632, 5_633)),
+      'the tar header at byte 5632 is damaged',
+    )
+    await expectRefused(plain(Buffer.alloc(2_000, 'text')), 'it is not a tar archive')
+    await expectRefused(plain(Buffer.from('fd377a585a000000', 'hex')), 'it is compressed with xz')
+    await expectRefused(open(`oci:${at('nowhere')}`), 'nowhere does not exist')
+    await expectRefused(open(`dir:${at('input')}`), 'input is not a directory')
     await expect(open('root.tar')).rejects.toMatchObject({ code: 'ERR_USAGE' })
   })
 
@@ -302,12 +306,12 @@ describe('bad input', () => {
     ['is missing', (path: string) => rmSync(path), 'is missing'],
   ])('a layer that %s', async (_, damage, detail) => {
     for (const path of writeLayout(at('layout'), { latest: [good] })) damage(path)
-    await refused(open(`oci:${at('layout')}`), detail)
+    await expectRefused(open(`oci:${at('layout')}`), detail)
   })
 
   it('another architecture, by the configuration or by the programs', async () => {
     writeLayout(at('layout'), { latest: [good] }, { architecture: 'arm64' })
-    await refused(open(`oci:${at('layout')}`), 'it is for "linux/arm64"')
-    await refused(plain(archive(file('bin/sh', elfHeader(183)))), 'it is for "linux/arm64"')
+    await expectRefused(open(`oci:${at('layout')}`), 'it is for "linux/arm64"')
+    await expectRefused(plain(archive(file('bin/sh', elfHeader(183)))), 'it is for "linux/arm64"')
   })
 })

@@ -1,3 +1,4 @@
+import { MusterError } from '../../../errors/index.ts'
 import type { NewEntry } from '../tar.ts'
 import { type Content, readContent, wholeFile } from './content.ts'
 
@@ -65,7 +66,8 @@ export class Root {
     if (kind === 'directory' && this.find(path)?.kind === 'directory') return
     const slash = path.lastIndexOf('/')
     const parent = this.#follow(path.slice(0, slash + 1), true)
-    if (parent?.kind !== 'directory') throw new Error(`/${path} is below a loop of symbolic links`)
+    if (parent?.kind !== 'directory')
+      throw new MusterError('ERR_IMAGE_CONTENT', { detail: `/${path} is below a loop of symbolic links` })
     const bytes = from === undefined ? (content ?? Buffer.alloc(0)) : wholeFile(from)
     const rest = { file: { content: bytes }, symlink: { target }, directory: { children: new Map() } }[kind]
     parent.children.set(path.slice(slash + 1), { kind, mode, uid, gid, ...rest } as Inode)

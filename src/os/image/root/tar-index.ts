@@ -40,7 +40,8 @@ export function* indexTar(archive: FileRange, isVerified = false): Generator<Tar
   try {
     let extended = new Map<string, Buffer>()
     let at = 0
-    while (!isVerified || at < archive.size) {
+    for (;;) {
+      if (isVerified && at >= archive.size) return
       const header = read(at, blockBytes)
       if (header.every((byte) => byte === 0)) return
       checkSum(header, at)

@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { constants, gunzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { MusterError } from '../../../errors/index.ts'
 import { persistentPaths } from '../../model/layout.ts'
 import { librariesOf } from '../elf.ts'
 import { findProgram, type Kernel } from '../root/boot-parts.ts'
@@ -23,7 +24,8 @@ export const applets: readonly string[] =
 
 /**
  * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and three scripts. The
- * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND.
+ * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND,
+ * ERR_IMAGE_CONTENT.
  */
 export async function makeInitrd(root: Root, kernel: Kernel, work: string): Promise<Buffer> {
   const files = new Map([...programsOf(root), ...(await modulesOf(root, kernel, work))])
@@ -75,14 +77,26 @@ async function modulesOf(root: Root, kernel: Kernel, work: string): Promise<Read
     if (path.endsWith('.xz')) {
       packed.set(place(path), join(work, String(index)))
       writeFileSync(join(work, `${index}.xz`), bytes)
-    } else if (path.endsWith('.zst')) files.set(place(path), zstdDecompressSync(bytes))
-    else files.set(place(path), path.endsWith('.gz') ? gunzipSync(bytes) : bytes)
+    } else files.set(place(path), decompressed(path, bytes))
   }
   if (packed.size > 0)
     await runProgram(['xz', '--decompress', '--', ...[...packed.values()].map((file) => `${file}.xz`)])
   for (const [path, file] of packed) files.set(path, readFileSync(file))
   for (const [name, list] of moduleLists(text, paths)) files.set(place(name), Buffer.from(list))
   return files
+}
+
+/** The largest drivers of disks have a few megabytes. */
+const moduleBytesMax = 64 * 2 ** 20
+
+function decompressed(path: string, bytes: Buffer): Buffer {
+  const options = { maxOutputLength: moduleBytesMax }
+  try {
+    if (path.endsWith('.zst')) return zstdDecompressSync(bytes, options)
+    return path.endsWith('.gz') ? gunzipSync(bytes, options) : bytes
+  } catch {
+    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `the kernel module ${path} is damaged` })
+  }
 }
 
 /** What is not from the root. */
