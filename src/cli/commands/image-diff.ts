@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { apiVersion } from '../../api/resources.ts'
 import type { ImageDiff, ImageSummary, PackageChange } from '../../os/image/diff.ts'
-import { isInRegistry } from '../../os/model/source-name.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { type Command, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -29,11 +28,8 @@ async function summaryOf(reference: string, signal: AbortSignal): Promise<ImageS
     const { mediaAsSource, openMedia } = await import('../../os/image/media.ts')
     return summarise(mediaAsSource(openMedia(reference)))
   }
-  const { openInRegistry } = await import('../../os/install/registries.ts')
-  const { createInstaller } = await import('../../os/wiring/installer.ts')
-  const source = await (isInRegistry(reference)
-    ? openInRegistry(reference, { root: '', signal })
-    : createInstaller().openSource(reference))
+  const { openSource } = await import('../../os/install/open-source.ts')
+  const source = await openSource(reference, { root: '', signal })
   try {
     return await summarise(source)
   } finally {

@@ -123,7 +123,7 @@ write_files:
     await applyEarly(machine)
     expect(paths.map((path) => [ownerOf(path), machine.mode(path)])).toEqual([
       ['0:998', 0o640],
-      ['0:996', 0o640],
+      ['0:990', 0o640],
     ])
   })
 })

@@ -162,6 +162,19 @@ describe('the forms of a root', () => {
     )
   })
 
+  it('the image for x86-64 of a layout with several platforms', async () => {
+    writeLayout(at('layout'), { arm64: [archive(file('other'))], amd64: layers })
+    const { manifests } = JSON.parse(readFileSync(at('layout/index.json'), 'utf8')) as { manifests: object[] }
+    const all = ['arm64', 'amd64'].map((architecture, index) => ({
+      ...manifests[index],
+      platform: { os: 'linux', architecture },
+    }))
+    const inner = Buffer.from(JSON.stringify({ manifests: all }))
+    writeFileSync(at(`layout/blobs/sha256/${digestOf(inner).slice(7)}`), inner)
+    writeFileSync(at('layout/index.json'), JSON.stringify({ manifests: [{ digest: digestOf(inner) }] }))
+    expect(listing(await open(`oci:${at('layout')}`))).toEqual(expected)
+  })
+
   it("Docker's archive, compressed as a whole, whose layers are links", async () => {
     const config = imageConfig(layers)
     const manifest = [
@@ -306,6 +319,17 @@ describe('bad input', () => {
     ['is missing', (path: string) => rmSync(path), 'is missing'],
   ])('a layer that %s', async (_, damage, detail) => {
     for (const path of writeLayout(at('layout'), { latest: [good] })) damage(path)
+    await expectRefused(open(`oci:${at('layout')}`), detail)
+  })
+
+  it.each([
+    ['{"manifests":[', 'is not valid JSON'],
+    ['[]', 'it has no image'],
+    ['{"manifests":[{"digest":"sha256:../../../outside/file"}]}', 'is not a digest'],
+    ['{"manifests":[{"platform":{"os":"linux","architecture":"arm64"}}]}', 'it is for "linux/arm64"'],
+  ])('the index %s', async (index, detail) => {
+    writeLayout(at('layout'), {})
+    writeFileSync(at('layout/index.json'), index)
     await expectRefused(open(`oci:${at('layout')}`), detail)
   })
 

@@ -1,14 +1,14 @@
 import { existsSync, statSync } from 'node:fs'
-import { z } from 'zod'
 import { MusterError } from '../../../errors/index.ts'
 import { openContainerImage } from '../../registry/container-image.ts'
+import { fieldsOf, itemsOf, textOf } from '../../registry/json.ts'
 import { type FileRange, wholeFile } from './content.ts'
 import { architectureOfRoot } from './contract.ts'
 import { DamagedRoot } from './damaged.ts'
 import { readDirectory } from './directory.ts'
 import { applyLayer, entriesMax } from './layer.ts'
 import { Root } from './root.ts'
-import { isSavedImage, otherPlatform, readSavedImage } from './saved-image.ts'
+import { isSavedImage, otherPlatform, platformOf, readSavedImage } from './saved-image.ts'
 import { checkDigest, Spool } from './spool.ts'
 
 type Say = (line: string) => void
@@ -18,12 +18,6 @@ interface Layer {
   readonly bytes: number
   readonly fetch: () => Promise<FileRange>
 }
-
-const imageConfig = z.object({
-  os: z.string(),
-  architecture: z.string(),
-  rootfs: z.object({ diff_ids: z.array(z.string()) }),
-})
 
 /** The parts of a value of `--from`. Throws ERR_USAGE. */
 export function parseFrom(from: string): { readonly kind: string; readonly place: string } {
@@ -103,11 +97,10 @@ async function pull(reference: string, spool: Spool, say: Say): Promise<Root> {
 }
 
 async function flatten(config: unknown, layers: readonly Layer[], say: Say): Promise<Root> {
-  const { data } = imageConfig.safeParse(config)
-  if (data?.rootfs.diff_ids.length !== layers.length)
+  const digests = itemsOf(fieldsOf(fieldsOf(config)['rootfs'])['diff_ids'])
+  if (layers.length === 0 || digests.length !== layers.length)
     throw new DamagedRoot('its configuration does not list its layers')
-  if (data.os !== 'linux' || data.architecture !== 'amd64')
-    throw otherPlatform(`${data.os}/${data.architecture}`)
+  if (platformOf(config) !== 'linux/amd64') throw otherPlatform(platformOf(config))
   const root = new Root()
   let room = entriesMax
   for (const [index, { bytes, fetch }] of layers.entries()) {
@@ -115,7 +108,7 @@ async function flatten(config: unknown, layers: readonly Layer[], say: Say): Pro
     say(`  ${title}, ${(bytes / 1e6).toFixed(1)} MB`)
     try {
       const layer = await fetch()
-      await checkDigest(layer, data.rootfs.diff_ids[index] ?? '')
+      await checkDigest(layer, textOf(digests[index]) ?? '')
       room -= applyLayer(root, layer, { isVerified: true, room })
     } catch (error) {
       throw error instanceof DamagedRoot ? new DamagedRoot(`${title}: ${error.message}`) : error

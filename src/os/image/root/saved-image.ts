@@ -1,4 +1,4 @@
-import { z } from 'zod'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../../registry/json.ts'
 import { type FileRange, readContent } from './content.ts'
 import { DamagedRoot, quoted } from './damaged.ts'
 import type { Root } from './root.ts'
@@ -19,18 +19,7 @@ const jsonBytesMax = 8 * 2 ** 20
 /** An index of a saved image may point to the index of its platforms. */
 const indexDepthMax = 4
 
-const descriptor = z.object({
-  digest: z.string().regex(/^sha(256|512):[\da-f]{64,128}$/),
-  platform: z.object({ os: z.string(), architecture: z.string() }).optional(),
-  annotations: z.record(z.string(), z.string()).optional(),
-})
-type Descriptor = z.infer<typeof descriptor>
-
-const index = z.object({ manifests: z.array(descriptor) })
-const manifest = z.object({ config: descriptor, layers: z.array(descriptor) })
-const dockerManifest = z.array(
-  z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()) }),
-)
+type Fields = ReturnType<typeof fieldsOf>
 
 /** Whether these are the files of a saved image. */
 export function isSavedImage(files: Root): boolean {
@@ -44,48 +33,54 @@ export async function readSavedImage(files: Root, name: string | undefined): Pro
     throw new DamagedRoot(
       'it has neither index.json nor manifest.json: for a root file system, use tar: or dir:',
     )
-  const images = parsed(fileOf(files, 'manifest.json'), dockerManifest, 'manifest.json')
-  const { Config, Layers } = named(images, name, ({ RepoTags }) => RepoTags ?? [])
-  const config = fileOf(files, Config)
-  const digest = /[\da-f]{64}/.exec(Config)?.[0]
-  if (digest !== undefined) await checkDigest(config, `sha256:${digest}`)
-  return {
-    config: parsed(config, z.unknown(), Config),
-    layers: Layers.map((path) => ({ content: fileOf(files, path) })),
-  }
+  const images = itemsOf(jsonOf(fileOf(files, 'manifest.json'))).map((each) => fieldsOf(each))
+  const { Config, Layers } = named(images, name, ({ RepoTags }) => textsOf(itemsOf(RepoTags)))
+  const path = textOf(Config) ?? ''
+  const digest = /[\da-f]{64}/.exec(path)?.[0]
+  if (digest !== undefined) await checkDigest(fileOf(files, path), `sha256:${digest}`)
+  const layers = textsOf(itemsOf(Layers)).map((layer) => ({ content: fileOf(files, layer) }))
+  return { config: jsonOf(fileOf(files, path)), layers }
 }
 
 async function readLayout(files: Root, name: string | undefined): Promise<SavedImage> {
-  const blob = ({ digest }: Descriptor): FileRange => fileOf(files, `blobs/${digest.replace(':', '/')}`)
-  const read = async <T>(which: Descriptor, schema: z.ZodType<T>): Promise<T> => {
-    await checkDigest(blob(which), which.digest)
-    return parsed(blob(which), schema, which.digest)
+  const blob = (descriptor: unknown): { content: FileRange; digest: string } => {
+    const digest = textOf(fieldsOf(descriptor)['digest']) ?? ''
+    if (!/^sha(256|512):[\da-f]+$/.test(digest)) throw new DamagedRoot(`${quoted(digest)} is not a digest`)
+    return { content: fileOf(files, `blobs/${digest.replace(':', '/')}`), digest }
   }
-  const namesOf = ({ annotations = {} }: Descriptor): readonly string[] =>
-    ['org.opencontainers.image.ref.name', 'io.containerd.image.name'].flatMap((key) => annotations[key] ?? [])
-  let next = named(
-    forThisPlatform(parsed(fileOf(files, 'index.json'), index, 'index.json').manifests),
-    name,
-    namesOf,
-  )
+  const read = async (descriptor: unknown): Promise<Fields> => {
+    const { content, digest } = blob(descriptor)
+    await checkDigest(content, digest)
+    return fieldsOf(jsonOf(content))
+  }
+  const namesOf = ({ annotations }: Fields): readonly string[] =>
+    textsOf(
+      ['org.opencontainers.image.ref.name', 'io.containerd.image.name'].map(
+        (key) => fieldsOf(annotations)[key],
+      ),
+    )
+  let next = named(forThisPlatform(fieldsOf(jsonOf(fileOf(files, 'index.json')))['manifests']), name, namesOf)
   for (let depth = 0; depth < indexDepthMax; depth++) {
-    const found = await read(next, z.union([manifest, index]))
-    if ('layers' in found) {
-      const layers = found.layers.map((layer) => ({ content: blob(layer), digest: layer.digest }))
-      return { config: await read(found.config, z.unknown()), layers }
-    }
-    next = named(forThisPlatform(found.manifests).slice(0, 1), undefined, namesOf)
+    const { manifests, config, layers } = await read(next)
+    if (manifests === undefined)
+      return { config: await read(config), layers: itemsOf(layers).map((layer) => blob(layer)) }
+    next = named(forThisPlatform(manifests).slice(0, 1), undefined, namesOf)
   }
   throw new DamagedRoot('its indexes point only to further indexes')
 }
 
-function forThisPlatform(all: readonly Descriptor[]): readonly Descriptor[] {
-  const platforms = all.map(({ platform }) =>
-    platform === undefined ? 'linux/amd64' : `${platform.os}/${platform.architecture}`,
-  )
+function forThisPlatform(manifests: unknown): readonly Fields[] {
+  const all = itemsOf(manifests).map((each) => fieldsOf(each))
+  const platforms = all.map(({ platform }) => (platform === undefined ? 'linux/amd64' : platformOf(platform)))
   if (all.length > 0 && !platforms.includes('linux/amd64'))
     throw otherPlatform([...new Set(platforms)].join(', '))
   return all.filter((_, at) => platforms[at] === 'linux/amd64')
+}
+
+/** Such as `linux/amd64`, from the configuration of an image or the platform in an index. */
+export function platformOf(value: unknown): string {
+  const { os, architecture } = fieldsOf(value)
+  return textsOf([os, architecture]).join('/')
 }
 
 /** The error for an input that is not for x86-64. */
@@ -117,12 +112,13 @@ function fileOf(files: Root, path: string): FileRange {
   return content
 }
 
-function parsed<T>(file: FileRange, schema: z.ZodType<T>, name: string): T {
-  if (file.size > jsonBytesMax) throw new DamagedRoot(`${quoted(name)} is too large`)
-  const text = readContent(file).toString()
-  try {
-    return schema.parse(JSON.parse(text))
-  } catch {
-    throw new DamagedRoot(`${quoted(name)} does not describe a container image`)
-  }
+function jsonOf(file: FileRange): unknown {
+  const value = file.size > jsonBytesMax ? undefined : parseJson(readContent(file))
+  if (value === undefined)
+    throw new DamagedRoot('its index, manifest or configuration is not valid JSON, or too large')
+  return value
+}
+
+function textsOf(values: readonly unknown[]): readonly string[] {
+  return values.flatMap((value) => textOf(value) ?? [])
 }

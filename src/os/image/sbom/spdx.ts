@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { z } from 'zod'
 import { version as musterVersion } from '../../../version.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../../registry/json.ts'
 import type { Distribution } from '../root/boot-parts.ts'
 import { asUuid } from '../stages/verity.ts'
 import type { Component } from './components.ts'
@@ -75,19 +75,6 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
   return Buffer.from(`${JSON.stringify({ ...head, ...content }, undefined, 1)}\n`)
 }
 
-/** Names and versions are printed, so they must not control a terminal. */
-const printable = z.string().regex(/^\P{Cc}*$/u)
-const sbom = z.object({
-  packages: z.array(
-    z.object({
-      SPDXID: z.string(),
-      name: printable,
-      versionInfo: printable.optional(),
-      externalRefs: z.array(z.object({ referenceLocator: z.string() })).optional(),
-    }),
-  ),
-})
-
 /** A package of an SBOM. `kind` is the type of its package URL, such as `deb`, or `os` for the distribution. */
 export interface ListedPackage {
   readonly kind: string
@@ -97,15 +84,18 @@ export interface ListedPackage {
 
 /** Reads the packages of an SBOM that muster wrote; undefined if it is none. */
 export function decodeSbom(bytes: Uint8Array): readonly ListedPackage[] | undefined {
-  try {
-    const { packages } = sbom.parse(JSON.parse(Buffer.from(bytes).toString()))
-    return packages
-      .filter(({ SPDXID }) => SPDXID !== 'SPDXRef-Image')
-      .map(({ name, versionInfo = '', externalRefs }) => {
-        const kind = /^pkg:(\w+)/.exec(externalRefs?.[0]?.referenceLocator ?? '')?.[1] ?? 'os'
-        return { kind, name, version: versionInfo }
-      })
-  } catch {
-    return undefined
-  }
+  const packages = itemsOf(fieldsOf(parseJson(bytes))['packages']).map((each) => fieldsOf(each))
+  if (packages.length === 0) return undefined
+  // Names and versions are printed, so they must not control a terminal.
+  const printable = (value: unknown): string => (textOf(value) ?? '').replaceAll(/\p{Cc}/gu, '?')
+  return packages
+    .filter(({ SPDXID }) => SPDXID !== 'SPDXRef-Image')
+    .map(({ name, versionInfo, externalRefs }) => {
+      const purl = printable(fieldsOf(itemsOf(externalRefs)[0])['referenceLocator'])
+      return {
+        kind: /^pkg:(\w+)/.exec(purl)?.[1] ?? 'os',
+        name: printable(name),
+        version: printable(versionInfo),
+      }
+    })
 }
