@@ -67,7 +67,10 @@ export function heirsOf<Backup extends KnownBackup>(
   context: RetentionContext,
 ): readonly Backup[] {
   const staying = essential(held, context)
-  return held.filter((backup) => staying.has(backup) && victims.some((one) => isSameKind(one, backup)))
+  const kept = held.filter((backup) => staying.has(backup))
+  // The last backup of an epoch has no heir of its own: any of the others may be the only one left.
+  const isLastOfKind = victims.some((victim) => !kept.some((one) => isSameKind(one, victim)))
+  return isLastOfKind ? kept : kept.filter((one) => victims.some((victim) => isSameKind(one, victim)))
 }
 
 function isSameKind({ manifest: a }: KnownBackup, { manifest: b }: KnownBackup): boolean {
