@@ -91,6 +91,8 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
   /** Machines that restart by order: until they prove themselves, or are up again with what they had. */
   const restarting = new Set<number>()
   const offSince = new Map<number, number>()
+  /** By machine: when its last pause ends. It notices nothing before. */
+  const pausedUntil = new Map<number, number>()
   /** Every lease that a plan has issued, as `node number`. */
   const issued = new Set<string>()
 
@@ -125,7 +127,11 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
       if (other === id || !isServer(other) || rollout?.without.includes(other) === true) continue
       if (isUpOnTwin(index)) continue
       if (restarting.has(index)) broken('S24', machine.index, `restarts while machine ${index} does`)
-      const forMs = world().timeline.now - (offSince.get(index) ?? Number.POSITIVE_INFINITY)
+      const since = Math.max(
+        offSince.get(index) ?? Number.POSITIVE_INFINITY,
+        pausedUntil.get(machine.index) ?? 0,
+      )
+      const forMs = world().timeline.now - since
       if (forMs > noticedMs)
         broken('S24', machine.index, `restarts, and machine ${index} is off for ${Math.round(forMs)} ms`)
     }
@@ -157,6 +163,9 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
         if (plan.body.evidence.some(({ statement }) => statement.kind === 'release'))
           coverage.count('image came from a channel')
       }
+    },
+    fault: (fault) => {
+      if (fault.kind === 'pause') pausedUntil.set(fault.node, fault.at + fault.forMs)
     },
     stopping: ({ index }) => void offSince.set(index, world().timeline.now),
     booted: ({ index }) => {
