@@ -38,10 +38,14 @@ async function replace(run: RunProgram, path: string, program: Uint8Array): Prom
     throw error
   }
   // While the old file is open, its clusters are not freed. That must not reach the disk before the new entry does.
-  await using _old = await open(path, 'r').catch(() => undefined)
-  await rename(part, path)
-  await syncPath(path)
-  await syncPath(dirname(path))
+  const old = await open(path, 'r').catch(() => undefined)
+  try {
+    await rename(part, path)
+    await syncPath(path)
+    await syncPath(dirname(path))
+  } finally {
+    await old?.close()
+  }
 }
 
 /** What a power loss left may share its clusters with the loader, so it is neither removed nor overwritten. */

@@ -4,9 +4,17 @@ import { errorText } from '../../errors/index.ts'
 import { espPaths, systemPaths } from '../model/layout.ts'
 import { loadersToReplace, loaderVersion } from '../model/loader-upgrade.ts'
 import type { LoaderFiles } from '../ports.ts'
-import { loaderFilesOf } from '../wiring/installer.ts'
+import { openLoaderFiles } from '../wiring/installer.ts'
 import { readRunningSystem } from './machine-facts.ts'
 import { requireMounted } from './mounted.ts'
+
+/** The boot loader of the machine below this root. */
+export function loaderFilesOf(root: string): LoaderFiles {
+  return openLoaderFiles({
+    esp: join(root, systemPaths.esp),
+    variables: join(root, '/sys/firmware/efi/efivars'),
+  })
+}
 
 /**
  * Installs the boot loader of the running image if it is newer. Call it only for an image that is marked good. Returns

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { createBootEntries } from '../disk/boot-entries.ts'
 import { createFirmware } from '../disk/firmware.ts'
 import { createLoaderMemory } from '../disk/loader-choices.ts'
@@ -11,7 +10,6 @@ import { runProgram } from '../../adapters/exec.ts'
 import { readImageKeys, trustImageKeys } from '../disk/image-keys.ts'
 import { openImageSource } from '../disk/image-source.ts'
 import { readMediaFile } from '../disk/media-file.ts'
-import { systemPaths } from '../model/layout.ts'
 import type { InstallerComponents, LoaderFiles } from '../ports.ts'
 
 // Composition root for disks and images. It loads no network code, so that commands start quickly.
@@ -41,8 +39,7 @@ export function createInstaller(): InstallerComponents {
   }
 }
 
-/** The boot loader of the machine below this root. */
-export function loaderFilesOf(root: string): LoaderFiles {
-  const places = { esp: join(root, systemPaths.esp), variables: join(root, '/sys/firmware/efi/efivars') }
+/** The boot loader on the mounted ESP. `variables`: where efivarfs is mounted. */
+export function openLoaderFiles(places: { readonly esp: string; readonly variables: string }): LoaderFiles {
   return createLoaderFiles({ run: runProgram }, places)
 }

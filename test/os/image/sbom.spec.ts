@@ -28,7 +28,12 @@ async function sbomOf(
   const root = rootOf([...tinyRoot, ...(status === undefined ? [] : [file('var/lib/dpkg/status', status)])])
   const agent = { entries: [], packages: [join(repository, 'node_modules/@libp2p/tcp')] }
   const common = { version: '1.0.0', epoch: 0, imageKey: '', airgap: [], trees: [], epochSeconds: 1 }
-  const additions = { ...common, agent, k3s: { program: Buffer.alloc(0), version: k3s } }
+  const additions = {
+    ...common,
+    agent,
+    loader: Buffer.alloc(0),
+    k3s: { program: Buffer.alloc(0), version: k3s },
+  }
   const sbom = await assemble(root, additions, directory, (line) => said.push(line))
   expect(root.read('usr/lib/muster/sbom.spdx.json')).toEqual(sbom)
   return sbom

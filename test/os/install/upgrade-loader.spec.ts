@@ -4,10 +4,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { upgradeLoader } from '../../../src/os/install/upgrade-loader.ts'
+import { loaderFilesOf, upgradeLoader } from '../../../src/os/install/upgrade-loader.ts'
 import { espPaths, systemPaths } from '../../../src/os/model/layout.ts'
 import { loaderVersion } from '../../../src/os/model/loader-upgrade.ts'
-import { loaderFilesOf } from '../../../src/os/wiring/installer.ts'
 
 const [fallback, listed] = espPaths.loaders
 const [old, current] = ['252.39-1~deb12u2', '257.13-1~deb13u1']
