@@ -105,7 +105,13 @@ function mayJoin(
     }
   }
   const learner = lists.find((member) => member.learner && member.address !== own)
-  const other = openChange !== null && openChange.node !== input.self ? openChange.node : learner?.address
+  // A removal that leaves an even number of members stays open until the next one joins.
+  const isRemovalOver =
+    openChange?.kind === 'remove' &&
+    lists.length > 0 &&
+    lists.every(({ id }) => id !== openChange.etcdMemberId)
+  const isOthersOpen = openChange !== null && openChange.node !== input.self && !isRemovalOver
+  const other = isOthersOpen ? openChange.node : learner?.address
   if (other !== undefined) {
     const message = 'waiting for another control plane change to finish'
     return { record, blocked: wait(record, 'overlay', message) }
