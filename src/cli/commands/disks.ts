@@ -101,8 +101,9 @@ docs/upgrading.md. The flags from --site to --dry-run apply only to rollouts.
 
 With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media),
 \`file:PATH\` (a tar archive) or \`oci:REGISTRY/REPO:TAG\`. The image is written to a slot that holds neither the
-running nor the last good image, verified, and activated atomically for the next boot. If it is not healthy after three boot attempts, the
-machine rolls back to the current image and rejects the new one. If an upgrade is interrupted, run it again.
+running nor the last good image, verified, and activated atomically for the next boot. If it is not healthy
+after three boot attempts, the machine rolls back to the current image and rejects the new one. If an upgrade is
+interrupted, run it again.
 
 With --reboot, the node is drained first and uncordoned when it is back. A server is not rebooted if another
 server is down and etcd would lose quorum.`,
