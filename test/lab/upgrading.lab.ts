@@ -13,9 +13,12 @@ import { commandsOfPage } from '../support/page-commands.ts'
 import { bundle, timeFactor, until, withLab } from '../support/site.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
-/** Without those that build a real image, that go to other sites, and that are for machines of muster 0.1.0. */
+/**
+ * Without those that build a real image, that go to other sites, that are for machines of muster 0.1.0, and that need a
+ * registry: channel.lab.ts has these.
+ */
 const commands = commandsOfPage('docs/upgrading.md').filter(
-  (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !words.includes('--source'),
+  (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),
 )
 
 it.skipIf(isSkipped)(`the commands of the page upgrade a site${skipNote}`, async () => {
