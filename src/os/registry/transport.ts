@@ -87,7 +87,7 @@ export class Transport {
       request.on('timeout', () =>
         (response ?? request).destroy(new Error(`it was silent for ${silenceMs / 1_000} s`)),
       )
-      // Whoever reads the body gets its errors.
+      // The reader of the body gets its errors.
       request.on('response', (message) => resolve((response = message.on('error', () => undefined))))
       if (body === undefined) request.end()
       else pipeline(body.open(), request).catch(reject)
