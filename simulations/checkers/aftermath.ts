@@ -1,4 +1,5 @@
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
+import { assignmentOf } from '../../src/core/model/plan.ts'
 import type { Invariant } from '../run/result.ts'
 import type { Machine } from '../world/machine.ts'
 import { unlikenessOf } from '../world/wishes.ts'
@@ -135,6 +136,9 @@ export class Aftermath {
         : machines.every(({ index }) => unlikenessOf(this.#world.plan, index)?.witness === true)
           ? { kind: 'excused', why: 'only a witness survived' }
           : { kind: 'needs', how, on, why }
+    // As if all machines were lost: a backup file and new machines bring the site back.
+    if (!machines.some(({ id }) => assignmentOf(plan.body, id ?? '') !== undefined))
+      return { kind: 'excused', why: 'no node of the plan survived' }
     const present = voters.filter((id) => machines.some((one) => one.id === id))
     const request = phase === 'active' ? undefined : restoreIn(grantIn(headers))
     const first = machines.find(({ id }) => id === request?.first)

@@ -9,7 +9,12 @@ import type { Violations } from './violations.ts'
 const turnsToName = 2
 
 /** Refusals that a node forgets when it admits the peer after all. */
-const endWithAdmission: ReadonlySet<string> = new Set(['ProtocolVersion', 'NotAdmitted', 'ForeignNetwork'])
+const endWithAdmission: ReadonlySet<string> = new Set([
+  'ProtocolVersion',
+  'NotAdmitted',
+  'TokenRotated',
+  'ForeignNetwork',
+])
 
 /**
  * S9, S12: what machines say of others. A peer that sent garbage or speaks another version is named by the machine that

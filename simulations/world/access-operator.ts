@@ -358,9 +358,13 @@ export class AccessOperator {
     const { plan, timeline, isLeaving, restart } = this.#site
     if (id === undefined || machine.release === '0.1.0') return
     const isAssigned = newest !== undefined && assignmentOf(newest.body, id) !== undefined
-    // An older disk may have none of the secrets that still count, and a node without a plan has only its token.
+    // An older disk may have none of the secrets that still count, or rotate a second time what the others have rotated
+    // already. A node without a plan has only its token.
+    const hasOlderDisk = this.#site.machines.some(
+      (one) => one.disk.wasPutBack && (one === machine || planOf(one)?.header.epoch !== 0),
+    )
     const hasNoPlan = planOf(machine) === undefined
-    const lacksSecret = (machine.disk.wasPutBack || hasNoPlan) && !machine.secrets.includes(this.token.secret)
+    const lacksSecret = (hasOlderDisk || hasNoPlan) && !machine.secrets.includes(this.token.secret)
     const lacksKey = hasNoPlan && machine.token.operatorKey !== this.token.operatorKey
     const isIn = isAssigned && !lacksSecret && !lacksKey
     const isExpected = !isIn && !this.banned.has(id) && !isLeaving(machine)

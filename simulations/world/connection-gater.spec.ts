@@ -29,13 +29,17 @@ describe('simulated doors', () => {
   it.each([
     ['a common secret', [['a'], ['a']], {}, undefined],
     ['no common secret', [['a'], ['b']], {}, 'ForeignNetwork'],
-    ['a former one', [['b', 'a'], ['a']], {}, 'NotAdmitted'],
     ['a former one of a member', [['b', 'a'], ['a']], { members: ['node-1'] }, undefined],
     ['a banned machine', [['a'], ['a']], { banned: ['node-1'], members: ['node-1'] }, 'NotAdmitted'],
   ] as const)('with %s', (_, secrets, door, code) => {
     const made = gater(secrets, door)
     // Both ends refuse, and say the same.
     expect([made.refusal(0, 1)?.code, made.refusal(1, 0)?.code]).toEqual([code, code])
+  })
+
+  it('tell a machine that has only a former secret that the token was rotated', () => {
+    const made = gater([['b', 'a'], ['a']], {})
+    expect([made.refusal(0, 1)?.code, made.refusal(1, 0)?.code]).toEqual(['NotAdmitted', 'TokenRotated'])
   })
 
   it('leave the link of a member that has another secret by now', () => {

@@ -12,6 +12,11 @@ interface GateRefusal {
   readonly detail: string
 }
 
+const oldToken: GateRefusal = {
+  code: 'NotAdmitted',
+  detail: 'the token is an old one: this network has a new secret',
+}
+
 /** Gates connections by the rules of the production adapter: protocol versions, secrets, members and bans. */
 export class ConnectionGater {
   readonly #endpoints: readonly Endpoint[]
@@ -47,7 +52,9 @@ export class ConnectionGater {
     if (secret === undefined && held === undefined) {
       return { code: 'ForeignNetwork', detail: 'it has another network token' }
     }
-    return this.#bar(index, held ?? this.#endpoints[other]?.id, secret) ?? this.#bar(other, own?.id, secret)
+    const ours = this.#bar(index, held ?? this.#endpoints[other]?.id, secret)
+    const theirs = this.#bar(other, own?.id, secret)
+    return ours ?? (theirs === oldToken ? { ...oldToken, code: 'TokenRotated' } : theirs)
   }
 
   #bar(index: number, id: NodeId | undefined, secret: string | undefined): GateRefusal | undefined {
@@ -57,6 +64,6 @@ export class ConnectionGater {
     }
     if (secret === this.#secrets.get(index)?.[0] || accessList?.members.includes(id ?? '') === true)
       return undefined
-    return { code: 'NotAdmitted', detail: 'the token is an old one: this network has a new secret' }
+    return oldToken
   }
 }

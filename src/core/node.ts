@@ -288,6 +288,7 @@ export class ClusterNode {
         this.#history.peerDown(event.peer)
         return this.#gate.peerDown(event.peer)
       case 'peer-refused':
+        if (event.code === 'TokenRotated') this.#keyring.noteRotated(this.#history.plan)
         return this.#refusals.note(event, now)
       case 'machine-changed': {
         const { endpoints, localNetworks, linkUp } = event

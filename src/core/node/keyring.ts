@@ -5,7 +5,7 @@ import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import type { SignedStatement } from '../model/statement.ts'
-import { withSecret } from '../token/secrets.ts'
+import { unconfirmedAtStart, withSecret } from '../token/secrets.ts'
 import type { NodeContext } from './outbox.ts'
 
 /** How often members that lack the secret get it again, and how many at a time. */
@@ -34,11 +34,16 @@ export class Keyring {
   #isDistributing = false
   /** Whether the secrets are in the node's own state. A rollout may replace the file that has the token. */
   #isStored = false
+  /** The secret of a changed token in the configuration. It may be the way back in, after rotations that this node missed. */
+  #unconfirmed: string | undefined
+  /** Digest of the plan's secret, once a peer has refused it as rotated. */
+  #refused: Hash | undefined
 
   constructor(context: NodeContext) {
     this.#context = context
     this.#secrets = context.init.secrets ?? []
     this.#published = this.#secrets
+    this.#unconfirmed = unconfirmedAtStart(context.init.stored.values.secrets, this.#secrets[0])
   }
 
   /** All that this node has, in hex, the current one first. */
@@ -74,16 +79,25 @@ export class Keyring {
       earlyMax,
     )
     if (!isNamed) return false
+    // The cluster has a secret that is newer than the configuration's.
+    this.#unconfirmed = undefined
     // Until the plan names it, the others know only the current one: a restart must begin with that.
     this.#keep(this.#secrets[0] ?? secret, withSecret(secret, this.#secrets))
     return true
+  }
+
+  /** A peer says that this node's token was rotated. */
+  noteRotated(plan: ClusterPlan | undefined): void {
+    this.#refused = plan && accessOf(plan.body).secret
   }
 
   /** Remembers these secrets, and with which one the next start begins. */
   #keep(current: string, secrets: readonly string[]): void {
     this.#secrets = [current, ...secrets.filter((one) => one !== current)]
     this.#isStored = true
-    this.#context.outbox.persist({ op: 'put', key: 'secrets', value: { secrets: this.#secrets } })
+    const unconfirmed = this.#unconfirmed === undefined ? {} : { unconfirmed: this.#unconfirmed }
+    const value = { secrets: this.#secrets, ...unconfirmed }
+    this.#context.outbox.persist({ op: 'put', key: 'secrets', value })
   }
 
   /**
@@ -143,8 +157,13 @@ export class Keyring {
     const previous = body.assignments.some(({ nodeId }) => lacks(nodeId))
       ? this.#secrets.filter((one) => one !== current)
       : []
-    if (this.#secrets[0] !== current || !this.#isStored) this.#keep(current, this.#secrets)
-    const secrets = [current, ...previous]
+    const isConfirmed = this.#unconfirmed === current
+    if (isConfirmed) this.#unconfirmed = undefined
+    if (this.#secrets[0] !== current || !this.#isStored || isConfirmed) this.#keep(current, this.#secrets)
+    // An unconfirmed secret may be an old one: it admits only nodes of the plan, until the plan's own is refused.
+    const unconfirmed = this.#unconfirmed === undefined ? [] : [this.#unconfirmed]
+    const first = this.#refused === wanted ? unconfirmed : []
+    const secrets = [...new Set([...first, current, ...unconfirmed, ...previous])]
     if (sameData(secrets, this.#published)) return
     this.#published = secrets
     this.#context.outbox.push({ kind: 'secrets', secrets })

@@ -1,5 +1,5 @@
 import type { Codec } from '../model/codec.ts'
-import { decodeTree, list, ownState, pattern } from '../model/codec.ts'
+import { decodeTree, list, nullable, ownState, pattern } from '../model/codec.ts'
 
 /** Most secrets that a node remembers. Previous ones are kept because its configuration may still have one of them. */
 const secretsMax = 32
@@ -8,10 +8,16 @@ const secretsMax = 32
 interface KeptSecrets {
   /** In hex, the newest first. */
   readonly secrets: readonly string[]
+  /** One of them that came from a token in the configuration, and that no plan has named. */
+  readonly unconfirmed: string | null
 }
 
+const secretCodec = pattern(/^[0-9a-f]{64}$/, 'a secret of 32 bytes in hex')
+
 const keptCodec: Codec<KeptSecrets> = ownState({
-  secrets: list(pattern(/^[0-9a-f]{64}$/, 'a secret of 32 bytes in hex'), secretsMax),
+  secrets: list(secretCodec, secretsMax),
+  // muster 0.2.0 does not write it.
+  unconfirmed: { read: (value, path) => nullable(secretCodec).read(value ?? null, path) },
 })
 
 /** The secrets to keep, the newest first, once a node has a new one. The oldest are forgotten. */
@@ -33,4 +39,15 @@ export function secretsAtStart(
   if (stored === undefined) return [...new Set([ofToken, ofPrevious])]
   const { secrets } = decodeTree(keptCodec, stored)
   return secrets.includes(ofToken) ? secrets : withSecret(ofToken, secrets)
+}
+
+/**
+ * The secret of a token that was put into the configuration after this node had joined, unless the cluster has confirmed
+ * it since. The node cannot tell whether it is newer or older than that of its plan.
+ * @param first the first of the secrets to start with
+ */
+export function unconfirmedAtStart(stored: unknown, first: string | undefined): string | undefined {
+  if (stored === undefined || first === undefined) return undefined
+  const { secrets, unconfirmed } = decodeTree(keptCodec, stored)
+  return secrets.includes(first) ? (unconfirmed ?? undefined) : first
 }

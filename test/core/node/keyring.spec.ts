@@ -21,7 +21,7 @@ function planWith(access: object): never {
 
 it('takes a secret before the plan names it, and shows and uses it only then', () => {
   const outbox = new Outbox(virtualId(0))
-  const init = { self: virtualId(0), crypto, secrets: [first] }
+  const init = { self: virtualId(0), crypto, secrets: [first], stored: { values: {} } }
   const keyring = new Keyring({ init, outbox, moment: { now: 0 } } as never)
   const stored = () =>
     outbox
@@ -46,9 +46,45 @@ it('takes a secret before the plan names it, and shows and uses it only then', (
 
 it('stores the secret with which it joined: a rollout may put a file with an earlier token in place of its own', () => {
   const outbox = new Outbox(virtualId(0))
-  const init = { self: virtualId(0), crypto, secrets: [second] }
+  const init = { self: virtualId(0), crypto, secrets: [second], stored: { values: {} } }
   const keyring = new Keyring({ init, outbox, moment: { now: 0 } } as never)
   keyring.settle(planWith({ serial: 1, secret }), [], { self: virtualId(0), members: [] }, [])
   const [stored] = outbox.drain().flatMap((effect) => (effect.kind === 'persist' ? effect.writes : []))
   expect(secretsAtStart(stored?.value, first)).toContain(second)
+})
+
+it("uses the secret of a changed token first once its plan's is refused, also after a restart", () => {
+  const third = '33'.repeat(32)
+  const [plan, view] = [planWith({ serial: 1, secret }), { self: virtualId(0), members: [] }]
+  const alone = {
+    ...(plan as object),
+    body: { ...(plan as { body: object }).body, assignments: [] },
+  } as never
+  let kept: unknown = { secrets: [second, first] }
+  const start = (): Keyring => {
+    const outbox = new Outbox(virtualId(0))
+    const secrets = secretsAtStart(kept, third)
+    const init = { self: virtualId(0), crypto, secrets, stored: { values: { secrets: kept } } }
+    const keyring = new Keyring({ init, outbox, moment: { now: 0 } } as never)
+    keyring.settle(alone, [], view, [])
+    for (const effect of outbox.drain()) if (effect.kind === 'persist') kept = effect.writes[0]?.value
+    return keyring
+  }
+  expect(start().secrets).toEqual([second, third])
+
+  const keyring = start()
+  expect(keyring.secrets).toEqual([second, third])
+  keyring.noteRotated(alone)
+  keyring.settle(alone, [], view, [])
+  expect(keyring.secrets).toEqual([third, second])
+})
+
+it('never goes back to the secret of a token that it has had before', () => {
+  const stored = { values: { secrets: { secrets: [second, first] } } }
+  const init = { self: virtualId(0), crypto, secrets: secretsAtStart(stored.values.secrets, first), stored }
+  const keyring = new Keyring({ init, outbox: new Outbox(virtualId(0)), moment: { now: 0 } } as never)
+  const plan = planWith({ serial: 1, secret })
+  keyring.noteRotated(plan)
+  keyring.settle(plan, [], { self: virtualId(0), members: [] }, [])
+  expect(keyring.secrets[0]).toBe(second)
 })
