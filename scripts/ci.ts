@@ -83,15 +83,16 @@ async function runSearches(): Promise<void> {
 
 /** Runs a command that counts as one test. */
 async function runCheck(name: string, argv: readonly string[]): Promise<void> {
-  const code = await run(name, argv)
+  const { code, output } = await run(name, argv)
+  const end = output.trimEnd().split('\n').slice(-8).join('\n    ')
   if (code === 0) passed += 1
-  else failed.push(`${name}: exit code ${code ?? 'unknown'}`)
+  else failed.push(`${name}: exit code ${code ?? 'unknown'}\n    ${end}`)
 }
 
 /** Runs vitest and counts each test. */
 async function runTests(name: string, argv: readonly string[]): Promise<void> {
   const file = join(directory, `report-${++reports}.json`)
-  const code = await run(name, [
+  const { code } = await run(name, [
     ...argv,
     '--reporter=default',
     '--reporter=json',
@@ -120,8 +121,11 @@ function withoutLibraries(text: string): string {
   return lines.filter((line) => !/^ +at .*(node_modules|node:|new Promise)/.test(line)).join('\n    ')
 }
 
-/** Runs a command, prints its output when it has ended, and returns its exit code (undefined: a signal ended it). */
-async function run(name: string, argv: readonly string[]): Promise<number | undefined> {
+/** Runs a command, and prints its output when it has ended. The exit code is undefined if a signal ended it. */
+async function run(
+  name: string,
+  argv: readonly string[],
+): Promise<{ code: number | undefined; output: string }> {
   process.stdout.write(`\n== ${name} begins\n`)
   const beganAt = performance.now()
   const secondsLeft = Math.max(10, deadlineSeconds - (beganAt - startedAt) / 1_000).toFixed(0)
@@ -138,7 +142,7 @@ async function run(name: string, argv: readonly string[]): Promise<number | unde
   })
   const seconds = ((performance.now() - beganAt) / 1_000).toFixed(0)
   process.stdout.write(`${output}== ${name}: ${code === 0 ? 'ok' : 'FAILED'} after ${seconds} s\n`)
-  return code
+  return { code, output }
 }
 
 function readReport(file: string): Report | undefined {

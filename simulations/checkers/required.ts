@@ -10,6 +10,7 @@ export interface Requirement {
 }
 
 const rollOuts: readonly CoverageName[] = [
+  'image came from a channel',
   'image proved itself',
   'image taken back',
   'configuration proved itself',
@@ -70,7 +71,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
   },
   versions: { seeds: 100, names: ['other version named', 'active certified', 'healed and formed'] },
   releases: { seeds: 100, names: [...upgrades, 'active certified', 'healed and formed'] },
-  'roll-outs': { seeds: 100, names: [...rollOuts, 'image came from a channel'] },
+  'roll-outs': { seeds: 100, names: rollOuts },
   access: {
     seeds: 200,
     names: [
