@@ -78,6 +78,11 @@ describe('systemd units', () => {
       // A drop-in is verified with the unit that it extends.
       const units = files.map(({ name }) => name.replace(/\.d\/.*/, ''))
       expect(units).toContain('muster.service')
+      // On a machine, systemd makes this unit from what the initrd has mounted.
+      writeFileSync(
+        join(own, 'run-muster-medium.mount'),
+        '[Mount]\nWhat=/dev/sr0\nWhere=/run/muster/medium\n',
+      )
       const env = { ...process.env, SYSTEMD_UNIT_PATH: `${own}:/lib/systemd/system` }
       const complaints = outputOf('systemd-analyze', ['verify', '--man=no', '--generators=no', ...units], env)
         // The units of this computer are loaded too, and are not ours to fix.
