@@ -34,9 +34,15 @@ export async function upgradeLoader(
       loaderVersion((await files.read(path)) ?? new Uint8Array())
     const [fallback, listed] = espPaths.loaders
     const installed = { [fallback]: await versionAt(fallback), [listed]: await versionAt(listed) }
-    for (const path of loadersToReplace(wanted, installed, await files.booted())) {
-      await files.replace(path, program)
-      notes.push(`upgraded the boot loader ${path} to systemd-boot ${wanted}`)
+    for (const { path, from } of loadersToReplace(wanted, installed, await files.booted())) {
+      const content = from === undefined ? program : await files.read(from)
+      if (content === undefined) throw new Error(`${from} cannot be read`)
+      await files.replace(path, content)
+      notes.push(
+        from === undefined
+          ? `upgraded the boot loader ${path} to systemd-boot ${wanted}`
+          : `restored the boot loader ${path} from ${from}`,
+      )
     }
     return notes
   } catch (error) {

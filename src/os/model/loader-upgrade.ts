@@ -18,6 +18,13 @@ export function loaderVersion(program: Uint8Array): string | undefined {
   return /#### LoaderInfo: systemd-boot (\S+) ####/.exec(new TextDecoder('latin1').decode(program))?.[1]
 }
 
+/** A copy of the loader that is to be written. */
+export interface LoaderReplacement {
+  readonly path: LoaderPath
+  /** The copy that it is restored from. Left out: it gets the image's loader. */
+  readonly from?: LoaderPath
+}
+
 /**
  * The copies to replace with the loader of a good image. The copy that booted the machine comes first. The other one
  * follows only when the new version has booted it, so one copy has always worked here. No copy is downgraded.
@@ -27,7 +34,7 @@ export function loadersToReplace(
   wanted: string,
   installed: Readonly<Record<LoaderPath, string | undefined>>,
   booted: BootedLoader,
-): readonly LoaderPath[] {
+): readonly LoaderReplacement[] {
   const isOlder = (version: string | undefined): boolean =>
     version === undefined || compareVersions(version, wanted) < 0
   const outdated = espPaths.loaders.filter((path) => isOlder(installed[path]))
@@ -36,9 +43,12 @@ export function loadersToReplace(
   const own = espPaths.loaders.find((path) => path.toLowerCase() === used)
   // Another boot loader is in charge, or the firmware keeps no variables.
   if (version === undefined || own === undefined) return []
-  if (!isOlder(version)) return outdated
-  // If the other copy is new already, it has failed, and the firmware fell back to this one.
-  return espPaths.loaders.some((path) => installed[path] !== undefined && !outdated.includes(path))
-    ? []
-    : [own]
+  if (!isOlder(version)) return outdated.map((path) => ({ path }))
+  const other = espPaths.loaders.find((path) => path !== own)!
+  const spare = installed[other]
+  // If the other copy is newer, it has failed, and the firmware fell back to this one: the only one that works.
+  if (spare !== undefined && compareVersions(spare, version) > 0)
+    return isOlder(spare) ? [{ path: other }] : []
+  if (!outdated.includes(own)) return []
+  return spare === undefined ? [{ path: other, from: own }, { path: own }] : [{ path: own }]
 }

@@ -52,6 +52,18 @@ it('keeps the old fallback if the firmware could not start the new version', asy
   expect(await boot(fallback)).toEqual([current, old])
 })
 
+it('keeps the only copy that works through later versions too', async () => {
+  await boot(listed)
+  put(systemPaths.loader, loader('258'))
+  expect(await boot(fallback)).toEqual(['258', old])
+  expect(await boot(listed)).toEqual(['258', '258'])
+})
+
+it('restores a damaged copy from the one that booted before it replaces that', async () => {
+  put(`efi/${fallback}`, '')
+  expect(await boot(listed)).toEqual([current, old])
+})
+
 it('begins with the fallback path on a firmware that uses it', async () => {
   expect(await boot(fallback)).toEqual([old, current])
   expect(await boot(fallback)).toEqual([current, current])
