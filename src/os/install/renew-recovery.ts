@@ -6,6 +6,7 @@ import { MusterError } from '../../errors/index.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenImage } from './open-image.ts'
+import { countBytes, drain } from './stages.ts'
 import type { Step } from './steps.ts'
 import { StepRunner } from './steps.ts'
 import type { UpgradeInit, UpgradeResult } from './upgrade-image.ts'
@@ -19,7 +20,8 @@ const refusals = {
 
 /**
  * Replaces the recovery, which upgrades leave alone, with the running image if that is known to be good. The recovery's
- * entry is removed first and comes back last: after an interruption there is no recovery until this runs again.
+ * entry is removed first and comes back last: after an interruption there is no recovery until this runs again. So the
+ * image is read once before that, and a damaged one changes nothing.
  */
 export async function renewRecovery(
   components: InstalledComponents & { readonly image: OpenImage },
@@ -42,6 +44,14 @@ export async function renewRecovery(
   const runner = new StepRunner(init.onProgress)
   const writer = new ImageWriter(components, machine, target, init.chunkBytes)
   const steps: readonly Step[] = [
+    {
+      name: 'verify-source',
+      title: 'verifying the image',
+      async run() {
+        for (const file of [imageFiles.root, target.file])
+          await drain(countBytes(runner.moved)(components.image.open(file)))
+      },
+    },
     ...writer.steps(runner.moved),
     {
       name: 'commit',

@@ -56,6 +56,14 @@ async function renew(
 }
 
 describe('the recovery', () => {
+  it.each(['root.img', 'recovery.efi'] as const)('stays as it is if %s has a changed byte', async (name) => {
+    const machine = new MemoryMachine(good)
+    const bytes = three.files[name]
+    const damaged = { ...three, files: { ...three.files, [name]: bytes.with(9, bytes[9]! ^ 1) } }
+    await expect(renew(machine, damaged)).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+    expect(machine.power.operations).toBe(0)
+  })
+
   it('becomes the image that runs, once', async () => {
     const machine = new MemoryMachine(good)
     expect((await inspectMachine(machine.installed, running)).state.held.recovery).toBe(one.manifest.imageId)
@@ -95,7 +103,7 @@ describe('the recovery', () => {
   it('would leave an entry that leads nowhere if that were taken away too late', async () => {
     const { failures } = await cutEverywhere({
       content: good,
-      run: (machine) => renew(machine, three, ([discard, write, ...rest]) => [write!, discard!, ...rest]),
+      run: (machine) => renew(machine, three, ([, discard, write, ...rest]) => [write!, discard!, ...rest]),
       judge,
       stopAtFirst: true,
     })
