@@ -1,6 +1,7 @@
 // Proves that every form of `--from` gives the root that its layers describe, and that bad input gets one error and
 // writes nothing outside the build.
 import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import {
   linkSync,
   mkdirSync,
@@ -14,12 +15,14 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { gzipSync, zstdCompressSync } from 'node:zlib'
+import { Readable } from 'node:stream'
+import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { readContent, wholeFile } from '../../../src/os/image/root/content.ts'
 import { applyLayer } from '../../../src/os/image/root/layer.ts'
 import { openRoot } from '../../../src/os/image/root/open-root.ts'
 import { Root } from '../../../src/os/image/root/root.ts'
+import { Spool } from '../../../src/os/image/root/spool.ts'
 import {
   archive,
   digestOf,
@@ -54,6 +57,16 @@ const listing = (root: Root): readonly string[] =>
       ? `${path}=${readContent(inode.content).toString()}`
       : `${path}>${inode.target}`
   })
+
+/** As pzstd and Podman's `zstd:chunked` write it: frames with checksums, between frames that are to be skipped. */
+function inFrames(bytes: Buffer): Buffer {
+  const skipped = Buffer.from('502a4d1803000000aabbcc', 'hex')
+  const params = { [constants.ZSTD_c_checksumFlag]: 1 }
+  const frames = [bytes.subarray(0, 700), bytes.subarray(700)].map((part) =>
+    zstdCompressSync(part, { params }),
+  )
+  return Buffer.concat([skipped, ...frames, skipped])
+}
 
 describe('layers', () => {
   it('replace, add and remove files, and keep the content of a directory whose mode changes', async () => {
@@ -143,6 +156,7 @@ describe('the forms of a root', () => {
   it.each([
     ['gzip', gzipSync],
     ['zstd', zstdCompressSync],
+    ['zstd in several frames', inFrames],
     ['no compression', (layer: Buffer): Buffer => layer],
   ])('an OCI layout with %s, as a directory and as an archive', async (_, compress) => {
     writeLayout(at('layout'), { other: [archive(file('other'))], v1: layers }, { compress })
@@ -232,6 +246,13 @@ describe('the forms of a root', () => {
   )
 })
 
+it('zstd is read however a download cuts it', async () => {
+  const bytes = Buffer.concat([randomBytes(900), Buffer.alloc(300_000)])
+  const packed = inFrames(bytes)
+  const source = Readable.from([...packed].map((byte) => Buffer.of(byte)))
+  expect(readContent(await new Spool(at('work')).take(source, packed.length)).equals(bytes)).toBe(true)
+})
+
 describe('bad input', () => {
   const expectRefused = async (opening: Promise<Root>, detail: string): Promise<void> => {
     await expect(opening).rejects.toMatchObject({
@@ -272,14 +293,19 @@ describe('bad input', () => {
       () => [hardLink('a', 'c')],
       'the hard link "a" points to "c", which is not a file',
     ],
+    ['a link that Linux cannot store', () => [symlink('a', 'b'.repeat(4_096))], 'is empty or too long'],
+    ['a link to nothing at all', () => [symlink('a', '')], 'is empty or too long'],
     ['a name that Linux cannot store', () => [file('a'.repeat(256))], 'is too long'],
   ])('%s', (_, entries, detail) => expectRefused(layered(good, archive(...entries())), detail))
 
   it('a bomb', () =>
     expectRefused(plain(zstdCompressSync(Buffer.alloc(2 ** 27))), 'like a decompression bomb'))
 
-  it('too many files', () => {
-    writeFileSync(at('input'), good)
+  it.each([
+    ['files', good],
+    ['directories that no entry names', archive(file('a/b/c'))],
+  ])('too many %s', (_, bytes) => {
+    writeFileSync(at('input'), bytes)
     expect(() => applyLayer(new Root(), wholeFile(at('input')), { room: 1 })).toThrow(
       'more than 1000000 files',
     )

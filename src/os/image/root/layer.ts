@@ -17,7 +17,8 @@ const whiteout = '.wh.'
 const opaque = '.wh..wh..opq'
 
 /**
- * Puts the entries of an uncompressed layer on top of a root, and returns their number. Throws DamagedRoot.
+ * Puts the entries of an uncompressed layer on top of a root, and returns their number, with the directories that they
+ * imply. Throws DamagedRoot.
  * @param options.room how many entries it may have
  */
 export function applyLayer(
@@ -26,15 +27,20 @@ export function applyLayer(
   { isVerified = false, room = entriesMax }: { readonly isVerified?: boolean; readonly room?: number } = {},
 ): number {
   const entries: (readonly [readonly string[], TarEntry])[] = []
+  let files = 0
+  const count = (): void => {
+    if (++files > room) throw new DamagedRoot(`the root has more than ${entriesMax} files`)
+  }
   for (const entry of indexTar(layer, isVerified)) {
-    if (entries.length >= room) throw new DamagedRoot(`the root has more than ${entriesMax} files`)
+    count()
     entries.push([namesOf(entry.name), entry])
   }
   const isWhiteout = (names: readonly string[]): boolean => names.some((name) => name.startsWith(whiteout))
   // A whiteout hides only what lower layers have, wherever it is in its own layer.
   for (const [names] of entries) if (isWhiteout(names)) hide(root, names)
-  for (const [names, entry] of entries) if (!isWhiteout(names) && names.length > 0) put(root, names, entry)
-  return entries.length
+  for (const [names, entry] of entries)
+    if (!isWhiteout(names) && names.length > 0) put(root, names, entry, count)
+  return files
 }
 
 function namesOf(path: string): readonly string[] {
@@ -57,8 +63,8 @@ function hide(root: Root, names: readonly string[]): void {
   else parent.children.delete(name.slice(whiteout.length))
 }
 
-function put(root: Root, names: readonly string[], entry: TarEntry): void {
-  const { children } = parentOf(root, names, entry)
+function put(root: Root, names: readonly string[], entry: TarEntry, onCreated: () => void): void {
+  const { children } = parentOf(root, names, entry, onCreated)
   const name = names.at(-1) ?? ''
   const inode = inodeOf(root, entry, children.get(name))
   if (inode === undefined) children.delete(name)
@@ -76,6 +82,8 @@ function inodeOf(root: Root, entry: TarEntry, previous: Inode | undefined): Inod
   const attributes = { mode, uid, gid, ...(kept.length === 0 ? {} : { xattrs: new Map(kept) }) }
   if (type === '0') return { ...attributes, kind: 'file', content }
   if (type === '1') return linked(root, entry)
+  if (type === '2' && (target === '' || Buffer.byteLength(target) > pathBytesMax))
+    throw new DamagedRoot(`the target of the link ${quoted(entry.name)} is empty or too long`)
   if (type === '2') return { ...attributes, mode: 0o777, kind: 'symlink', target }
   if (type === '5')
     return {
@@ -102,7 +110,7 @@ function linked(root: Root, { name, target }: TarEntry): Inode {
  * The directory of an entry, created if it is missing. A link such as `lib -> usr/lib` is followed. No builder writes
  * through an absolute link or one that leads out of the root: such a layer is made to overwrite files of the host.
  */
-function parentOf(root: Root, path: readonly string[], entry: TarEntry): Directory {
+function parentOf(root: Root, path: readonly string[], entry: TarEntry, onCreated: () => void): Directory {
   const refuse = (why: string): DamagedRoot => new DamagedRoot(`${quoted(entry.name)} is below ${why}`)
   const trail: Directory[] = []
   const names = path.slice(0, -1)
@@ -111,6 +119,7 @@ function parentOf(root: Root, path: readonly string[], entry: TarEntry): Directo
     if (name === '..' && trail.pop() === undefined) throw refuse('a link that leads out of the root')
     if (['', '.', '..'].includes(name)) continue
     const { children } = trail.at(-1) ?? root.top
+    if (!children.has(name)) onCreated()
     const next = children.get(name) ?? newDirectory()
     children.set(name, next)
     if (next.kind === 'file') throw refuse(`the file ${quoted(name)}`)

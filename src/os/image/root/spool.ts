@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { type FileRange, readContent, streamContent } from './content.ts'
 import { DamagedRoot } from './damaged.ts'
+import { cutAtFrames, isSkippable } from './zstd-frames.ts'
 
 /** What all layers of a root may have together, uncompressed. */
 const rootBytesMax = 32 * 2 ** 30
@@ -17,6 +18,7 @@ const freeBytes = 64 * 2 ** 20
 const magics = { gzip: '1f8b', zstd: '28b52ffd', xz: 'fd377a585a', bzip2: '425a68' } as const
 
 function compressionOf(head: Buffer): keyof typeof magics | undefined {
+  if (head.length >= 4 && isSkippable(head.readUInt32LE())) return 'zstd'
   const hex = head.toString('hex', 0, 8)
   return (Object.keys(magics) as (keyof typeof magics)[]).find((name) => hex.startsWith(magics[name]))
 }
@@ -53,7 +55,7 @@ export class Spool {
     const { head, all } = await peek(source)
     try {
       await pipeline(
-        all,
+        compressionOf(head) === 'zstd' ? cutAtFrames(all) : all,
         decompressor(head),
         async function* (chunks: AsyncIterable<Buffer>) {
           for await (const chunk of chunks) {
