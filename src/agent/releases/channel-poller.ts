@@ -10,7 +10,7 @@ import type { Channel, Rollout } from '../../core/model/rollout.ts'
 import { isRunning } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { MusterError } from '../../errors/index.ts'
-import { reasonOf } from './failures.ts'
+import { reasonOf, retryMs } from './failures.ts'
 import type { Time } from './time.ts'
 
 /** How often a node checks whether it is the one that polls. */
@@ -49,6 +49,8 @@ export class ChannelPoller {
   #target: PublishedImage | undefined
   #channel: Channel | undefined
   #pollAt = 0
+  /** Consecutive polls that did not reach the registry. */
+  #failures = 0
   #polling: Promise<void> | undefined
   #reported: ChannelReport = {}
 
@@ -69,7 +71,20 @@ export class ChannelPoller {
     const { rollout, isPoller } = this.#init.situation() ?? {}
     if (isPoller !== true || rollout?.channel === undefined || !this.#isOnlySource(rollout)) return undefined
     if (this.#found === undefined) await this.#poll(rollout.channel)
-    return this.#targetOf(rollout)?.read(chunk)
+    const target = this.#targetOf(rollout)
+    return target?.read(chunk).catch((error: unknown) => {
+      // An image keeps the credentials and mirrors that it was opened with.
+      const found = this.#found
+      if (
+        found === undefined ||
+        found === target ||
+        !('image' in found) ||
+        !sameData(found.image, target.image)
+      )
+        throw error
+      this.#keep(found, found)
+      return found.read(chunk)
+    })
   }
 
   async #step(): Promise<void> {
@@ -88,10 +103,19 @@ export class ChannelPoller {
     if (time.now() >= this.#pollAt) {
       this.#targetOf(rollout)
       await this.#poll(channel)
-      this.#pollAt = time.now() + 1_000 * channel.intervalSeconds
+      this.#pollAt = time.now() + Math.min(1_000 * channel.intervalSeconds, this.#backoffMs())
     }
     const current = situation()?.rollout
     if (current !== undefined && sameData(current.channel, channel)) this.#report(this.#judge(current))
+  }
+
+  /** A node may poll before its network is up, and the interval may be a day. */
+  #backoffMs(): number {
+    const error = this.#found !== undefined && 'error' in this.#found ? this.#found.error : undefined
+    if (error instanceof MusterError && error.code === 'ERR_REGISTRY_UNREACHABLE')
+      return retryMs(this.#failures++)
+    this.#failures = 0
+    return Number.POSITIVE_INFINITY
   }
 
   #poll({ reference }: Channel): Promise<void> {

@@ -107,6 +107,28 @@ describe('the poller', () => {
     expect(rig.report).toMatchObject({ shown: { isReached: true }, offer: { since: 7 } })
   })
 
+  it('does not wait a day after a poll that came before the network', async () => {
+    const rig = new Rig()
+    rig.rollout = { ...rig.rollout, channel: { ...channel, intervalSeconds: 86_400 } }
+    rig.tagged = new MusterError('ERR_REGISTRY_UNREACHABLE', { registry: 'a.example', detail: 'no route' })
+    await rig.start()
+    rig.tagged = {}
+    await rig.time.pass(20_000)
+    expect(rig.report.offer).toBeDefined()
+  })
+
+  it('goes on with new credentials after a download has failed with the old ones', async () => {
+    const rig = new Rig()
+    rig.rollout = { ...rig.rollout, image: imageOf('2'), followed }
+    rig.items = []
+    rig.tagged = { read: () => Promise.reject(new Error('denied')) }
+    await rig.start()
+    await expect(rig.poller.fetch('chunk')).rejects.toThrow('denied')
+    rig.tagged = {}
+    await rig.time.pass(70_000)
+    expect([String(await rig.poller.fetch('chunk')), rig.closed]).toEqual(['2', 1])
+  })
+
   it('takes a download over, finishes it although the tag moves, and prefers a peer that has the image', async () => {
     const rig = new Rig()
     rig.rollout = { ...rig.rollout, image: imageOf('2'), followed }
