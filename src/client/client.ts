@@ -29,6 +29,7 @@ import type {
   DrainOptions,
   HealOptions,
   HealResult,
+  ImagePreviewOptions,
   ImageRolloutOptions,
   KubeconfigOptions,
   KubeconfigResult,
@@ -285,7 +286,7 @@ export class MusterClient {
   }
 
   /** Checks an image as `rollOutImage` does, and changes nothing. Needs no key. */
-  async previewImage(source: string, options: StrategyOptions = {}): Promise<RolloutPreview> {
+  async previewImage(source: string, options: ImagePreviewOptions = {}): Promise<RolloutPreview> {
     const { previewImage } = await import('./rollout/image.ts')
     return previewImage(this.#session(options), source, options)
   }

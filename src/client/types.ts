@@ -267,6 +267,9 @@ export interface ImageRolloutOptions extends RolloutOptions {
   readonly pollMs?: number | undefined
 }
 
+/** Options of a rollout that is only checked. */
+export type ImagePreviewOptions = StrategyOptions & Pick<ImageRolloutOptions, 'follow' | 'pollMs'>
+
 /** How a rollout ended. */
 export interface RolloutResult {
   /** `done`: every online node is up to date. `failed`: see `rollout.message`. `started`: the caller did not wait. */

@@ -140,6 +140,9 @@ it('keeps a channel in a pause, and ends it with another image', async () => {
   site.change({ level: 3, channel })
   expect((await site.sign('rollout', 'pause')).stdout).toContain('Following oci:a.example/os:stable.')
   expect((await upgrade('--follow')).stderr).toContain('only a tag in a registry can be followed')
+  expect((await upgrade('--follow', '--dry-run')).stderr).toContain(
+    'only a tag in a registry can be followed',
+  )
   expect((await upgrade()).stderr).toContain('will no longer follow oci:a.example/os:stable')
   expect(site.orders.map((order) => order.channel)).toEqual([channel, undefined])
 })

@@ -14,14 +14,13 @@ export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
   const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))
   const interval = flags.text('poll-interval')
   const pollMs = interval === undefined ? undefined : durationMs('poll-interval', interval)
+  const channel = { follow: flags.isSet('follow'), pollMs }
   const client = await clientOf(invocation)
   if (flags.isSet('dry-run')) {
-    const preview = await client.previewImage(source, options)
+    const preview = await client.previewImage(source, { ...options, ...channel })
     await printResource(terminal, formatOf(invocation), preview, (table) => previewText(preview, table))
     return 0
   }
   const login = { sshKey: flags.text('ssh-key'), sshUser: terminal.environment['SUDO_USER'] }
-  return view.finish(
-    client.rollOutImage(source, { ...options, ...login, follow: flags.isSet('follow'), pollMs }),
-  )
+  return view.finish(client.rollOutImage(source, { ...options, ...login, ...channel }))
 }

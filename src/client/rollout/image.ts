@@ -6,7 +6,13 @@ import { MusterError } from '../../errors/index.ts'
 import { openSiteImage, type SiteImage } from '../../os/install/site-image.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import type { Session } from '../session.ts'
-import type { ImageRolloutOptions, RolloutPreview, RolloutResult, StrategyOptions } from '../types.ts'
+import type {
+  ImagePreviewOptions,
+  ImageRolloutOptions,
+  RolloutPreview,
+  RolloutResult,
+  StrategyOptions,
+} from '../types.ts'
 import { channelOf, lookUpImage, reviewImage } from './registry-image.ts'
 import { readClusterRollout, type StartSettings, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
@@ -48,9 +54,10 @@ export async function rollOutImage(
 export async function previewImage(
   session: Session,
   source: string,
-  options: StrategyOptions,
+  options: ImagePreviewOptions,
 ): Promise<RolloutPreview> {
   const current = await readClusterRollout(session)
+  channelOf(source, options, current.level)
   return withCheckedImage(session, source, current, options, async ({ release }, { pace, without }) => ({
     apiVersion,
     kind: 'RolloutPreview',
