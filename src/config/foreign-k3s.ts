@@ -51,6 +51,11 @@ export function judgeK3sFiles(files: readonly K3sFile[], hasData: boolean): K3sF
   return { conflicts: Object.fromEntries(conflicts), runsKubelet }
 }
 
+/** The value that these files, in the order that k3s reads them, give a flag; empty if they do not. */
+export function k3sValueIn(files: readonly K3sFile[], flag: string): string {
+  return files.flatMap(settingsIn).findLast(({ name }) => name === flag)?.value ?? ''
+}
+
 /** Whether k3s looks for flags in this file. */
 export function isK3sFile(path: string): boolean {
   return `${path}.d` === directory || (path.startsWith(`${directory}/`) && /\.ya?ml$/i.test(path))

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { apiVersion } from '../../api/resources.ts'
 import type { ImageDiff, ImageSummary, PackageChange } from '../../os/image/diff.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { type Command, outputFlag } from '../command.ts'
+import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 
 export const imageDiffCommand: Command = {
@@ -16,20 +16,21 @@ arguments and SBOMs, but not single files. It does not check signatures.`,
   run: async (invocation) => {
     const [a = '', b = ''] = invocation.words
     const { diffImages } = await import('../../os/image/diff.ts')
-    const diff = diffImages(await summaryOf(a, invocation.signal), await summaryOf(b, invocation.signal))
+    const diff = diffImages(await summaryOf(a, invocation), await summaryOf(b, invocation))
     const resource = { apiVersion, kind: 'ImageDiff', ...diff } as const
     await printResource(invocation.terminal, formatOf(invocation), resource, () => describe(diff))
   },
 }
 
-async function summaryOf(reference: string, signal: AbortSignal): Promise<ImageSummary> {
+async function summaryOf(reference: string, { signal, terminal }: Invocation): Promise<ImageSummary> {
   const { summarise } = await import('../../os/image/diff.ts')
   if (existsSync(reference) || !/^[a-z]+:/.test(reference)) {
     const { mediaAsSource, openMedia } = await import('../../os/image/media.ts')
     return summarise(mediaAsSource(openMedia(reference)))
   }
   const { openSource } = await import('../../os/install/open-source.ts')
-  const source = await openSource(reference, { root: '', signal })
+  const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
+  const source = await openSource(reference, { root: '', signal, say })
   try {
     return await summarise(source)
   } finally {

@@ -155,7 +155,8 @@ directory, which is the source for upgrades. Only the ISO contains the configura
       const [path = ''] = invocation.words
       const { inspectImage } = await import('../../os/image/inspect.ts')
       const { inspectPushed } = await import('../../os/install/inspect-pushed.ts')
-      const user = { root: '', signal: invocation.signal }
+      const say = (line: string): void => void invocation.terminal.stderr.write(`${line}\n`)
+      const user = { root: '', signal: invocation.signal, say }
       const facts = isInRegistry(path) ? await inspectPushed(path, user) : inspectImage(path)
       const resource = { apiVersion, kind: 'ImageFacts', ...facts } as const
       await printResource(invocation.terminal, formatOf(invocation), resource, () => describe(facts))
@@ -203,6 +204,7 @@ async function build(invocation: Invocation): Promise<void> {
         ? root
         : { ...root, packages: [...root.packages, ...(contract?.packages ?? [])] },
     kernelArguments,
+    signal: invocation.signal,
     compression: wholeNumber('compression', flags.text('compression') ?? '', 1, 22),
     trees: [...(contract === undefined ? [] : [contract.tree]), ...flags.texts('tree')],
     airgap,
@@ -221,7 +223,11 @@ async function check(invocation: Invocation): Promise<0 | 1> {
   const { words, terminal } = invocation
   const { checkRoot } = await import('../../os/image/root/check-root.ts')
   const { describeViolations } = await import('../../os/image/root/contract.ts')
-  const found = await checkRoot(words[0] ?? '', (line) => void terminal.stderr.write(`${line}\n`))
+  const found = await checkRoot(
+    words[0] ?? '',
+    (line) => void terminal.stderr.write(`${line}\n`),
+    invocation.signal,
+  )
   const { source, distribution, kernels, violations } = found
   const title = `${source} (${[distribution, ...kernels.map((release) => `Linux ${release}`)].join(', ')})`
   const lines = describeViolations(violations).map((line) => `  ${line}\n`)

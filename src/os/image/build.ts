@@ -69,6 +69,8 @@ export interface BuildOptions {
   /** Archives of container images for k3s. */
   readonly airgap: readonly string[]
   readonly say: (line: string) => void
+  /** Ends a pull from a registry. */
+  readonly signal?: AbortSignal
 }
 
 /** Result of a build. */
@@ -168,12 +170,12 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 }
 
 /** The root of an image, which keeps the contract. */
-async function provideRoot({ root: wanted, cache, say }: BuildOptions, work: string): Promise<Root> {
+async function provideRoot({ root: wanted, cache, say, signal }: BuildOptions, work: string): Promise<Root> {
   const source =
     typeof wanted === 'string'
       ? wanted
       : `tar:${await provideBase(cache, wanted, wanted.packages, { fresh: wanted.fresh, say })}`
-  const root = await openRoot(source, work, say)
+  const root = await openRoot(source, work, say, signal)
   const violations = describeViolations(checkContract(root))
   if (violations.length > 0)
     throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })

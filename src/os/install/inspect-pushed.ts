@@ -19,7 +19,7 @@ export interface PushedImageFacts {
 
 /** Compares an image in a registry with its manifest, without downloading it. Throws ERR_IMAGE_UNKNOWN, ERR_REGISTRY_*. */
 export async function inspectPushed(reference: string, user: RegistryUser): Promise<PushedImageFacts> {
-  const source = await openInRegistry(reference, user)
+  const source = await openInRegistry(reference, { ...user, takesAnyArchitecture: true })
   try {
     const parsed = parseManifest((await source.read(imageFiles.manifest, manifestBytesMax))!)
     if (!parsed.ok)

@@ -16,7 +16,7 @@ export interface HostTls {
 
 /** A server that has a repository: the registry itself, or a mirror. */
 export interface Endpoint {
-  /** Up to and including `/v2`. */
+  /** Up to and including `/v2`. Its host is spelled as in the settings, which may have the default port. */
   readonly url: string
   readonly repository: string
   /** The registry that a mirror stands in for. */
@@ -42,6 +42,8 @@ export const defaultPatience: Patience = {
 export interface RegistryAccess {
   /** Servers to pull from before the registry itself. */
   mirrorsOf(reference: RegistryReference): readonly Endpoint[]
+  /** Whether a registry that has mirrors is never asked itself. */
+  readonly usesOnlyMirrors?: boolean
   credentialsOf(host: string): Promise<Credentials | undefined>
   tlsOf(host: string): Promise<HostTls>
   /** Has the proxy variables. */

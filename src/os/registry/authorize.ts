@@ -1,3 +1,4 @@
+import { MusterError } from '../../errors/index.ts'
 import type { Credentials } from './access.ts'
 import { fieldsOf, parseJson, textOf } from './json.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
@@ -15,7 +16,10 @@ export interface Challenge {
   readonly credentials: Credentials | undefined
 }
 
-/** Answers a challenge for basic or token authentication with an `Authorization` header; undefined if it cannot. */
+/**
+ * Answers a challenge for basic or token authentication with an `Authorization` header; undefined if the credentials are
+ * missing or refused. Throws ERR_REGISTRY_RESPONSE if the token service is faulty.
+ */
 export async function authorize(
   { header, url, scope, credentials }: Challenge,
   send: (url: URL, request: HttpRequest, authorization?: string) => Promise<HttpResponse>,
@@ -28,8 +32,10 @@ export async function authorize(
   if (bearer === undefined) return basic
   const parameter = (name: string): string => new RegExp(`\\b${name}="?([^",]*)`, 'i').exec(bearer)?.[1] ?? ''
   const realm = URL.parse(parameter('realm'))
+  const faulty = (detail: string): MusterError =>
+    new MusterError('ERR_REGISTRY_RESPONSE', { registry: url.host, detail: `its token service ${detail}` })
   // Credentials for an HTTPS registry never travel in the clear.
-  if (realm === null || ![url.protocol, 'https:'].includes(realm.protocol)) return undefined
+  if (realm === null || ![url.protocol, 'https:'].includes(realm.protocol)) throw faulty('has no HTTPS URL')
   const query = { service: parameter('service'), scope }
   let response: HttpResponse
   if (credentials !== undefined && 'identityToken' in credentials) {
@@ -50,5 +56,8 @@ export async function authorize(
   }
   const answer = fieldsOf(parseJson((await readBody(response.message, tokenBytesMax)) ?? ''))
   const token = textOf(answer['token']) ?? textOf(answer['access_token'])
-  return response.status === 200 && token !== undefined ? `Bearer ${token}` : undefined
+  if (response.status === 200 && token !== undefined) return `Bearer ${token}`
+  // OAuth 2 refuses a refresh token with 400.
+  if ([400, 401, 403].includes(response.status)) return undefined
+  throw faulty(`${realm.host} sent no token (status ${response.status})`)
 }

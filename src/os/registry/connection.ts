@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
-import type { Endpoint, Patience, RegistryAccess } from './access.ts'
+import type { Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { authorize } from './authorize.ts'
 import { fieldsOf, itemsOf, parseJson, textOf } from './json.ts'
-import { isLoopback } from './proxy.ts'
+import { isLoopback, proxyOf } from './proxy.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
-import { discard, isPermanent, readBody, Transport } from './transport.ts'
+import { discard, failedUrlOf, isPermanent, readBody, Transport } from './transport.ts'
 
 /** What every operation on a registry takes. */
 export interface RegistryOptions {
@@ -21,13 +21,15 @@ const errorBytesMax = 16 * 1_024
 /** A response that asks for a retry: 429, or a server error. */
 class Overloaded extends Error {
   readonly status: number
+  readonly url: URL
   readonly afterMs: number | undefined
 
-  constructor({ status, message }: HttpResponse) {
+  constructor({ status, url, message }: HttpResponse) {
     super(`it answered with status ${status}`)
     const header = message.headers['retry-after'] ?? ''
     const afterMs = /^\d+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - Date.now()
     this.status = status
+    this.url = url
     this.afterMs = Number.isNaN(afterMs) ? undefined : Math.max(0, afterMs)
   }
 }
@@ -43,19 +45,24 @@ export class Connection {
   readonly #closing = new AbortController()
   readonly #signal: AbortSignal
   #authorization: string | undefined
+  #hasCredentials = false
 
   constructor(endpoint: Endpoint, actions: 'pull' | 'pull,push', options: RegistryOptions) {
     this.#endpoint = endpoint
     this.#options = options
     this.#scope = `repository:${endpoint.repository}:${actions}`
     this.#signal = AbortSignal.any([this.#closing.signal, ...(options.signal ? [options.signal] : [])])
-    this.#transport = new Transport(options.access, this.#signal)
+    const { access } = options
+    const tlsOf = (host: string): Promise<HostTls> =>
+      access.tlsOf(host === this.#base.host ? this.host : host)
+    this.#transport = new Transport({ ...access, tlsOf }, this.#signal)
     this.#patience = options.access.patience ?? defaultPatience
     this.#base = new URL(`${endpoint.url}/${endpoint.repository}/`)
   }
 
+  /** As the settings name it: unlike a URL, with a default port. */
   get host(): string {
-    return this.#base.host
+    return this.#endpoint.url.split('/')[2]!
   }
 
   /** Runs `work` again after failures that may pass. Throws ERR_REGISTRY_*. */
@@ -76,10 +83,10 @@ export class Connection {
     const { pausesMs, retryAfterMsMax } = this.#patience
     const askedMs = error instanceof Overloaded ? error.afterMs : undefined
     const pauseMs = Math.max(askedMs ?? 0, pausesMs[failures] ?? Number.POSITIVE_INFINITY)
-    const [registry, detail] = [this.host, reasonOf(error)]
+    const [registry, detail] = [this.host, this.#detailOf(error)]
     if (pauseMs <= retryAfterMsMax && !isPermanent(error)) {
       this.#options.say?.(`${registry}: ${detail}; retrying in ${Math.ceil(pauseMs / 1_000)} s`)
-      return sleep(pauseMs, undefined, { signal: this.#signal })
+      return sleep(pauseMs, undefined, { signal: this.#signal }).catch(() => this.#signal.throwIfAborted())
     }
     if (!(error instanceof Overloaded))
       throw new MusterError('ERR_REGISTRY_UNREACHABLE', { registry, detail }, { cause: error })
@@ -94,12 +101,11 @@ export class Connection {
    */
   async request(path: string, request: HttpRequest = {}): Promise<HttpResponse> {
     let response = await this.#sendTo(path, request)
-    let hasLogin = this.#authorization !== undefined
     if (response.status === 401 && response.url.origin === this.#base.origin) {
       const { url, message } = response
       discard(message)
       const credentials = await this.#options.access.credentialsOf(this.host)
-      hasLogin = credentials !== undefined
+      this.#hasCredentials = credentials !== undefined
       const challenge = {
         header: message.headers['www-authenticate'] ?? '',
         url,
@@ -111,8 +117,10 @@ export class Connection {
     }
     const { status, message } = response
     if (status < 300) return response
-    if (status !== 401 && status !== 403 && status !== 404) {
-      const detail = `it answered with status ${status}${await explanationIn(response)}`
+    // Credentials do not go to the target of a redirect, so they cannot be what it refuses.
+    const isDenied = (status === 401 || status === 403) && response.url.origin === this.#base.origin
+    if (!isDenied && status !== 404) {
+      const detail = `${this.#referral(response.url)}it answered with status ${status}${await explanationIn(response)}`
       throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.host, detail })
     }
     discard(message)
@@ -120,7 +128,7 @@ export class Connection {
     throw new MusterError('ERR_REGISTRY_DENIED', {
       registry: this.host,
       repository: this.#endpoint.repository,
-      detail: hasLogin
+      detail: this.#hasCredentials
         ? 'the credentials are wrong or lack the permission'
         : 'this machine has no credentials for it',
     })
@@ -129,6 +137,18 @@ export class Connection {
   close(): Promise<void> {
     this.#closing.abort()
     return this.#transport.close()
+  }
+
+  /** Names the host that failed: a firewall may admit a registry, but not its storage or its token service. */
+  #detailOf(error: unknown): string {
+    const url = error instanceof Overloaded ? error.url : failedUrlOf(error)
+    if (url === undefined) return reasonOf(error)
+    const proxy = URL.parse(proxyOf(url, this.#options.access.environment) ?? '')
+    return `${this.#referral(url)}${reasonOf(error)}${proxy === null ? '' : ` (through the proxy ${proxy.host})`}`
+  }
+
+  #referral({ host }: URL): string {
+    return host === this.#base.host ? '' : `it refers to ${host}: `
   }
 
   async #sendTo(path: string, request: HttpRequest): Promise<HttpResponse> {

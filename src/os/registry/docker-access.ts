@@ -19,10 +19,13 @@ const helperMsMax = 120_000
 export function dockerAccess(environment: Environment): RegistryAccess {
   const { DOCKER_CONFIG, HOME = homedir(), REGISTRY_AUTH_FILE, XDG_RUNTIME_DIR } = environment
   const docker = DOCKER_CONFIG ?? join(HOME, '.docker')
+  const podman = join(environment['XDG_CONFIG_HOME'] || join(HOME, '.config'), 'containers')
+  const rootsLogins = process.getuid?.() === 0 ? '/run/containers/0/auth.json' : undefined
   const files = [
     REGISTRY_AUTH_FILE,
     join(docker, 'config.json'),
-    XDG_RUNTIME_DIR && join(XDG_RUNTIME_DIR, 'containers/auth.json'),
+    XDG_RUNTIME_DIR ? join(XDG_RUNTIME_DIR, 'containers/auth.json') : rootsLogins,
+    join(podman, 'auth.json'),
   ]
   return {
     environment,
@@ -35,7 +38,7 @@ export function dockerAccess(environment: Environment): RegistryAccess {
       return undefined
     },
     tlsOf: (host) =>
-      tlsIn([docker, '/etc/docker', '/etc/containers'].map((top) => join(top, 'certs.d', host))),
+      tlsIn([docker, podman, '/etc/docker', '/etc/containers'].map((top) => join(top, 'certs.d', host))),
   }
 }
 
@@ -62,7 +65,9 @@ async function loginIn(
   const entry = fieldsOf(entryOf(auths))
   const [identityToken, encoded] = [textOf(entry['identitytoken']), textOf(entry['auth'])]
   if (identityToken !== undefined) return { identityToken }
-  return encoded === undefined ? undefined : decodeLogin(encoded)
+  if (encoded !== undefined) return decodeLogin(encoded)
+  const [username, password = ''] = [textOf(entry['username']), textOf(entry['password'])]
+  return username === undefined ? undefined : { username, password }
 }
 
 function askHelper(

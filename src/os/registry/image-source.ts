@@ -18,18 +18,26 @@ export interface RegistrySource extends ImageSource {
   digestOf(file: string): string | undefined
 }
 
+export interface RegistrySourceOptions extends RegistryOptions {
+  /** The image is only looked at, so one of another architecture will do. */
+  readonly takesAnyArchitecture?: boolean
+}
+
 /** Opens `oci:REGISTRY/REPOSITORY:TAG`. It and its methods throw ERR_REGISTRY_* and ERR_IMAGE_SOURCE. */
 export async function openRegistrySource(
   name: string,
   architecture: Architecture,
-  options: RegistryOptions,
+  { takesAnyArchitecture, ...options }: RegistrySourceOptions,
 ): Promise<RegistrySource> {
   const reference = parseReference(name)
   const repository = new Repository(reference, options)
   const unreadable = (detail: string): MusterError =>
     new MusterError('ERR_IMAGE_SOURCE', { source: name, detail })
   try {
-    const { digest, manifest } = await repository.resolve(ociArchitectures[architecture])
+    const { digest, manifest } = await repository.resolve(
+      ociArchitectures[architecture],
+      takesAnyArchitecture,
+    )
     const layers = new Map(manifest.layers.map((layer) => [layer.annotations?.[titleAnnotation], layer]))
     if (!layers.has(imageFiles.manifest)) {
       const detail = `it has no ${imageFiles.manifest}, and is probably a container image`

@@ -10,7 +10,15 @@ import { fieldsOf, itemsOf, textOf } from './json.ts'
 import type { RegistryReference } from './reference.ts'
 import { canonicalHost } from './reference.ts'
 
-const registriesPath = '/etc/rancher/k3s/registries.yaml'
+/** The settings of k3s that apply to a pull, apart from registries.yaml. */
+export interface PullSettings extends Pick<RegistryAccess, 'environment'> {
+  /** `--private-registry`: the path of registries.yaml. Empty: the default. */
+  readonly privateRegistry: string
+  /** `--disable-default-registry-endpoint`. */
+  readonly disablesDefaultEndpoint: boolean
+}
+
+type Unusable = (detail: string) => MusterError
 
 /**
  * Reads mirrors, credentials and authorities from k3s' registries.yaml. Throws ERR_REGISTRY_SETTINGS.
@@ -19,24 +27,31 @@ const registriesPath = '/etc/rancher/k3s/registries.yaml'
 export async function nodeAccess(
   root: string,
   environment: RegistryAccess['environment'],
+  { privateRegistry, disablesDefaultEndpoint = false }: Partial<Omit<PullSettings, 'environment'>> = {},
 ): Promise<RegistryAccess> {
+  const registriesPath = privateRegistry || '/etc/rancher/k3s/registries.yaml'
+  const unusable: Unusable = (detail) =>
+    new MusterError('ERR_REGISTRY_SETTINGS', { path: registriesPath, detail })
   const text = await readFile(join(root, registriesPath), 'utf8').catch((error: unknown) => {
     if (isMissing(error)) return ''
     throw unusable(describeErrno(error))
   })
-  // k3s reads `password: 0123` as text, too.
-  const document = parseDocument(text, { schema: 'failsafe', merge: true })
-  const [error] = document.errors
-  // The parser's own message quotes the line, which may hold a password.
-  if (error !== undefined) throw unusable(`line ${error.linePos?.[0].line ?? 1} is not valid YAML`)
-  const { mirrors, configs, auths } = fieldsOf(document.toJS())
+  const { mirrors, configs, auths } = fieldsOf(parseYaml(text, unusable))
   const read = (path: string): Promise<string> =>
     readFile(join(root, path), 'utf8').catch((cause: unknown) => {
       throw unusable(`${path}: ${describeErrno(cause)}`)
     })
   return {
     environment,
-    mirrorsOf: (reference) => mirrorsIn(entryOf(mirrors, reference.registry), reference),
+    usesOnlyMirrors: disablesDefaultEndpoint,
+    mirrorsOf(reference) {
+      const { registry } = reference
+      const found = mirrorsIn(entryOf(mirrors, registry), reference, unusable)
+      if (found.length > 0 || !disablesDefaultEndpoint || keyOf(mirrors, registry) === undefined) return found
+      throw unusable(
+        `${registry} has no endpoint in \`mirrors\`, and k3s runs with --disable-default-registry-endpoint`,
+      )
+    },
     credentialsOf: async (host) =>
       credentialsIn(fieldsOf(entryOf(configs, host)['auth'])) ?? credentialsIn(entryOf(auths, host)),
     async tlsOf(host): Promise<HostTls> {
@@ -51,30 +66,49 @@ export async function nodeAccess(
   }
 }
 
-/** The entry of a host, or else that of `*`. */
+/** The parser's own messages quote the text, which may hold a password. */
+function parseYaml(text: string, unusable: Unusable): unknown {
+  // k3s reads `password: 0123` as text, too.
+  const document = parseDocument(text, { schema: 'failsafe', merge: true })
+  const [error] = document.errors
+  if (error !== undefined) throw unusable(`line ${error.linePos?.[0].line ?? 1} is not valid YAML`)
+  try {
+    return document.toJS()
+  } catch {
+    throw unusable('a YAML alias cannot be resolved: quote values that begin with `*`')
+  }
+}
+
+/** The key of a host, or else `*`; undefined if the map has neither. */
+function keyOf(map: unknown, host: string): string | undefined {
+  const keys = Object.keys(fieldsOf(map))
+  return keys.find((key) => canonicalHost(key) === canonicalHost(host)) ?? keys.find((key) => key === '*')
+}
+
 function entryOf(map: unknown, host: string): Readonly<Record<string, unknown>> {
-  const entries = fieldsOf(map)
-  const name = Object.keys(entries).find((key) => canonicalHost(key) === canonicalHost(host))
-  return fieldsOf(entries[name ?? '*'])
+  return fieldsOf(fieldsOf(map)[keyOf(map, host) ?? '*'])
 }
 
 function mirrorsIn(
   { endpoint, rewrite }: Readonly<Record<string, unknown>>,
   { registry, repository }: RegistryReference,
+  unusable: Unusable,
 ): readonly Endpoint[] {
   return itemsOf(endpoint).map((item) => {
     const text = textOf(item) ?? ''
     const url = URL.parse(text.includes('://') ? text : `https://${text}`)
     if (url === null || !['http:', 'https:'].includes(url.protocol))
       throw unusable(`an endpoint of ${registry} is not an HTTP or HTTPS URL`)
-    const base = `${url.origin}${url.pathname.replace(/\/+$/, '') || '/v2'}`
-    return { url: base, repository: rewritten(repository, fieldsOf(rewrite)), mirrorOf: registry }
+    // A default port stays, as in the keys of `configs`.
+    const port = url.port === '' ? (/^(?:\w+:\/\/)?[^/]*(:\d+)(?:\/|$)/.exec(text)?.[1] ?? '') : ''
+    const base = `${url.origin}${port}${url.pathname.replace(/\/+$/, '') || '/v2'}`
+    return { url: base, repository: rewritten(repository, fieldsOf(rewrite), unusable), mirrorOf: registry }
   })
 }
 
-function rewritten(repository: string, rules: Readonly<Record<string, unknown>>): string {
+function rewritten(repository: string, rules: Readonly<Record<string, unknown>>, unusable: Unusable): string {
   for (const [pattern, replacement] of Object.entries(rules)) {
-    const expression = compile(pattern)
+    const expression = compile(pattern, unusable)
     if (!expression.test(repository)) continue
     const goGroups = (textOf(replacement) ?? '').replaceAll(/\$\{(\d+)\}/g, '$$$1')
     return repository.replace(expression, goGroups)
@@ -82,7 +116,7 @@ function rewritten(repository: string, rules: Readonly<Record<string, unknown>>)
   return repository
 }
 
-function compile(pattern: string): RegExp {
+function compile(pattern: string, unusable: Unusable): RegExp {
   try {
     return new RegExp(pattern)
   } catch {
@@ -100,8 +134,4 @@ function credentialsIn(auth: Readonly<Record<string, unknown>>): Credentials | u
   if (username !== undefined) return { username, password }
   if (identityToken !== undefined) return { identityToken }
   return encoded === undefined ? undefined : decodeLogin(encoded)
-}
-
-function unusable(detail: string): MusterError {
-  return new MusterError('ERR_REGISTRY_SETTINGS', { path: registriesPath, detail })
 }

@@ -23,7 +23,10 @@ const nameLengthMax = 255
 export function parseReference(text: string): RegistryReference {
   const invalid = (detail: string): MusterError =>
     // A password in the reference must not reach a log.
-    new MusterError('ERR_REGISTRY_REFERENCE', { reference: text.replace(/:[^:/@]*@(?!sha)/, ':…@'), detail })
+    new MusterError('ERR_REGISTRY_REFERENCE', {
+      reference: text.replace(/^((?:(?:oci|docker):)?(?:(?:\w+:)?\/\/)?).*@(?!sha\d+:)/s, '$1…@'),
+      detail,
+    })
   const rest = /^(?:oci|docker):(?:\/\/)?(.*)$/s.exec(text)?.[1]
   if (rest === undefined) throw invalid('it does not begin with `oci:`')
   if (rest.includes('://')) throw invalid('a registry is named by host and port, without a scheme')

@@ -2,13 +2,14 @@ import { createHash } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
 import type { DiskRegion } from '../ports.ts'
 import { collect } from '../releases/offer.ts'
+import type { Endpoint } from './access.ts'
 import { endpointOf } from './access.ts'
 import type { RegistryOptions } from './connection.ts'
 import { Connection } from './connection.ts'
 import type { Descriptor, OciArchitecture, OciIndex, OciManifest } from './manifest.ts'
 import { digestOf, mediaTypes, parseOciManifest } from './manifest.ts'
 import type { RegistryReference } from './reference.ts'
-import { referenceText } from './reference.ts'
+import { canonicalHost, referenceText } from './reference.ts'
 import { discard, readBody } from './transport.ts'
 
 /** The limit that the distribution specification recommends. */
@@ -31,20 +32,27 @@ export class Repository {
   constructor(reference: RegistryReference, options: RegistryOptions) {
     const mirrors = options.access.mirrorsOf(reference)
     const own = endpointOf(reference)
-    const isListed = mirrors.some(({ url }) => new URL(url).host === new URL(own.url).host)
+    const placeOf = ({ url }: Endpoint): string => `${new URL(url).host}${new URL(url).pathname}`
+    const isSkipped = mirrors.some(
+      (mirror) => options.access.usesOnlyMirrors === true || placeOf(mirror) === placeOf(own),
+    )
     this.#reference = reference
-    this.#connections = [...mirrors, ...(isListed ? [] : [own])].map(
+    this.#connections = [...mirrors, ...(isSkipped ? [] : [own])].map(
       (endpoint) => new Connection(endpoint, 'pull', options),
     )
   }
 
-  /** Reads the tag once. From then on only digests are used, so a tag that moves cannot mix two images. */
-  async resolve(architecture: OciArchitecture): Promise<ResolvedImage> {
+  /**
+   * Reads the tag once. From then on only digests are used, so a tag that moves cannot mix two images.
+   * @param takesAny whether another architecture will do if the image lacks this one
+   */
+  async resolve(architecture: OciArchitecture, takesAny = false): Promise<ResolvedImage> {
     const { digest, content } = await this.#manifest(this.#name)
     if ('layers' in content) return { digest, manifest: content }
-    const entry = content.manifests.find(
-      ({ platform }) => platform?.os === 'linux' && platform.architecture === architecture,
-    )
+    const linux = content.manifests.filter(({ platform }) => platform?.os === 'linux')
+    const entry =
+      linux.find(({ platform }) => platform?.architecture === architecture) ??
+      (takesAny ? linux[0] : undefined)
     if (entry === undefined) throw this.otherPlatform(architecture, content.manifests)
     const { content: manifest } = await this.#manifest(entry.digest)
     if ('layers' in manifest) return { digest, manifest }
@@ -59,7 +67,7 @@ export class Repository {
         const request = { method: 'HEAD', headers: { accept } } as const
         const { status, message } = await connection.request(`manifests/${this.#name}`, request)
         message.resume()
-        if (status === 404) throw this.#missing(this.#name)
+        if (status === 404) throw this.#missing(this.#name, connection)
         return message.headers['docker-content-digest']?.toString()
       }),
     )
@@ -122,7 +130,7 @@ export class Repository {
   #manifest(name: string): Promise<FetchedManifest> {
     return this.#fromAny(async (connection) => {
       const found = await fetchManifest(connection, name)
-      if (found === undefined) throw this.#missing(name)
+      if (found === undefined) throw this.#missing(name, connection)
       if (name.startsWith('sha256:') && found.digest !== name) throw this.damaged(name)
       return found
     })
@@ -152,7 +160,7 @@ export class Repository {
         const isWhole = cursor.at === 0 && cursor.end === size
         const headers = isWhole ? {} : { range: `bytes=${cursor.at}-${cursor.end - 1}` }
         const { status, message } = await connection.request(`blobs/${digest}`, { headers })
-        if (status === 404) throw this.#missing(digest)
+        if (status === 404) throw this.#missing(digest, connection)
         // A server may ignore the range, and send everything.
         let position = status === 206 ? Number(/\d+/.exec(message.headers['content-range'] ?? '')?.[0]) : 0
         if (!(position <= cursor.at)) {
@@ -176,8 +184,9 @@ export class Repository {
     }
   }
 
-  #missing(name: string): MusterError {
-    const detail = name === this.#name ? 'there is no such repository or tag' : `its part ${name} is missing`
+  #missing(name: string, { host }: Connection): MusterError {
+    const what = name === this.#name ? 'there is no such repository or tag' : `its part ${name} is missing`
+    const detail = canonicalHost(host) === this.#reference.registry ? what : `${what} on the mirror ${host}`
     return new MusterError('ERR_REGISTRY_NOT_FOUND', { reference: referenceText(this.#reference), detail })
   }
 }

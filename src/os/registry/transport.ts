@@ -42,7 +42,7 @@ export class Transport {
     for (let redirects = 0; ; redirects++) {
       const isOwn = authorization !== undefined && url.origin === first.origin
       const headers = { ...request.headers, ...(isOwn ? { authorization } : {}) }
-      const message = await this.#sendOnce(url, { ...request, headers }, first.host)
+      const message = await this.#sendOnce(url, { ...request, headers }, first.host).catch(noteUrl(url))
       const {
         statusCode: status = 0,
         headers: { location },
@@ -138,6 +138,20 @@ export async function readBody(message: IncomingMessage, bytesMax: number): Prom
     parts.push(part)
   }
   return Buffer.concat(parts)
+}
+
+const failedUrls = new WeakMap<object, URL>()
+
+function noteUrl(url: URL): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof Error) failedUrls.set(error, url)
+    throw error
+  }
+}
+
+/** The URL that did not answer, if this is the error of a request. */
+export function failedUrlOf(error: unknown): URL | undefined {
+  return error instanceof Error ? failedUrls.get(error) : undefined
 }
 
 /** Whether a retry would fail in the same way: TLS and redirects. */

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { RegistryAccess } from '../../../src/os/registry/access.ts'
+import { accessOf } from '../../../src/os/install/registries.ts'
+import type { Endpoint, RegistryAccess } from '../../../src/os/registry/access.ts'
 import { openContainerImage } from '../../../src/os/registry/container-image.ts'
 import { dockerAccess } from '../../../src/os/registry/docker-access.ts'
 import { mediaTypes } from '../../../src/os/registry/manifest.ts'
@@ -95,6 +96,7 @@ describe('references', () => {
     'oci:os:',
     'oci:os@sha256:1',
     'oci:me:hunter2@a.example/os',
+    'oci:me:hunter2/:@x@a.example/os',
   ])('%s is refused', (name) =>
     expect(() => parseReference(name)).toThrow(/^(?!.*hunter2).*not a valid image reference/),
   )
@@ -121,10 +123,13 @@ describe('a pull', () => {
   it('waits as long as a 429 asks', async () => {
     onLayer((_, response) => said.length === 0 && response.writeHead(429, { 'retry-after': '2' }).end())
     const stop = new AbortController()
-    const say = (line: string): void => stop.abort(said.push(line))
+    const say = (line: string): void => {
+      said.push(line)
+      stop.abort('SIGINT')
+    }
     const options = { architecture: 'amd64', access: plainAccess, say, signal: stop.signal } as const
     const image = await openContainerImage(`oci:${registry.host}/os:stable`, options)
-    await expect(collect(image.layers[0]!.open())).rejects.toMatchObject({ name: 'AbortError' })
+    await expect(collect(image.layers[0]!.open())).rejects.toBe('SIGINT')
     expect(said).toEqual([`${registry.host}: it answered with status 429; retrying in 2 s`])
   })
 
@@ -158,6 +163,28 @@ describe('a pull', () => {
       code: `ERR_REGISTRY_${code}`,
       message: expect.stringContaining(words),
     })
+  })
+
+  it('names the storage, the token service or the proxy that fails', async () => {
+    const gone = await MockRegistry.start()
+    const closed = gone.host
+    await gone[Symbol.asyncDispose]()
+    await using storage = await MockRegistry.start()
+    storage.intercept = (_, response) => response.writeHead(403).end()
+    const challenge = (realm: string): void =>
+      onLayer((_, to) => to.writeHead(401, { 'www-authenticate': `Bearer realm="${realm}"` }).end())
+    onLayer((_, to) => to.writeHead(307, { location: `http://${closed}/` }).end())
+    await expect(pull()).rejects.toThrow(`it refers to ${closed}: the connection was refused`)
+    onLayer((_, to) => to.writeHead(307, { location: `http://${storage.host}/` }).end())
+    await expect(pull()).rejects.toThrow(`it refers to ${storage.host}: it answered with status 403`)
+    challenge(`http://${registry.host}/token`)
+    await expect(pull()).rejects.toThrow(`its token service ${registry.host} sent no token (status 404)`)
+    challenge('/token')
+    await expect(pull()).rejects.toThrow('its token service has no HTTPS URL')
+    const mirrorsOf = (): Endpoint[] => [{ url: 'http://registry.invalid/v2', repository: 'os' }]
+    await expect(
+      pull({ mirrorsOf, environment: { HTTP_PROXY: `me:hunter2@${closed}` } }, 'registry.invalid/os:stable'),
+    ).rejects.toThrow(`the connection was refused (through the proxy ${closed})`)
   })
 
   it('reports an unknown tag, a web page, and a manifest with another digest', async () => {
@@ -216,6 +243,29 @@ describe('credentials', () => {
     expect(asked.at(-1)).toMatch(/grant_type=refresh_token.*refresh_token=refresh$/)
   })
 
+  it('are not called wrong if a token was anonymous', async () => {
+    const challenge = { 'www-authenticate': `Bearer realm="http://${registry.host}/token"` }
+    registry.intercept = ({ url, headers }, response) => {
+      if (url!.startsWith('/token')) return response.end('{"token":"t"}')
+      if (headers.authorization === undefined) return response.writeHead(401, challenge).end()
+      return url!.includes(layerDigest) && response.writeHead(403).end()
+    }
+    await expect(pull()).rejects.toThrow('has no credentials')
+  })
+
+  it("come from a user name and a password, and from Podman's files", async () => {
+    write('.docker/config.json', JSON.stringify({ auths: { 'a.example': login } }))
+    write(
+      '.config/containers/auth.json',
+      JSON.stringify({ auths: { 'b.example': { auth: btoa('me:se:cret') } } }),
+    )
+    write('.config/containers/certs.d/b.example/ca.crt', 'authority')
+    const access = dockerAccess({ HOME: directory, XDG_RUNTIME_DIR: directory })
+    expect(await access.credentialsOf('a.example')).toEqual(login)
+    expect(await access.credentialsOf('b.example')).toEqual(login)
+    expect(await access.tlsOf('b.example')).toEqual({ authorities: ['authority'] })
+  })
+
   it("come from Docker's file and its helpers", async () => {
     const auths = { 'https://index.docker.io/v1/': { auth: btoa('me:se:cret') } }
     const credHelpers = { 'a.example': 'test', 'b.example': 'missing' }
@@ -224,7 +274,12 @@ describe('credentials', () => {
       'docker-credential-test',
       '#!/bin/sh\nread -r host\necho "{\\"Username\\":\\"$1\\",\\"Secret\\":\\"$host\\"}"\n',
     )
-    const access = dockerAccess({ DOCKER_CONFIG: directory, PATH: directory })
+    const access = dockerAccess({
+      DOCKER_CONFIG: directory,
+      HOME: directory,
+      XDG_RUNTIME_DIR: directory,
+      PATH: directory,
+    })
     expect(await access.credentialsOf('registry-1.docker.io')).toEqual(login)
     expect(await access.credentialsOf('a.example')).toEqual({ username: 'get', password: 'a.example' })
     expect(await access.credentialsOf('c.example')).toBeUndefined()
@@ -254,9 +309,65 @@ describe('registries.yaml', () => {
     expect(origin.requests).toEqual([])
   })
 
-  it('is reported without its secrets if it is broken', async () => {
-    write(path, 'configs:\n  a: {auth: {password: "hunter2}}\n')
-    await expect(nodeAccess(directory, {})).rejects.toThrow(/^(?!.*hunter2).*line \d is not valid YAML/s)
+  it('has the credentials of a host under the port that its endpoint names', async () => {
+    write(
+      path,
+      'mirrors: {registry.invalid: {endpoint: ["http://registry.invalid:80"]}}\n' +
+        'configs: {"registry.invalid:80": {auth: {username: me, password: "se:cret"}}}\n',
+    )
+    registry.intercept = ({ headers }, response) =>
+      headers.authorization !== basic && response.writeHead(401).end()
+    const access = await nodeAccess(directory, { HTTP_PROXY: registry.host })
+    expect(await pull(access, 'registry.invalid/os:stable')).toBe(true)
+  })
+
+  it('leaves the registry as the last resort after a mirror on the same host', async () => {
+    write(path, `mirrors: {"*": {endpoint: ["http://${registry.host}/v2/cache"]}}`)
+    registry.intercept = ({ url }, response) => url!.includes('/cache/') && response.writeHead(404).end()
+    expect(await pull(await nodeAccess(directory, {}))).toBe(true)
+  })
+
+  it.each(['"hunter2', '*hunter2'])('is reported without its secrets if it has %s', async (password) => {
+    write(path, `configs:\n  a: {auth: {password: ${password}}}\n`)
+    await expect(nodeAccess(directory, {})).rejects.toThrow(/^(?!.*hunter2).*registries.yaml cannot be used/s)
+  })
+})
+
+describe('the flags of k3s', () => {
+  const k3s = 'etc/rancher/k3s'
+  const site = (flags: string): string => `#cloud-config\nmuster:\n  k3s:\n    agent_args: [${flags}]\n`
+  let mirror: MockRegistry
+  beforeEach(async () => {
+    mirror = await MockRegistry.start()
+    write('run/muster/boot.json', '{}')
+    write('etc/own.yaml', `mirrors: {"*": {endpoint: ["http://${mirror.host}"]}}`)
+  })
+  afterEach(() => mirror[Symbol.asyncDispose]())
+
+  it.each([
+    ['etc/muster/site.yaml', site('--private-registry=/etc/own.yaml, --disable-default-registry-endpoint')],
+    [`${k3s}/config.yaml`, 'private-registry: /etc/own.yaml\ndisable-default-registry-endpoint: true\n'],
+  ])('in %s name another file, and keep a node from the registry itself', async (file, content) => {
+    write(file, content)
+    await expect(pull(await accessOf(directory))).rejects.toThrow(
+      `no such repository or tag on the mirror ${mirror.host}`,
+    )
+    expect(registry.requests).toEqual([])
+    write(`${k3s}/config.yaml.d/60-site.yaml`, 'disable-default-registry-endpoint: false\n')
+    expect(await pull(await accessOf(directory))).toBe(true)
+  })
+
+  it("are those of this node's role once it has one", async () => {
+    write('etc/muster/site.yaml', site('--private-registry=/etc/own.yaml'))
+    write(`${k3s}/config.yaml.d/50-muster.yaml`, 'node-name: "server"\n')
+    expect([await pull(await accessOf(directory)), mirror.requests]).toEqual([true, []])
+  })
+
+  it('disable only a registry that has an entry in `mirrors`', async () => {
+    write(`${k3s}/config.yaml`, 'disable-default-registry-endpoint: true\n')
+    expect(await pull(await accessOf(directory))).toBe(true)
+    write(`${k3s}/registries.yaml`, 'mirrors:\n  "*":\n')
+    await expect(pull(await accessOf(directory))).rejects.toThrow(`${registry.host} has no endpoint`)
   })
 })
 

@@ -3,12 +3,16 @@ import { generateKeyPairSync } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { runCommandLine } from '../../../src/cli/run.ts'
+import { summarise } from '../../../src/os/image/diff.ts'
 import { inspectPushed } from '../../../src/os/install/inspect-pushed.ts'
 import { installOnPath } from '../../../src/os/install/install-machine.ts'
 import { readInstallOptions } from '../../../src/os/install/install-options.ts'
 import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
 import { openImage } from '../../../src/os/install/open-image.ts'
+import { openSource } from '../../../src/os/install/open-source.ts'
 import { openPublishedImage } from '../../../src/os/install/published-image.ts'
 import { pushImage } from '../../../src/os/install/push-image.ts'
 import { openInRegistry } from '../../../src/os/install/registries.ts'
@@ -87,9 +91,33 @@ describe('a push', () => {
     await push(fakeImage({ version: '1', architecture: other }))
     expect(await inspectPushed(name, { root })).toMatchObject({ manifest: one.manifest })
     await push(fakeImage({ version: '2', architecture: other }))
-    await expect(inspectPushed(name, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_PLATFORM' })
+    await expect(openInRegistry(name, { root })).rejects.toMatchObject({ code: 'ERR_REGISTRY_PLATFORM' })
   })
 })
+
+it('a computer of another architecture inspects and compares an image', async () => {
+  const { manifest } = await push(fakeImage({ version: '1', architecture: other }))
+  expect(await inspectPushed(name, { root })).toMatchObject({ manifest })
+  const source = await openSource(name, { root })
+  expect(await summarise(source)).toMatchObject({ manifest })
+  await source.close()
+})
+
+it.each([['inspect'], ['check'], ['diff', 'other']])(
+  '`image %s` says why it waits, and stops at ^C',
+  async (command, ...more) => {
+    registry.intercept = (_, response) => response.writeHead(429, { 'retry-after': '5' }).end()
+    const [stop, stderr] = [new AbortController(), new PassThrough()]
+    let said = ''
+    stderr.on('data', (line) => {
+      said += String(line)
+      stop.abort('SIGINT')
+    })
+    const terminal = { stdin: new PassThrough(), stdout: new PassThrough(), stderr, environment: {} }
+    expect(await runCommandLine(['image', command, name, ...more], terminal, stop.signal)).toBe(1)
+    expect(said).toBe(`${registry.host}: it answered with status 429; retrying in 5 s\n`)
+  },
+)
 
 it('a tag that moves does not change an open image', async () => {
   await push(one)

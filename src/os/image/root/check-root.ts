@@ -16,10 +16,14 @@ export interface RootCheck {
 }
 
 /** Compares a root with the contract, without building an image. Throws as `openRoot` does. */
-export async function checkRoot(source: string, say: (line: string) => void): Promise<RootCheck> {
+export async function checkRoot(
+  source: string,
+  say: (line: string) => void,
+  signal?: AbortSignal,
+): Promise<RootCheck> {
   const work = mkdtempSync(join(tmpdir(), 'muster-check-'))
   try {
-    const root = await withHeartbeat('reading', say, () => openRoot(source, work, say))
+    const root = await withHeartbeat('reading', say, () => openRoot(source, work, say, signal))
     const { id, version } = distributionOf(root)
     const kernels = kernelsOf(root).map(({ release }) => release)
     return { source, distribution: `${id} ${version}`.trim(), kernels, violations: checkContract(root) }

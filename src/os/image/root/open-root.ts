@@ -30,14 +30,15 @@ export function parseFrom(from: string): { readonly kind: string; readonly place
 /**
  * Reads the root that `--from` names. Compressed layers are stored in the directory `work`, which must exist as long as
  * the root is used. Throws ERR_USAGE, ERR_IMAGE_ROOT and ERR_REGISTRY_*.
+ * @param signal ends a pull
  */
-export async function openRoot(from: string, work: string, say: Say): Promise<Root> {
+export async function openRoot(from: string, work: string, say: Say, signal?: AbortSignal): Promise<Root> {
   const { kind, place } = parseFrom(from)
   const spool = new Spool(work)
   try {
     const root = await (kind === 'dir' || kind === 'tar'
       ? openPlain(kind, place, spool)
-      : openImage(kind, place, spool, say))
+      : openImage(kind, place, spool, say, signal))
     const architecture = architectureOfRoot(root) ?? 'amd64'
     if (architecture !== 'amd64') throw otherPlatform(`linux/${architecture}`)
     return root
@@ -66,11 +67,17 @@ async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promis
   return files
 }
 
-async function openImage(kind: string, place: string, spool: Spool, say: Say): Promise<Root> {
+async function openImage(
+  kind: string,
+  place: string,
+  spool: Spool,
+  say: Say,
+  signal?: AbortSignal,
+): Promise<Root> {
   // As in buildah and skopeo, a name follows the first colon. A path that exists may have colons itself.
   const [, path = place, name] = existsSync(place) ? [] : (/^([^:]+):(.+)$/s.exec(place) ?? [])
   if (kind === 'oci' && !/^[./]/.test(path) && !existsSync(`${path}/oci-layout`))
-    return pull(`oci:${place}`, spool, say)
+    return pull(`oci:${place}`, spool, say, signal)
   const { config, layers } = await readSavedImage(await filesAt(path, kind === 'oci', spool), name)
   const stored = layers.map(({ content, digest }): Layer => ({
     bytes: content.size,
@@ -82,8 +89,8 @@ async function openImage(kind: string, place: string, spool: Spool, say: Say): P
   return flatten(config, stored, say)
 }
 
-async function pull(reference: string, spool: Spool, say: Say): Promise<Root> {
-  const image = await openContainerImage(reference, { architecture: 'amd64' })
+async function pull(reference: string, spool: Spool, say: Say, signal?: AbortSignal): Promise<Root> {
+  const image = await openContainerImage(reference, { architecture: 'amd64', say, signal })
   try {
     say(`  pulling ${image.digest}`)
     const layers = image.layers.map((layer): Layer => ({
