@@ -155,7 +155,9 @@ async function runs(lab: VmLab, version: string, boots: number): Promise<void> {
   await vmUntil(lab, `${version} is good`, 480, async () => {
     const parts = lab.console('m1').split('BdsDxe: starting Boot')
     if (parts.length <= boots || !/muster health: this .* good/.test(parts.at(-1)!)) return undefined
-    return runningVersion(await readSlots(lab, 'm1')) === version ? true : undefined
+    // The machine may be rebooting.
+    const slots = await readSlots(lab, 'm1').catch(() => undefined)
+    return slots !== undefined && runningVersion(slots) === version ? true : undefined
   })
   await reached(lab, 'ready', 300)
 }
