@@ -54,7 +54,8 @@ export class ConnectionGater {
     }
     const ours = this.#bar(index, held ?? this.#endpoints[other]?.id, secret)
     const theirs = this.#bar(other, own?.id, secret)
-    return ours ?? (theirs === oldToken ? { ...oldToken, code: 'TokenRotated' } : theirs)
+    const isRotated = theirs === oldToken && secret === this.#secrets.get(index)?.[0]
+    return ours ?? (isRotated ? { ...oldToken, code: 'TokenRotated' } : theirs)
   }
 
   #bar(index: number, id: NodeId | undefined, secret: string | undefined): GateRefusal | undefined {

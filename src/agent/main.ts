@@ -102,6 +102,7 @@ async function run(
     keys,
     secret: token.secret,
     previousSecret: (await own.site.previousToken(keys.networkId))?.secret,
+    rolledOutSecret: (await own.site.rolledOutToken())?.secret,
     root: options.root,
     services: options.services,
     k3sPath: options.k3sPath ?? config.k3s.path,

@@ -74,6 +74,8 @@ export interface ComponentsInit {
   readonly secret: Uint8Array
   /** Of the token in the file that a rollout has replaced, if there is one. */
   readonly previousSecret?: Uint8Array | undefined
+  /** The secret in the site's file, if a rollout brought that file. */
+  readonly rolledOutSecret?: Uint8Array | undefined
   /** Called only once the agent runs. */
   readonly backups: () => Backups
   /** Prefix of all paths; empty on a machine, a directory for a host of the lab. */
@@ -184,6 +186,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       stored.values.secrets,
       hex(init.secret),
       hex(init.previousSecret ?? init.secret),
+      init.rolledOutSecret !== undefined && hex(init.rolledOutSecret) === hex(init.secret),
     )
     const host = machine.facts.hostname
     const services =

@@ -91,6 +91,15 @@ export class SiteConfig {
     return token && keysOf(token, tokenPrimitives).networkId === networkId ? token : undefined
   }
 
+  /** The token in the site's file that this start uses, if a rollout brought that file. */
+  async rolledOutToken(): Promise<NetworkToken | undefined> {
+    const tried = await this.tried()
+    if (tried !== undefined) return tokenIn(tried.text)
+    const own = await this.own()
+    const { present } = await this.records()
+    return own !== undefined && digestOf(own.text) === present ? tokenIn(own.text) : undefined
+  }
+
   async records(): Promise<ConfigRecords> {
     return parseConfigRecords(await this.#places.records.load())
   }

@@ -18,17 +18,21 @@ const textOf = (port: number): string =>
   `muster: {token: ${token}, bootstrap: {single: true}, listen: {port: ${port}}, k3s: {enabled: false}}\n`
 const listener = `require('node:net').createServer().listen(4720, '::', () => console.log('{}'))`
 
-it('knows the token of the file that a rollout has replaced, if it is of the same network', async () => {
+it('knows the token that a rollout brought, and that of the replaced file if it is of the same network', async () => {
   const root = mkdtempSync(join(tmpdir(), 'muster-own-config-'))
   try {
     mkdirSync(join(root, 'etc/muster'), { recursive: true })
     writeFileSync(join(root, 'etc/muster/site.yaml'), textOf(4710), { mode: 0o600 })
     const { site } = await openOwnConfig({ configFiles: [], root })
     expect(await site.previousToken(networkOf(token)!)).toBeUndefined()
+    expect(await site.rolledOutToken()).toBeUndefined()
     const { release, pieces } = configRelease(`${textOf(4710)}# changed\n`, 'today')
     await site.prepare(release, pieces.get(release.id)!)
     expect(await site.previousToken(networkOf(token)!)).toMatchObject({ name: 'test' })
     expect(await site.previousToken('0'.repeat(64))).toBeUndefined()
+    expect(await site.rolledOutToken()).toMatchObject({ name: 'test' })
+    writeFileSync(join(root, 'etc/muster/site.yaml'), `${textOf(4710)}# edited on this machine\n`)
+    expect(await site.rolledOutToken()).toBeUndefined()
   } finally {
     rmSync(root, { recursive: true, force: true })
   }

@@ -67,6 +67,11 @@ export class ConnectionGater {
     return this.#members.has(peer)
   }
 
+  /** Whether this is the handshake protocol of the current secret. */
+  isCurrent(protocol: string | undefined): boolean {
+    return protocol === this.#keys[0].noiseProtocol
+  }
+
   /** The admission key that both ends of a connection prove. `protocol` is that of its handshake. */
   admissionKey(protocol: string | undefined): Uint8Array {
     const keys = this.#keys.find(({ noiseProtocol }) => noiseProtocol === protocol)
@@ -77,8 +82,7 @@ export class ConnectionGater {
   /** Why a peer that connected with this protocol is refused or must be disconnected. */
   refusal(peer: NodeId, protocol: string | undefined): GaterRefusal | undefined {
     if (this.#banned.has(peer)) return banned
-    const isCurrent = protocol === this.#keys[0].noiseProtocol
-    return isCurrent || this.#members.has(peer) ? undefined : oldToken
+    return this.isCurrent(protocol) || this.#members.has(peer) ? undefined : oldToken
   }
 
   /** Like `refusal`, but a retired secret opens no new link, not even for a member. */

@@ -22,6 +22,8 @@ export interface LinkSetupInit {
   readonly limits: NetworkLimits
   /** Why this peer is currently refused, if it is. */
   readonly barred: (peer: NodeId, connection: Connection) => AdmissionTerms['barred']
+  /** Whether a connection proves this node's current secret. */
+  readonly isCurrent: (connection: Connection) => boolean
   readonly queueOf: (peer: NodeId, opener: NodeId) => SendQueue
   readonly linkCount: () => number
   readonly refused: (peer: NodeId, address: string, code: RefusalCode, detail: string) => void
@@ -102,7 +104,9 @@ export class LinkSetup {
     })
     if (admission.kind === 'refused') {
       const detail = admission.by === 'us' ? admission.detail : `it refused this node: ${admission.detail}`
-      this.#init.refused(peer, connection.remoteAddr.toString(), admission.code, detail)
+      // The secrets may have changed since the handshake, and the verdict on a previous one is no news.
+      if (admission.code === 'TokenRotated' && !this.#init.isCurrent(connection)) this.#init.failed(peer, detail)
+      else this.#init.refused(peer, connection.remoteAddr.toString(), admission.code, detail)
       if (admission.by === 'us' && admission.code === 'NotAdmitted') await hungUp(connection, signal)
       await closeQuietly(connection)
       return

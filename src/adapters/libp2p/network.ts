@@ -126,6 +126,7 @@ class Libp2pNetwork implements Network {
       key: ({ encryption }) => this.#gater.admissionKey(encryption),
       barred: (peer, { encryption }) =>
         this.#gater.refusalOfNewLink(peer, encryption) ?? this.#denyList.barred(peer, performance.now()),
+      isCurrent: ({ encryption }) => this.#gater.isCurrent(encryption),
       queueOf: (peer, opener) => this.#notePeer(peer, [], this.#implicitSource(opener)).queue,
       linkCount: () => this.#book.connectedCount,
       refused: (peer, address, code, detail) => this.#onRefused(peer, address, code, detail),

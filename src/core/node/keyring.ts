@@ -86,9 +86,10 @@ export class Keyring {
     return true
   }
 
-  /** A peer says that this node's token was rotated. */
+  /** A peer says that the current secret was rotated. That may be an unconfirmed one, which says nothing about the plan's. */
   noteRotated(plan: ClusterPlan | undefined): void {
-    this.#refused = plan && accessOf(plan.body).secret
+    const digest = this.#digestOf(this.#published[0] ?? '')
+    this.#refused = plan !== undefined && digest === accessOf(plan.body).secret ? digest : undefined
   }
 
   /** Remembers these secrets, and with which one the next start begins. */

@@ -30,15 +30,18 @@ export function withSecret(secret: string, previous: readonly string[]): readonl
  * as new or newer. Otherwise the operator has written a new token into the site's file.
  * @param ofPrevious the secret in the file that a rollout has replaced. muster 0.2.0 did not store the one with which a node
  * joined, so it may be nowhere else
+ * @param isRolledOut whether a rollout brought the token. Then it is no newer than the node's plan, and may be much older
  */
 export function secretsAtStart(
   stored: unknown,
   ofToken: string,
   ofPrevious: string = ofToken,
+  isRolledOut = false,
 ): readonly string[] {
   if (stored === undefined) return [...new Set([ofToken, ofPrevious])]
   const { secrets } = decodeTree(keptCodec, stored)
-  return secrets.includes(ofToken) ? secrets : withSecret(ofToken, secrets)
+  if (secrets.includes(ofToken)) return secrets
+  return isRolledOut ? [...secrets, ofToken].slice(0, secretsMax) : withSecret(ofToken, secrets)
 }
 
 /**

@@ -1,4 +1,4 @@
-// Proves that a peer that is not admitted gets the time to read why: the connection stays open until it hangs up.
+// Proves that a peer that is not admitted gets the time to read why, and that only a verdict on its current token counts.
 import { setImmediate as tick } from 'node:timers/promises'
 import type { Connection } from '@libp2p/interface'
 import { streamPair } from '@libp2p/utils'
@@ -36,4 +36,31 @@ it('leaves it to a peer with a rotated token to hang up', async () => {
   connection.dispatchEvent(new Event('close'))
   await answered
   expect(close).toHaveBeenCalled()
+})
+
+it.each([
+  [true, 'refused'],
+  [false, 'failed'],
+])('with the current secret: %s, counts the verdict that it was rotated as %s', async (isCurrent, told) => {
+  const [ours, theirs] = await streamPair()
+  const connection = { remotePeer: 'member', remoteAddr: '', close: () => Promise.resolve() }
+  const terms = { session: drawSession(), version: 1 }
+  const key = new Uint8Array(32)
+  const heard: string[] = []
+  const setup = new LinkSetup({
+    ...terms,
+    self: 'old',
+    limits: { ...defaultLimits, admissionTimeoutMs: 600_000 },
+    key: () => key,
+    barred: () => undefined,
+    isCurrent: () => isCurrent,
+    refused: () => heard.push('refused'),
+    failed: () => heard.push('failed'),
+  } as unknown as LinkSetupInit)
+  const answered = setup.answer(connection as unknown as Connection, ours)
+  const stream = admissionStream(framesOf(theirs), 1_024, new AbortController().signal)
+  const barred = { code: 'NotAdmitted', detail: lockoutDetails.TokenRotated } as const
+  await admit(stream, { ...terms, self: 'member', peer: 'old', role: 'opener', key, barred })
+  await answered
+  expect(heard).toEqual([told])
 })

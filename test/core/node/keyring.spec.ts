@@ -77,6 +77,11 @@ it("uses the secret of a changed token first once its plan's is refused, also af
   keyring.noteRotated(alone)
   keyring.settle(alone, [], view, [])
   expect(keyring.secrets).toEqual([third, second])
+
+  // The changed token is refused too, so it may be the older one.
+  keyring.noteRotated(alone)
+  keyring.settle(alone, [], view, [])
+  expect(keyring.secrets).toEqual([second, third])
 })
 
 it('never goes back to the secret of a token that it has had before', () => {

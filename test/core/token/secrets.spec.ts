@@ -28,6 +28,10 @@ describe('the secrets at the start', () => {
     expect(secretsAtStart({ secrets: [second, founding] }, third)).toEqual([third, second, founding])
   })
 
+  it('end with that of a rolled-out file, which may be older than the node', () => {
+    expect(secretsAtStart({ secrets: [second] }, founding, second, true)).toEqual([second, founding])
+  })
+
   it('are read from a later release too, but not if they are damaged', () => {
     expect(secretsAtStart({ secrets: [second], since: 7 }, second)).toEqual([second])
     for (const secrets of [undefined, 'bb', ['bb'], [7]]) {
