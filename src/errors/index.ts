@@ -262,8 +262,8 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_VM_ABSENT: {
-    message: 'There is no VM lab named {name}. Labs on this machine: {labs}.',
-    hint: 'Start one with `muster vm up`.',
+    message: 'No VM lab named {name} is running. Labs on this machine: {labs}.',
+    hint: 'Start one with `muster vm up`. If it is listed, its processes have ended: remove it with `muster vm down`.',
     exitCode: 1,
   },
   ERR_VM_UNKNOWN: {
@@ -604,6 +604,12 @@ const catalogue = {
   ERR_ROLLBACK_NONE: {
     message: 'There is no image to roll back to: {detail}.',
     hint: '`muster slots` shows the installed images and which of them are marked good. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_ROLLBACK_LEVEL: {
+    message:
+      'The muster in image {version} is too old for this cluster, which has moved to protocol level {level}.',
+    hint: 'Its agent would not start. Build the previous root with this muster and a higher version, and upgrade to that, or use --force. Nothing was changed.',
     exitCode: 1,
   },
   ERR_ALREADY_INSTALLED: {

@@ -158,8 +158,14 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(await restart('true')).toMatchObject({ code: 0 })
     expect(await restart('false')).toMatchObject({ code: 3, stderr: expect.stringContaining('Without n2') })
     expect(await restart('false', 'false')).toMatchObject({ code: 0 })
-    await agent.close()
     runs(two, 'muster-b')
+    // Like the images of muster 0.2.0, these state no level.
+    agent.answer({ '/v1/status': { plan: { level: 3 } } })
+    expect(await agent.run('rollback', '--root', root)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('ERR_ROLLBACK_LEVEL'),
+    })
+    await agent.close()
     const table = (await muster(['slots', '--root', root, '-o', 'wide'])).stdout
     expect(table).toMatch(/^b\s+2\s+[0-9a-f]{12}\s+yes\s+-\s+3\s+yes\s+-\s+muster_2\+3\.efi$/m)
     expect(await muster(['rollback', '--root', root, '--reason', 'too slow'])).toMatchObject({

@@ -1,4 +1,4 @@
-// Proves that a machine that muster 0.2.0 installed, on Debian 12, is upgraded to today's image and can go back. It keeps its
+// Proves that a machine that muster 0.2.0 installed, on Debian 12, is upgraded to today's image and can fall back. It keeps its
 // identity, its data and the names of its network cards. Its boot loader is replaced, and the power may fail at any write.
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -22,12 +22,12 @@ import { VolatileDisk } from './support/volatile-disk.ts'
 import { remainsAfter } from './support/write-log.ts'
 
 // Today's image comes first: its build makes the signing key.
-if (!isSkipped) isoOf('a')
+if (!isSkipped) for (const name of ['a', 'no-k3s'] as const) isoOf(name)
 const iso = isSkipped ? undefined : releasedIso('0.2.0')
 const lacks = iso === undefined && !isSkipped ? ' (SKIPPED: this checkout lacks the history)' : ''
 
 it.skipIf(iso === undefined)(
-  `a machine of muster 0.2.0 moves to Debian 13, and back${skipNote}${lacks}`,
+  `a machine of muster 0.2.0 falls back from a bad Debian 13 image, and moves to a good one${skipNote}${lacks}`,
   async () => {
     const test = async (lab: VmLab): Promise<void> => {
       let recorder: DiskRecorder | undefined
@@ -47,14 +47,25 @@ it.skipIf(iso === undefined)(
         const before = await describe(lab)
         expect(before).toMatchObject({ debian: '12', data: 'kept', loader: '252' })
 
+        // Today's agent runs in each of the three attempts.
+        expect(await upgrade(lab, 'm1', 'no-k3s')).toMatchObject({ code: 0 })
+        await restart(lab, 'm1')
+        await vmUntil(lab, 'the old image runs again', 900, async () => {
+          const isBack = lab.console('m1').split('BdsDxe: starting Boot').length > 5
+          const slots = isBack ? await readSlots(lab, 'm1').catch(() => undefined) : undefined
+          return slots !== undefined && runningVersion(slots) === '0.2.0' ? true : undefined
+        })
+        expect(lab.console('m1')).toContain('Debian GNU/Linux 13')
+        expect(await describe(lab)).toEqual(before)
+
         expect(await upgrade(lab, 'm1', 'a')).toMatchObject({ code: 0 })
         await shell(lab, 'sync')
         recorder = new DiskRecorder(disk)
         await restart(lab, 'm1')
-        await becomesGood(lab, 'm1', 'a', 2, 360)
+        await becomesGood(lab, 'm1', 'a', 6, 360)
         expect(await describe(lab)).toEqual({ ...before, debian: '13' })
         await restart(lab, 'm1')
-        await becomesGood(lab, 'm1', 'a', 3, 360)
+        await becomesGood(lab, 'm1', 'a', 7, 360)
         expect(await describe(lab)).toEqual({ ...before, debian: '13', loader: '257' })
         const recorded = await recorder.finish({ a: bootImage('a'), b: bootImage('a') })
         recorder = undefined
@@ -65,14 +76,8 @@ it.skipIf(iso === undefined)(
           'new new',
         ])
 
-        await shell(lab, 'muster rollback')
-        await restart(lab, 'm1')
-        await vmUntil(lab, 'the old image runs', 300, async () => {
-          const isBack = ((await lab.status())[0]?.console.boots ?? 0) > 3
-          const slots = isBack ? await readSlots(lab, 'm1').catch(() => undefined) : undefined
-          return slots !== undefined && runningVersion(slots) === '0.2.0' ? true : undefined
-        })
-        expect(await describe(lab)).toEqual({ ...before, loader: '257' })
+        // The cluster has moved to a level that muster 0.2.0 does not support.
+        expect(await shell(lab, '! muster rollback 2>&1')).toContain('ERR_ROLLBACK_LEVEL')
       } finally {
         await lab.cut('m1')
         await server.close()
@@ -85,7 +90,7 @@ it.skipIf(iso === undefined)(
       releasedSource('0.2.0'),
     )
   },
-  3_600_000 * timeFactor,
+  5_400_000 * timeFactor,
 )
 
 async function shell(lab: VmLab, line: string): Promise<string> {

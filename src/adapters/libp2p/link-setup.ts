@@ -105,7 +105,8 @@ export class LinkSetup {
     if (admission.kind === 'refused') {
       const detail = admission.by === 'us' ? admission.detail : `it refused this node: ${admission.detail}`
       // The secrets may have changed since the handshake, and the verdict on a previous one is no news.
-      if (admission.code === 'TokenRotated' && !this.#init.isCurrent(connection)) this.#init.failed(peer, detail)
+      if (admission.code === 'TokenRotated' && !this.#init.isCurrent(connection))
+        this.#init.failed(peer, detail)
       else this.#init.refused(peer, connection.remoteAddr.toString(), admission.code, detail)
       if (admission.by === 'us' && admission.code === 'NotAdmitted') await hungUp(connection, signal)
       await closeQuietly(connection)

@@ -149,6 +149,7 @@ server is down and etcd would lose quorum.`,
         default: 'rolled back manually',
         summary: 'the reason that `muster slots` shows',
       },
+      force: { type: 'boolean', summary: 'roll back even if the previous muster is too old for the cluster' },
       ...rebootFlag,
       ...drainFlags,
       ...agentFlags,
@@ -157,10 +158,13 @@ server is down and etcd would lose quorum.`,
     run: async (invocation) => {
       drainMsOf(invocation)
       const { runRollback } = await import('../../os/install/commands.ts')
+      // A rollback must work without an agent.
+      const status = await statusOf(invocation).catch(() => undefined)
       const { from, to } = await runRollback(
         rootOf(invocation),
         invocation.flags.text('reason') ?? '',
         loggerFor(invocation, 'rollback'),
+        invocation.flags.isSet('force') ? undefined : status?.plan?.level,
       )
       invocation.terminal.stderr.write(`version ${to} will start at the next boot; ${from} is rejected\n`)
       return invocation.flags.isSet('reboot') ? restartDrained(invocation) : 0

@@ -333,6 +333,8 @@ function listOf({ observation, plan }: SeenInput): K3sDecision['say'] {
 function describe({ observation }: SeenInput): string {
   if (!unitAlive(observation))
     return observation.unit === 'failed' ? 'restarting k3s after a failure' : 'starting k3s'
+  if (!observation.apiAnswers && observation.crashLooping)
+    return 'k3s keeps crashing: `muster why` has the cause'
   if (!observation.apiAnswers) return `k3s is ${observation.unit}: waiting for its API`
   return 'waiting for the control plane'
 }

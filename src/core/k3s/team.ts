@@ -173,6 +173,8 @@ function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps
 
 function describe({ observation }: SeenInput, voters: number, need: number): string {
   if (!unitAlive(observation)) return 'starting k3s'
+  if (!observation.apiAnswers && observation.crashLooping)
+    return 'k3s keeps crashing: `muster why` has the cause'
   if (!observation.apiAnswers) return `k3s is ${observation.unit}: waiting for its API`
   if (voters === 0) return 'waiting for etcd'
   if (voters < need) return `etcd has ${voters} of ${need} voting members`

@@ -112,6 +112,9 @@ export async function forgetBaseline(components: KeptRecords): Promise<void> {
   if (records.baseline !== null) await components.records.save(encodeRecords({ ...records, baseline: null }))
 }
 
+/** An image that does not state its level has muster 0.2.0 or older. */
+const unstatedLevelMax = 2
+
 /** Versions before and after a rollback. */
 export interface RollbackResult {
   readonly from: string
@@ -121,12 +124,14 @@ export interface RollbackResult {
 /**
  * Makes the loader start the previous image from the next boot on. Records the running image (in the recovery: the one
  * that would start next) as rejected, then leaves its name no tries. If this is interrupted, the next boot finishes it.
- * Throws ERR_ROLLBACK_NONE.
+ * Throws ERR_ROLLBACK_NONE, ERR_ROLLBACK_LEVEL.
+ * @param level the protocol level of this node's cluster, which the previous image must support
  */
 export async function rollback(
   components: RecordComponents,
   boot: BootFacts,
   reason: string,
+  level = 1,
 ): Promise<RollbackResult> {
   const entries = await readEntries(components.entries)
   const { records } = await readRecords(components)
@@ -138,6 +143,8 @@ export async function rollback(
   if (away === undefined || version === undefined) throw none('the running image has no boot entry')
   const target = nextEntry(entries.filter((entry) => isGood(entry, records) && entry.uki?.imageId !== away))
   if (target === undefined) throw none('the other slot has no image that is marked good')
+  if ((target.uki!.level ?? unstatedLevelMax) < level)
+    throw new MusterError('ERR_ROLLBACK_LEVEL', { version: target.uki!.version, level })
   await components.records.save(encodeRecords(withRejection(records, { imageId: away, version, reason })))
   const names = new Set(entries.map(({ name }) => name))
   for (const { name } of own) {

@@ -266,16 +266,17 @@ async function clearOverrides(
   for (const note of await clearLoaderOverrides(installer, root, { once: true })) say(note)
 }
 
-/** Returns to the previous image at the next boot. */
+/** Returns to the previous image at the next boot, if that supports the cluster's protocol `level`. */
 export async function runRollback(
   root: string,
   reason: string,
   say: UpgradeRequest['say'],
+  level?: number,
 ): Promise<RollbackResult> {
   const installer = createInstaller()
   const machine = await openInstalled(installer, root, 'write')
   try {
-    const result = await rollback(machine, machine.running.boot, reason)
+    const result = await rollback(machine, machine.running.boot, reason, level)
     await clearOverrides(installer, { root, say })
     return result
   } finally {

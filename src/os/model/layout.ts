@@ -39,6 +39,9 @@ export const k3sMark = 'MUSTER_K3S=yes'
 /** Name of the line below it, with the version of that k3s. */
 export const k3sVersionName = 'MUSTER_K3S_VERSION'
 
+/** Name, in the os-release of a boot entry, of the highest protocol level that the image's muster supports. */
+export const levelName = 'MUSTER_LEVEL'
+
 /** Files of the image on install media, and in a directory that is an upgrade's source. */
 export const imageFiles = {
   /** Directory of these files on install media. */

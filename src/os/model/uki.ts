@@ -1,4 +1,4 @@
-import { k3sMark, k3sVersionName, kernelParameters } from './layout.ts'
+import { k3sMark, k3sVersionName, kernelParameters, levelName } from './layout.ts'
 import { parseRelease } from './os-release.ts'
 import { readSections, sectionContent, usedBytes } from './pe.ts'
 
@@ -18,6 +18,8 @@ export interface UkiFacts {
   readonly salt: string
   /** Where its last section ends. Firmware refuses a shorter file: it was cut. */
   readonly bytes: number
+  /** Highest protocol level that its muster supports. Left out before muster 0.3.0. */
+  readonly level?: number
 }
 
 /** Bytes at the beginning of a UKI within which its section table, os-release and command line lie. */
@@ -43,6 +45,7 @@ export function readUki(file: Uint8Array): UkiFacts | undefined {
     blocks: Number(value(kernelParameters.blocks)) || 0,
     salt: value(kernelParameters.salt),
     bytes: Math.max(...sections.map((section) => section.fileOffset + usedBytes(section))),
+    ...(values.has(levelName) ? { level: Number(values.get(levelName)) } : {}),
   }
 }
 

@@ -1,4 +1,5 @@
-import { k3sMark, k3sVersionName, kernelParameters } from '../../model/layout.ts'
+import { k3sMark, k3sVersionName, levelName, kernelParameters } from '../../model/layout.ts'
+import { levelMax } from '../../../core/model/level.ts'
 import { MusterError } from '../../../errors/index.ts'
 import { withSections } from '../pe.ts'
 import type { Verity } from './verity.ts'
@@ -85,6 +86,7 @@ IMAGE_ID=${id}
 IMAGE_VERSION=${version}
 VERSION_ID=${version}
 PRETTY_NAME="${title} ${version}"
+${levelName}=${levelMax}
 ${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n`}`
 }
 
