@@ -1,3 +1,4 @@
+import type { K3sRecord } from '../../src/core/k3s/record.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import type { Invariant } from '../run/result.ts'
@@ -161,7 +162,8 @@ export class Aftermath {
     const members = etcd?.members.filter(({ learner }) => !learner) ?? []
     const held = members.filter(
       ({ id, machine }) =>
-        machines.some(({ index }) => index === machine) && k3s.placeOf(machine).etcd?.memberId === id,
+        machines.some((one) => one.index === machine && !hasRestoredTwice(one)) &&
+        k3s.placeOf(machine).etcd?.memberId === id,
     )
     return 2 * held.length > members.length ? undefined : needs('recover', 'etcd has no majority')
   }
@@ -178,6 +180,12 @@ export class Aftermath {
       !disasters.broken.has(source.id) && disasters.backups.list(first).some(({ id }) => id === source.id)
     )
   }
+}
+
+/** Whether a first server went back to an older disk and restored again. The etcd that became active is gone. */
+function hasRestoredTwice({ disk }: Machine): boolean {
+  const record = disk.document?.values.k3s as K3sRecord | undefined
+  return disk.wasPutBack && record?.initialised === true && !record.ready
 }
 
 /** The highest epoch first. */

@@ -10,6 +10,8 @@ import type { Violations } from './violations.ts'
 /** The least time without news, as a share of `init_timeout`: clocks drift. */
 const leastShare = 0.9
 
+const queuedMax = 64
+
 /** What one machine has heard of the initialiser of the grant that it holds. */
 interface Hearing {
   readonly plan: ClusterPlan
@@ -28,6 +30,8 @@ interface Hearing {
  */
 export function stallChecker(world: () => World, violations: Violations): Watcher {
   const hearings = new Map<number, Hearing>()
+  /** The last records that arrived at each machine without a grant. Behind a slow disk, it reads them after the grant. */
+  const queued = new Map<number, readonly MemberRecord[]>()
   const excused = new Set<number>()
   /** Identities that run on two machines. */
   const copied = new Set<NodeId | undefined>()
@@ -38,7 +42,9 @@ export function stallChecker(world: () => World, violations: Violations): Watche
     if (phase !== 'granted' || hearings.get(index)?.plan.header.grant?.number === grant?.number) return
     const last = recordOf(core, plan)
     const said = new Set(last === undefined ? [] : [wordOf(last)])
-    hearings.set(index, { plan, newsAt: world().timeline.now, last, said, arrived: [], isGivenUp: false })
+    const arrived = (queued.get(index) ?? []).filter(({ nodeId }) => nodeId === grant?.team[0])
+    queued.delete(index)
+    hearings.set(index, { plan, newsAt: world().timeline.now, last, said, arrived, isGivenUp: false })
   }
 
   /** Looks at the record of the initialiser as this machine knows it now. */
@@ -83,13 +89,14 @@ export function stallChecker(world: () => World, violations: Violations): Watche
       if (stored !== undefined) hold(machine, stored.plan)
     },
     delivered: (_serial, _from, to, message) => {
-      const hearing = hearings.get(to.index)
-      if (hearing === undefined) return
       const signed =
         message.kind === 'gossip' ? message.records : message.kind === 'hello' ? [message.record] : []
-      const own = signed.flatMap(({ record }) =>
-        record.nodeId === hearing.plan.header.grant?.team[0] ? [record] : [],
-      )
+      const records = signed.map(({ record }) => record)
+      if (records.length === 0) return
+      const hearing = hearings.get(to.index)
+      if (hearing === undefined)
+        return void queued.set(to.index, [...(queued.get(to.index) ?? []), ...records].slice(-queuedMax))
+      const own = records.filter(({ nodeId }) => nodeId === hearing.plan.header.grant?.team[0])
       hearing.arrived = [...hearing.arrived, ...own]
     },
     settled: look,

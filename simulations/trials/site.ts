@@ -1,3 +1,4 @@
+import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { changeOf } from '../../src/core/model/plan.ts'
@@ -146,7 +147,12 @@ export class TrialSite {
   /** Whether this node still has the disk with which it accepted an order, and others listen to it. */
   keeps(id: NodeId): boolean {
     if (this.world.accessOperator.banned.has(id)) return false
-    return this.machines.some(({ index, identity }) => identity?.id === id && !this.world.damaged.has(index))
+    const machine = this.machines.find(
+      ({ index, identity }) => identity?.id === id && !this.world.damaged.has(index),
+    )
+    // Nobody admits a live system, so it is a pending node once admission has closed.
+    const isClosed = this.plan !== undefined && accessOf(this.plan.body).admission !== 'open'
+    return machine !== undefined && !(isClosed && isLive(this.world.plan, machine.index))
   }
 
   /** Whether a change of the control plane is open. */

@@ -69,7 +69,10 @@ function serve(input: SeenInput, record: K3sRecord): K3sDecision {
  * the node states that this member is lost.
  */
 function leaveOwnCluster(input: SeenInput, record: K3sRecord): K3sDecision {
-  const text = 'this disk has data from a failed bootstrap attempt: another cluster is active'
+  const text =
+    input.plan.header.epoch === 0
+      ? 'this disk has data from a failed bootstrap attempt: another cluster is active'
+      : 'this disk was rolled back during a restore. If no other server is ready, run `muster recover`'
   if (unitAlive(input.observation)) return progress(record, 'stopped', text, { steps: [{ kind: 'stop' }] })
   const halted = halt(record, 'ForeignData', text)
   const { plan } = input

@@ -31,6 +31,7 @@ export class Keyring {
   /** The sender may be the only node that has one of these, and may be gone before it sends it again. */
   #early: readonly string[] = []
   #sentAt: Instant = Number.NEGATIVE_INFINITY
+  #sent: string | undefined
   #isDistributing = false
   /** Whether the secrets are in the node's own state. A rollout may replace the file that has the token. */
   #isStored = false
@@ -140,7 +141,9 @@ export class Keyring {
     const lacking = audience.filter((id) => connected.includes(id) && lacks(id))
     this.#isDistributing = lacking.length > 0
     const { moment, outbox } = this.#context
-    if (!this.#isDistributing || moment.now < this.#sentAt + resendMs) return
+    // A new secret goes out at once: until then it is on one disk only.
+    if (!this.#isDistributing || (secret === this.#sent && moment.now < this.#sentAt + resendMs)) return
+    this.#sent = secret
     this.#sentAt = moment.now
     for (const id of lacking.slice(0, batchMax)) outbox.send(id, { kind: 'secret', secret })
   }
