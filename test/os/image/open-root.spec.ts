@@ -298,6 +298,15 @@ describe('bad input', () => {
     ['a name that Linux cannot store', () => [file('a'.repeat(256))], 'is too long'],
   ])('%s', (_, entries, detail) => expectRefused(layered(good, archive(...entries())), detail))
 
+  it('extended attributes that would fill the memory', () => {
+    const xattrs = new Map([['user.a', Buffer.alloc(1_000_000)]])
+    writeFileSync(
+      at('input'),
+      archive(...Array.from({ length: 70 }, (_, index) => ({ ...file(`f${index}`), xattrs }))),
+    )
+    expect(() => applyLayer(new Root(), wholeFile(at('input')))).toThrow('extended attributes')
+  })
+
   it('a bomb', () =>
     expectRefused(plain(zstdCompressSync(Buffer.alloc(2 ** 27))), 'like a decompression bomb'))
 

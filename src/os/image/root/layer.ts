@@ -8,6 +8,9 @@ import { indexTar, type TarEntry } from './tar-index.ts'
 /** A Debian system with a desktop has a quarter of this. Each entry takes memory during a build. */
 export const entriesMax = 1_000_000
 
+/** Extended attributes are held in memory. A security label for each of a million files is less. */
+const xattrBytesMax = 64 * 2 ** 20
+
 /** Limits of Linux for a path and for a name in it. The depth bounds recursion. */
 const pathBytesMax = 4_095
 const nameBytesMax = 255
@@ -28,11 +31,15 @@ export function applyLayer(
 ): number {
   const entries: (readonly [readonly string[], TarEntry])[] = []
   let files = 0
+  let xattrBytes = 0
   const count = (): void => {
     if (++files > room) throw new DamagedRoot(`the root has more than ${entriesMax} files`)
   }
   for (const entry of indexTar(layer, isVerified)) {
     count()
+    for (const value of entry.xattrs.values()) xattrBytes += value.length
+    if (xattrBytes > xattrBytesMax)
+      throw new DamagedRoot('a layer has more than 64 MiB of extended attributes')
     entries.push([namesOf(entry.name), entry])
   }
   const isWhiteout = (names: readonly string[]): boolean => names.some((name) => name.startsWith(whiteout))
