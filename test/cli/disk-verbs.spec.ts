@@ -28,7 +28,7 @@ if (missing.length > 0) process.stderr.write(`SKIPPED: the verbs over disks need
 
 const { publicKey, privateKey } = generateKeyPairSync('ed25519')
 const architecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64'
-const one = fakeImage({ version: '1', architecture })
+const one = fakeImage({ version: '1', architecture, level: 2 })
 const two = fakeImage({ version: '2', architecture })
 
 describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', '))}`, () => {
@@ -159,19 +159,18 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(await restart('false')).toMatchObject({ code: 3, stderr: expect.stringContaining('Without n2') })
     expect(await restart('false', 'false')).toMatchObject({ code: 0 })
     runs(two, 'muster-b')
-    // Like the images of muster 0.2.0, these state no level.
     agent.answer({ '/v1/status': { plan: { level: 3 } } })
     expect(await agent.run('rollback', '--root', root)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('ERR_ROLLBACK_LEVEL'),
     })
-    await agent.close()
     const table = (await muster(['slots', '--root', root, '-o', 'wide'])).stdout
     expect(table).toMatch(/^b\s+2\s+[0-9a-f]{12}\s+yes\s+-\s+3\s+yes\s+-\s+muster_2\+3\.efi$/m)
-    expect(await muster(['rollback', '--root', root, '--reason', 'too slow'])).toMatchObject({
+    expect(await agent.run('rollback', '--root', root, '--reason', 'too slow', '--force')).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('version 1 will start at the next boot'),
     })
+    await agent.close()
     expect(await slots()).toMatchObject([
       { next: true },
       { next: false, rejected: 'too slow', triesLeft: 0 },

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { kernelParameters } from '../../os/model/layout.ts'
+import { levelMax } from '../../core/model/level.ts'
+import { kernelParameters, levelName } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
 
 // Small images with everything a real one has, except a signature: a hash tree of one level, and unified kernel images as
@@ -27,6 +28,8 @@ export interface SmallImageParts {
   readonly data: Uint8Array
   readonly kernel: Uint8Array
   readonly loader: Uint8Array
+  /** The protocol level that it claims to support; by default that of this muster, which lab hosts run. */
+  readonly level?: number | undefined
 }
 
 /** An image with this content. The same content always makes the same bytes. */
@@ -42,7 +45,7 @@ export function smallImage(parts: SmallImageParts): SmallImage {
   const root = Buffer.concat([padded, Buffer.alloc(blockBytes, 'verity superblock'), tree])
   const entry = (mode: string, name: string): Uint8Array =>
     smallUki(
-      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n`,
+      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n`,
       [
         `${kernelParameters.mode}=${mode}`,
         `${kernelParameters.root}=${imageId}`,

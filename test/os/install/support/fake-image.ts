@@ -28,6 +28,7 @@ export interface FakeImageOptions {
   readonly blocks?: number
   /** How many of them are the same in all images. */
   readonly commonBlocks?: number
+  readonly level?: number
 }
 
 /** An image whose bytes follow from its version. */
@@ -37,8 +38,10 @@ export function fakeImage({
   architecture = 'x86_64',
   blocks = 5,
   commonBlocks = 0,
+  level,
 }: FakeImageOptions): FakeImage {
   const image = smallImage({
+    level,
     version,
     epoch,
     architecture,
