@@ -18,7 +18,6 @@ import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { errorText, MusterError } from '../errors/index.ts'
-import { machineMarks } from '../system/machine-marks.ts'
 import { Agent } from './agent.ts'
 import { ApiAddressController } from './api-address.ts'
 import { Intake } from './api/intake.ts'
@@ -286,7 +285,7 @@ async function serve(
     nodeController.start()
     void apiAddress?.start()
     void running.backups.start()
-    endTrial = watchTrial(join(root, machineMarks.unjudged), () => agent.proven())
+    endTrial = watchTrial(root, components.facts, () => agent.proven())
     logger.info({ reason: 'Started' }, 'agent started')
     failedStarts.forget()
     notifier.notify({ ready: true, status: 'discovering other nodes' })

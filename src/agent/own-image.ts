@@ -1,7 +1,9 @@
-import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from '../components/index.ts'
+import { safeLevel } from '../components/safe-level.ts'
+import { announced, levelMax } from '../core/model/level.ts'
+import type { NodeFacts } from '../core/model/member.ts'
 import { writeSystem } from '../core/model/rollout.ts'
 import type { Installations } from '../core/ports.ts'
 import { errorText } from '../errors/index.ts'
@@ -35,16 +37,17 @@ export async function imageKeysOf(root: string): Promise<readonly string[]> {
 const trialPollMs = 10_000
 
 /**
- * An image on trial may be rolled back to one that cannot read what a higher protocol level writes. So the node
- * announces its highest level only once the trial has succeeded, which removes the mark at `path`. Returns a function
- * that stops watching.
+ * If the node has announced less than its highest protocol level, waits until its image has passed the trial. Returns a
+ * function that stops watching.
  */
-export function watchTrial(path: string, onProven: () => void): () => void {
-  if (!existsSync(path)) return () => undefined
+export function watchTrial(root: string, { version }: NodeFacts, onProven: () => void): () => void {
+  if (announced(version).level === levelMax) return () => undefined
   const timer = setInterval(() => {
-    if (existsSync(path)) return
-    clearInterval(timer)
-    onProven()
+    void safeLevel(root).then((level) => {
+      if (level < levelMax) return
+      clearInterval(timer)
+      onProven()
+    })
   }, trialPollMs)
   return () => clearInterval(timer)
 }

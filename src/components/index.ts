@@ -41,7 +41,7 @@ import { decodeTree, list, struct, text } from '../core/model/codec.ts'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import type { NodeFacts } from '../core/model/member.ts'
-import { announce, levelMax, levelOf } from '../core/model/level.ts'
+import { announce, levelOf } from '../core/model/level.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
@@ -64,6 +64,7 @@ import { hex } from '../core/token/primitives.ts'
 import { secretsAtStart } from '../core/token/secrets.ts'
 import { MusterError } from '../errors/index.ts'
 import { protocolVersion, version } from '../version.ts'
+import { isInstalled, safeLevel } from './safe-level.ts'
 
 /** What `createComponents` needs. */
 export interface ComponentsInit {
@@ -258,7 +259,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       // A server without k3s would prevent others from leaving the cluster.
       roles: config.k3s.enabled ? config.roles : ['worker'],
       durable: !existsSync(join(root, machineMarks.live)),
-      version: announce(version, isOnTrial(root) ? levelOf(headerOf(stored)) : levelMax),
+      version: announce(version, Math.max(levelOf(headerOf(stored)), await safeLevel(root))),
       k3sVersion: (await distribution.version()) ?? '',
     }
     return {
@@ -301,16 +302,10 @@ export async function createComponents(init: ComponentsInit): Promise<Components
 
 /** The images and configurations of this node; undefined unless it runs an installed muster image. */
 async function installationsOf({ root, config, logger }: ComponentsInit): Promise<Installations | undefined> {
-  const isInstalled = existsSync(join(root, machineMarks.boot)) && !existsSync(join(root, machineMarks.live))
-  if (!isInstalled) return undefined
+  if (!isInstalled(root)) return undefined
   const { createInstallations } = await import('./installations.ts')
   const say = (line: string): void => logger.info({ reason: 'Installations' }, line)
   return createInstallations({ root, socketPath: join(root, config.socket), say })
-}
-
-/** Whether this system may still roll back to the previous image. */
-function isOnTrial(root: string): boolean {
-  return existsSync(join(root, machineMarks.unjudged))
 }
 
 /** The header of the newest plan on the disk. */

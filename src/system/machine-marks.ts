@@ -6,8 +6,6 @@ export const machineMarks = {
   live: '/run/muster/live',
   /** Exists if `muster-persistent` could not be mounted: this boot runs no k3s. Written by the initrd. */
   persistFailed: '/run/muster/persist-failed',
-  /** Exists while this boot cannot be judged: it does not count as a try, and is judged again later. */
-  unjudged: '/run/muster/unjudged',
   /** Public keys that may sign images, one file each. */
   imageKeys: '/usr/lib/muster/image-keys',
 } as const

@@ -22,6 +22,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { configRelease } from '../../src/site-config/config-release.ts'
 import { createInstallations } from '../../src/components/installations.ts'
+import { safeLevel } from '../../src/components/safe-level.ts'
 import type { InstallerComponents } from '../../src/os/ports.ts'
 import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { siteConfigOfMachine } from '../../src/site-config/site-config.ts'
@@ -35,7 +36,7 @@ import { fakeImage } from '../os/install/support/fake-image.ts'
 import { diskBytes, installed, sourceOf } from '../os/install/support/world.ts'
 
 const architecture = architectureOfMachine()
-const [one, two] = ['1', '2'].map((version) => fakeImage({ version, architecture })) as [
+const [one, two] = ['1', '2'].map((version) => fakeImage({ version, architecture, level: 2 })) as [
   ReturnType<typeof fakeImage>,
   ReturnType<typeof fakeImage>,
 ]
@@ -131,6 +132,27 @@ it('an image goes from pieces into the free slot, and the machine restarts into 
   const next = await open()
   await vi.waitFor(() => expect(restarts()).toBe('reboot\nreboot\n'), { timeout: 30_000 })
   expect(await next.look({ image: null, config: null })).toMatchObject({ state: 'trial' })
+})
+
+it('a node announces no higher level than the image supports to which it may fall back', async () => {
+  const records = withBlessing(noRecords, one.manifest.imageId, 1)
+  expect(await safeLevel(root)).toBe(3)
+  const boot = {
+    mode: 'installed',
+    imageId: two.manifest.imageId,
+    disk: join(root, 'disk'),
+    partition: 'muster-b',
+  }
+  write('run/muster/boot.json', JSON.stringify(boot))
+  expect(await safeLevel(root)).toBe(2)
+  write('config/images.json', encodeRecords(withBlessing(records, two.manifest.imageId, 1)))
+  expect(await safeLevel(root)).toBe(3)
+  // The first image has nothing to fall back to.
+  write('config/images.json', encodeRecords(noRecords))
+  expect(await safeLevel(root)).toBe(3)
+  write('config/images.json', encodeRecords(records))
+  rmSync(join(root, 'efi'), { recursive: true })
+  expect(await safeLevel(root)).toBe(1)
 })
 
 it('a configuration starts with the image of the same order, and with no other', async () => {

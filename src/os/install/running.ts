@@ -7,7 +7,7 @@ import { systemPaths } from '../model/layout.ts'
 import type { HealthBaseline, ImageRecords } from '../model/records.ts'
 import { errorText } from '../../errors/index.ts'
 import type { BootFacts } from '../model/slots.ts'
-import { nextEntry } from '../model/slots.ts'
+import { isGood, nextEntry } from '../model/slots.ts'
 import { bless, countTry, forgetBaseline, giveLastChance, recordBoot, recordFailure } from './boot-records.ts'
 import { readEntries, readRecords } from './inspect.ts'
 import { readMount, requireMounted } from './mounted.ts'
@@ -118,9 +118,9 @@ export async function blessRunning(
   if (running === undefined || running.boot.mode !== 'installed') return false
   await requireMounted(root, systemPaths.config, systemPaths.esp)
   const { epoch } = await readRelease(root)
-  const isGood = await bless(recordsOfMachine(installer, root), running.boot, epoch)
+  const isBlessed = await bless(recordsOfMachine(installer, root), running.boot, epoch)
   await rm(join(root, systemPaths.unjudged), { force: true })
-  return isGood
+  return isBlessed
 }
 
 /** Records why this boot is not healthy. Call it before a reboot. The boot then counts as one of the image's tries. */
@@ -163,6 +163,20 @@ export async function isOnTrial(root: string, installer: InstallerComponents): P
   const { records, onTrial } = await runningRecords(root, installer)
   const isRejected = records.rejected.some(({ imageId }) => imageId === running?.boot.imageId)
   return (onTrial && !isRejected) || (await siteConfigOfMachine(root).isOnTrial())
+}
+
+/**
+ * The protocol level that the image supports to which this machine may still fall back; 1 if that image does not say.
+ * Undefined if the running image is marked good, or is the first.
+ */
+export async function fallbackLevel(
+  root: string,
+  installer: InstallerComponents = createInstaller(),
+): Promise<number | undefined> {
+  const { records, onTrial } = await runningRecords(root, installer)
+  if (!onTrial || records.blessed.length === 0) return undefined
+  const entries = await readEntries(recordsOfMachine(installer, root).entries)
+  return nextEntry(entries.filter((entry) => isGood(entry, records)))?.uki?.level ?? 1
 }
 
 /** The records of this machine's images, and whether the running image is on trial. */

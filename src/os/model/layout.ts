@@ -85,6 +85,8 @@ export const systemPaths = {
   /** A live or recovery system's install media. */
   medium: '/run/muster/medium',
   ...machineMarks,
+  /** Exists while this boot cannot be judged: it does not count as a try, and is judged again later. */
+  unjudged: '/run/muster/unjudged',
   /** In a live system: names of the kernel modules that the initrd has, one per line. */
   initrdModules: '/run/muster/initrd-modules',
   /** Exists if the configuration of this boot lacks sources that have errors: one sentence for each. */
