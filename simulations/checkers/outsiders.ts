@@ -112,6 +112,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
   return {
     booting: (machine) => {
       overlays.delete(machine.index)
+      // What the last start had not read yet is lost.
+      heard.delete(machine.index)
       if (machine.disk.wasPutBack) known.delete(diskOf(machine))
     },
     delivered: (_serial, from, to, message) => {

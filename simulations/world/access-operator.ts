@@ -410,7 +410,8 @@ export class AccessOperator {
   /** A key that may order on this machine. One without a plan knows that of its token, which is up to date. */
   #keyOn(machine: Machine): Identity {
     const plan = planOf(machine)
-    return plan === undefined ? this.#key : this.#keys.under(plan)
+    if (plan !== undefined) return this.#keys.under(plan)
+    return machine.token.operatorKey === this.firstKey.id ? this.firstKey : this.#key
   }
 
   #give(
@@ -420,7 +421,8 @@ export class AccessOperator {
     more: { readonly secret?: string; readonly isForced?: boolean } = {},
   ): void {
     const plan = planOf(on)
-    const signed = plan === undefined ? signedBy(this.#key, statement) : this.#keys.sign(plan, statement)
+    const signed =
+      plan === undefined ? signedBy(this.#keyOn(on), statement) : this.#keys.sign(plan, statement)
     on.push({ kind: 'request', requestId, request: { kind: 'order', signed, ...more } })
   }
 }
