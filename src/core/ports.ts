@@ -1,6 +1,6 @@
 import type { Hash, NodeId } from './model/ids.ts'
 import type { Message } from './model/message.ts'
-import type { DiscoveredVia, PeerAddress, RefusalCode } from './model/peer.ts'
+import type { DiscoveredVia, LinkPath, PeerAddress, RefusalCode } from './model/peer.ts'
 import type { ReleaseState, ShownSystem, SystemIntent, SystemReport } from './model/rollout.ts'
 import type { OverlayIntent, OverlayState } from './overlay/intent.ts'
 import type { K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
@@ -9,15 +9,19 @@ import type { K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/t
 // have an acceptance suite in src/testing, which the real adapter and the fake both pass. (`Crypto` is in
 // model/crypto.ts, because the core itself calls it.)
 
-export type { DiscoveredVia, PeerAddress, RefusalCode }
+export type { DiscoveredVia, LinkPath, PeerAddress, RefusalCode }
 
 export type NetworkEvent =
-  /** A peer was admitted: messages flow from now on. Repeated when the address of the peer changes. */
+  /** A peer was admitted: messages flow from now on. Repeated when its address or its path changes. */
   | {
       readonly kind: 'peer-up'
       readonly peer: NodeId
       readonly endpoint: string
       readonly via: DiscoveredVia
+      /** Left out: `lan`. */
+      readonly path?: LinkPath
+      /** On a relayed path: the node id of the relaying member, or the name of the relay. */
+      readonly relay?: string
     }
   | { readonly kind: 'peer-down'; readonly peer: NodeId; readonly reason: string }
   /** An identity was heard of, admitted or not. One that only mDNS named, which can be faked, must connect first. */
@@ -49,6 +53,9 @@ export interface PeerStatus {
   readonly lastError: string
   readonly sinceMs: number
   readonly retryInMs: number | undefined
+  /** While connected, as in `peer-up`. */
+  readonly path?: LinkPath
+  readonly relay?: string
 }
 
 /** Who may connect, besides peers that prove the current secret. Both lists are sorted. */

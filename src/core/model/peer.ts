@@ -21,3 +21,9 @@ export type RefusalCode =
   // A peer that proved this node's token has refused this node. On the wire, both are `NotAdmitted`.
   | 'Banned'
   | 'TokenRotated'
+
+/**
+ * How a link reaches its peer. `lan`: without address translation, on one LAN or between routed networks. `direct`:
+ * through a NAT, or to a public address. `relayed`: through a circuit relay.
+ */
+export type LinkPath = 'lan' | 'direct' | 'relayed'
