@@ -22,6 +22,9 @@ export const forGuests: ReadonlySet<Message['kind']> = new Set<Message['kind']>(
   'plan-request',
 ])
 
+/** Stands for the signer of a ban that a plan includes. */
+const byPlan = 'plan'
+
 /** A ban that has reached a machine, and in which turn it did. */
 interface Heard {
   readonly subjects: readonly NodeId[]
@@ -37,8 +40,8 @@ interface Heard {
  * that has it.
  */
 export function outsiderChecker(world: () => World, violations: Violations): Watcher {
-  /** By `diskOf`: whom a node knows to be banned. Its disk remembers that, unless somebody changes the disk. */
-  const known = new Map<string, Set<NodeId>>()
+  /** By `diskOf`: whom a node knows to be banned, and by which keys. Its disk remembers that, unless somebody changes it. */
+  const known = new Map<string, Map<NodeId, readonly string[]>>()
   /** By machine: the peers that its core last asked of the overlay. */
   const overlays = new Map<number, OverlayIntent['peers']>()
   const heard = new Map<number, Heard[]>()
@@ -58,8 +61,13 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     )
   }
 
-  const isBanned = (machine: Machine, id: NodeId | undefined): boolean =>
-    id !== undefined && known.get(diskOf(machine))?.has(id) === true
+  /** A ban that no plan has included ends with the key that signed it. */
+  const isBanned = (machine: Machine, id: NodeId | undefined): boolean => {
+    const signers = known.get(diskOf(machine))?.get(id ?? '')
+    const plan = signers && planOf(machine)
+    if (plan === undefined) return signers !== undefined
+    return [byPlan, ...operatorsOf(plan)].some((key) => signers?.includes(key))
+  }
 
   /** Takes note of the bans that a machine has handled by now: by its plan, or by the order itself. */
   const learn = (machine: Machine): void => {
@@ -75,9 +83,21 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         one.clusterId === plan.header.clusterId &&
         operatorsOf(plan).includes(one.signer),
     )
-    const all = known.get(diskOf(machine)) ?? new Set()
+    const all = known.get(diskOf(machine)) ?? new Map<NodeId, readonly string[]>()
     known.set(diskOf(machine), all)
-    for (const id of [...bannedIn(plan), ...taken.flatMap(({ subjects }) => subjects)]) all.add(id)
+    for (const id of all.keys()) if (!isBanned(machine, id)) all.delete(id)
+    for (const { subjects, signer } of taken)
+      for (const id of subjects) all.set(id, [...new Set([...(all.get(id) ?? []), signer])])
+    for (const id of bannedIn(plan)) all.set(id, [byPlan])
+  }
+
+  const hasVoidBan = ({ core }: Machine): boolean => {
+    const view = world().accessOperator.ordered.size > 0 ? core?.view() : undefined
+    const plan = view?.chain.newest?.plan
+    if (view === undefined || plan === undefined) return false
+    return view.statements.some(
+      ({ statement, signer }) => statement.kind === 'ban' && !operatorsOf(plan).includes(signer),
+    )
   }
 
   const checkSecrets = (machine: Machine, secrets: readonly string[]): void => {
@@ -156,6 +176,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
       if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + accessOperator.ordered.size === 0)
         return
+      if (machine.release === 'current' && hasVoidBan(machine))
+        broken('S21', machine, 'enforces a ban whose operator key was removed before a plan included it')
       // A node that hears of its own ban does not cut itself off.
       const members = (machine.core?.glance().membership.members ?? []).filter(
         ({ record }) => record.nodeId !== machine.identity?.id,

@@ -134,6 +134,15 @@ export class Membership {
     }
   }
 
+  /** A ban is void. The node counts as dead until it answers. */
+  liftBan(id: NodeId, now: Instant): void {
+    this.#now = now
+    const current = this.#table.liftBan(id, now)
+    if (current === undefined) return
+    this.#changed(id, current)
+    this.#retries.add(id, now, this.#timers.probeIntervalMs)
+  }
+
   /** A connection was lost. That does not make the peer dead, but it is probed next. */
   peerDown(peer: NodeId, now: Instant): void {
     this.#now = now

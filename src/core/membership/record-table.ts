@@ -187,6 +187,12 @@ export class RecordTable {
     return this.#entries.has(id) ? this.setLiveness(id, 'left', this.#self, now) : undefined
   }
 
+  /** Undoes `ban`. Undefined: the node is unknown, or has left. */
+  liftBan(id: NodeId, now: Instant): MemberView | undefined {
+    const isBack = this.#banned.delete(id) && this.signed(id)?.record.left === false
+    return isBack ? this.setLiveness(id, 'dead', this.#self, now) : undefined
+  }
+
   /** Notes that something was heard from a member. */
   touch(id: NodeId, now: Instant): void {
     const entry = this.#entries.get(id)

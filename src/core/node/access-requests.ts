@@ -5,7 +5,7 @@ import { levelOf } from '../model/level.ts'
 import { majorityOf } from '../model/majority.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
-import { assignmentOf } from '../model/plan.ts'
+import { assignmentOf, changeOf } from '../model/plan.ts'
 import type { AccessStatement, AdmitStatement, BanStatement } from '../model/statement.ts'
 import { hasHalted, isPresent } from '../planner/context.ts'
 import { serversOf } from '../planner/evidence.ts'
@@ -65,10 +65,21 @@ function refuseBan(
     const message = `only ${voters} of ${header.voters.length} voters would be left, so the plan could no longer change. Use --force to ban these nodes anyway`
     return { reason: 'NoMajority', message }
   }
-  const servers = serversOf(body.assignments).map(({ nodeId }) => nodeId)
+  const servers = possibleMembers(plan).find((ids) => ids.filter(isThere).length < majorityOf(ids.length))
+  if (header.phase !== 'active' || servers === undefined) return undefined
   const serving = servers.filter(isThere).length
-  if (header.phase !== 'active' || serving >= majorityOf(servers.length)) return undefined
   const names = subjects.map((id) => assignmentOf(body, id)?.name ?? id).join(', ')
   const message = `without ${names}, etcd has ${serving} of ${servers.length} servers and loses quorum: the Kubernetes API would be down until you run \`muster recover\`. Use --force to ban anyway`
   return { reason: 'NoEtcdMajority', message }
+}
+
+/** The voting members that etcd may have: the plan's servers and, while a change is open, those from before it. */
+function possibleMembers({ header, body }: ClusterPlan): readonly (readonly NodeId[])[] {
+  const servers = serversOf(body.assignments).map(({ nodeId }) => nodeId)
+  const change = changeOf(header)
+  if (change === null || change.kind === 'return') return [servers]
+  return [
+    servers,
+    change.kind === 'add' ? servers.filter((id) => id !== change.node) : [...servers, change.node],
+  ]
 }

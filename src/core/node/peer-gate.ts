@@ -1,6 +1,7 @@
 import type { Membership } from '../membership/membership.ts'
 import { isOnOtherHistory } from '../model/epoch.ts'
 import type { NodeId } from '../model/ids.ts'
+import { shortId } from '../model/ids.ts'
 import type { Message } from '../model/message.ts'
 import type { Decisions } from './decisions.ts'
 import type { AdmissionControl } from './admission-control.ts'
@@ -81,7 +82,9 @@ export class PeerGate {
     const { admission, keyring, membership, history, connectivity } = this.#parts
     const { now } = this.#context.moment
     const statements = this.#parts.statements.all()
+    const before = admission.banned
     const banned = admission.ban(statements)
+    if (admission.banned !== before) this.#liftBans(before.filter((id) => !admission.banned.includes(id)))
     if (banned.length > 0) membership.ban(banned, now)
     admission.publishAccessList()
     // The keyring may still be handing out the secret of a request that was dropped.
@@ -95,6 +98,16 @@ export class PeerGate {
     const specKeys = admission.takeTicket(statements) ?? membership.own().record.specKeys
     const secret = plan && keyring.shown(plan)
     membership.update({ specKeys: secret === undefined ? specKeys : { ...specKeys, secret } }, now)
+  }
+
+  /** These nodes were banned by a request that no plan can apply any more. */
+  #liftBans(ids: readonly NodeId[]): void {
+    const { outbox, moment } = this.#context
+    for (const id of ids) {
+      this.#parts.membership.liftBan(id, moment.now)
+      const message = `the ban of ${shortId(id)} became invalid before a plan included it: run \`muster ban\` again`
+      outbox.event('warn', 'BanLifted', message)
+    }
   }
 
   /** A connected peer belongs to the cluster: all parts deal with it. */

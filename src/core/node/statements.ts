@@ -355,6 +355,10 @@ export class Statements {
       (statement, signer) =>
         !isSettingsRequest(statement) || (operators.includes(signer) && !this.#isStale(statement)),
     )
+    // No plan can apply a ban or a removal by a key that is gone, and no other node would take it.
+    this.#book.prune(
+      ({ kind }, signer) => (kind !== 'ban' && kind !== 'remove') || operators.includes(signer),
+    )
     const { voters } = plan.header
     this.repeatTo(voters.filter((id) => !this.#voters.includes(id)))
     this.#voters = voters
