@@ -4,7 +4,7 @@ import type { Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { authorize } from './authorize.ts'
 import { fieldsOf, itemsOf, parseJson, textOf } from './json.ts'
-import { isLoopback, proxyOf } from './proxy.ts'
+import { isLoopback, proxyOf } from '../../system/proxy.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
 import { discard, failedUrlOf, isPermanent, readBody, Transport } from './transport.ts'
 

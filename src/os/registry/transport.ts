@@ -7,7 +7,7 @@ import { createSecureContext, getCACertificates } from 'node:tls'
 import { version } from '../../version.ts'
 import type { HostTls, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
-import { proxyOf } from './proxy.ts'
+import { proxyOf } from '../../system/proxy.ts'
 
 export interface HttpRequest {
   readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT'

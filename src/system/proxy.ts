@@ -1,8 +1,10 @@
 import { BlockList, isIP } from 'node:net'
-import type { RegistryAccess } from './access.ts'
+
+/** Has the proxy variables. */
+export type Environment = Readonly<Record<string, string | undefined>>
 
 /** The proxy for a URL, by the rules of k3s and Docker. Node's own reading of NO_PROXY does not know CIDR ranges. */
-export function proxyOf(url: URL, environment: RegistryAccess['environment']): string | undefined {
+export function proxyOf(url: URL, environment: Environment): string | undefined {
   const variable = (name: string): string => environment[name] || environment[name.toLowerCase()] || ''
   const proxy = variable(url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY')
   const exceptions = variable('NO_PROXY').toLowerCase().split(',')
