@@ -1,5 +1,15 @@
-/** Network of the hosts: with a default route (that leads nowhere), with addresses only, or with IPv6 only. */
-export type NetworkMode = 'default-route' | 'no-route' | 'ipv6-only'
+/** One LAN for all hosts: with a default route (that leads nowhere), with addresses only, or with IPv6 only. */
+export type LanMode = 'default-route' | 'no-route' | 'ipv6-only'
+
+/** Networks in which each host has a place of its own, behind a router of this kind (places.ts). */
+export const placesModes = ['nat', 'symmetric-nat', 'cloud', 'no-udp'] as const
+export type PlacesMode = (typeof placesModes)[number]
+
+export type NetworkMode = LanMode | PlacesMode
+
+export function isPlacesMode(mode: NetworkMode): mode is PlacesMode {
+  return placesModes.some((each) => each === mode)
+}
 
 /** Name of each host's interface to the switch. */
 export const hostDevice = 'eth0'

@@ -12,6 +12,8 @@ export interface CloudConfigValues {
   /** Who may join. Without it and without a voucher: everybody with the token. */
   readonly admission?: Admission
   readonly voucher?: string
+  /** More lines below `muster:`. */
+  readonly more?: string
 }
 
 /** The cloud-config of a lab, the same for every host. */
@@ -29,7 +31,7 @@ muster:
 ${access.join('')}  bootstrap:
     expect: ${values.expect}
   control_plane: ${values.controlPlane}
-${discovery}${peers}`
+${discovery}${peers}${values.more ?? ''}`
 }
 
 /** The same file without `admission` and `voucher`: all that an outsider with a leaked token has. */

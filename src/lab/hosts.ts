@@ -3,11 +3,13 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
+import { startInBackground } from './background.ts'
 import { commandGroups, createHostGroups, removeGroups, settleFirstProcess } from './cgroups.ts'
 import { installedConfigOf, installHost } from './machine/disk.ts'
 import { machineState, startMachine } from './machine/power.ts'
-import { type Enclosure, runInside, startHostNamespaces } from './namespaces.ts'
+import { type Enclosure, runInside, startHostNamespaces, type Wiring, wiringOnLan } from './namespaces.ts'
 import { faultRules } from './network-faults.ts'
+import { environmentIn, placeOf, type Resident, routerName } from './places.ts'
 import {
   commandLineOf,
   descendantsOf,
@@ -19,13 +21,14 @@ import {
   signal,
 } from './processes.ts'
 import { prepareForK3s } from './real-k3s.ts'
-import { hostOf, type LabHost, type LabState, updateLabState } from './state.ts'
+import { wiringIn } from './routers.ts'
+import { hostOf, type LabHost, type LabState, locationOf, updateLabState } from './state.ts'
 
 /** State of a host's agent. `starting`: the host is; `off`: it is switched off. */
 export type AgentState = 'starting' | 'running' | 'paused' | 'stopped' | 'off'
 
 /** The outer namespaces of a lab, for running commands in them. */
-function switchOf(state: Pick<LabState, 'init' | 'rootless' | 'toolRoot'>): Enclosure {
+export function switchOf(state: Pick<LabState, 'init' | 'rootless' | 'toolRoot'>): Enclosure {
   return { init: state.init, rootless: state.rootless, toolRoot: state.toolRoot, groups: [] }
 }
 
@@ -33,6 +36,17 @@ function switchOf(state: Pick<LabState, 'init' | 'rootless' | 'toolRoot'>): Encl
 export function enclosureOf(state: LabState, host: LabHost): Enclosure {
   if (!isAlive(host.init)) throw new MusterError('ERR_LAB_HOST_OFF', { name: host.name })
   return enclosureAt(state, host.name, host.init)
+}
+
+/** The namespaces and the directory of a host, a machine without an agent, or a router. Throws ERR_LAB_HOST_UNKNOWN. */
+export function machineOf(state: LabState, name: string): { enclosure: Enclosure; root: string } {
+  const place = state.places?.find((each) => routerName(each) === name)
+  const other = place
+    ? { init: place.init, root: join(state.directory, name) }
+    : state.extras?.find((each) => each.name === name)
+  if (other !== undefined) return { enclosure: { ...switchOf(state), init: other.init }, root: other.root }
+  const host = hostOf(state, name)
+  return { enclosure: enclosureOf(state, host), root: host.root }
 }
 
 function enclosureAt(state: Omit<LabState, 'hosts'>, name: string, init: ProcessReference): Enclosure {
@@ -67,16 +81,28 @@ export async function makeHost(
   return { name, index, root, init: await powerOn(state, { name, index, root }) }
 }
 
+/** Creates a machine that runs no agent. */
+export async function makeExtra(state: Omit<LabState, 'hosts'>, extra: Resident): Promise<LabHost> {
+  const root = join(state.directory, extra.name)
+  mkdirSync(root, { mode: 0o700 })
+  return { ...extra, root, init: await startHostNamespaces(switchOf(state), extra, wiringOf(state, extra)) }
+}
+
+function wiringOf({ places, network }: Omit<LabState, 'hosts'>, { name, index }: Resident): Wiring {
+  const place = placeOf(places, name)
+  return place === undefined ? wiringOnLan(index, network) : wiringIn(place, name)
+}
+
 /** Starts a host's first process, as a machine that boots: with its link, and with what a real k3s needs. */
 async function powerOn(
   state: Omit<LabState, 'hosts'>,
   host: Omit<LabHost, 'init'>,
 ): Promise<ProcessReference> {
-  if (state.groups === undefined) return startHostNamespaces(switchOf(state), host, state.network)
+  if (state.groups === undefined) return startHostNamespaces(switchOf(state), host, wiringOf(state, host))
   // Groups may be left over from before a power loss.
   await removeGroups(state.directory, host.name)
   const groups = createHostGroups(state.groups, host.name)
-  const init = await startHostNamespaces(switchOf(state), host, state.network, groups)
+  const init = await startHostNamespaces(switchOf(state), host, wiringOf(state, host), groups)
   try {
     settleFirstProcess(groups)
     const place = { labDirectory: state.directory, root: host.root, k3s: state.k3s }
@@ -99,13 +125,11 @@ export async function startAgent(labName: string, hostName: string): Promise<voi
     const power = { root: host.root, log: logOf(host), programs, k3s: state.k3s, healthSeconds }
     return startMachine(enclosureOf(state, host), power)
   }
-  // The part of the agent unit's environment that matters here.
-  const agent = ['env', 'MALLOC_ARENA_MAX=1', ...state.program, 'agent', '--root', host.root]
-  agent.push('--services', 'process')
+  const agent = [...state.program, 'agent', '--root', host.root, '--services', 'process']
   if (state.k3s !== '') agent.push('--k3s', state.k3s)
-  // The shell exits immediately, so that the host's first process adopts the agent: it has no parent outside the lab.
-  const script = 'log=$1; shift; cd /; setsid "$@" </dev/null >>"$log" 2>&1 &'
-  await runInside(enclosureOf(state, host), ['sh', '-c', script, 'sh', logOf(host), ...agent])
+  // The part of the agent unit's environment that matters here.
+  const environment = { MALLOC_ARENA_MAX: '1', ...environmentIn(placeOf(state.places, host.name)) }
+  await startInBackground(enclosureOf(state, host), agent, logOf(host), environment)
   // An agent that exits immediately is no error here: callers that wait for it will notice, and its log has the reason.
   await trueWithin(() => agentPid(state, host) !== undefined, 2_000)
 }
@@ -175,7 +199,11 @@ export function agentPid(state: LabState, host: LabHost): number | undefined {
 /** Makes a host drop the frames that the lab's faults name. */
 export async function applyFaults(state: LabState, host: LabHost): Promise<void> {
   if (!isAlive(host.init)) return
-  await runInside(enclosureOf(state, host), ['nft', '-f', '-'], faultRules(state.faults, host.index))
+  const rules = faultRules(state.faults, host.index, (sender) => {
+    const location = locationOf(state, `h${sender}`)
+    return location?.place === locationOf(state, host.name)?.place ? undefined : location?.publicAddress
+  })
+  await runInside(enclosureOf(state, host), ['nft', '-f', '-'], rules)
 }
 
 /** Switches a host on if it is off: with new namespaces, a new link, and the lab's current faults. */

@@ -1,28 +1,44 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { join } from 'node:path'
+import { MusterError } from '../errors/index.ts'
+import { type Background, startInBackground } from './background.ts'
 import { endLab } from './down.ts'
 import {
   applyFaults,
   cutPower,
-  enclosureOf,
   endAgent,
   logOf,
+  machineOf,
   setPaused,
   socketOf,
   startAgent,
+  switchOf,
   wipeHost,
 } from './hosts.ts'
 import { enterCommand } from './namespaces.ts'
 import { faultsBetween, mergeFaults, type Partition } from './network-faults.ts'
 import { type GoalReport, type HostObservation, judgeGoal, type LabGoal, observeHosts } from './observe.ts'
+import { environmentIn, freeAddress, type Location, locationIn, placeOf } from './places.ts'
 import { descendantsOf, isAlive, signal } from './processes.ts'
+import { configureRouter, flushMappings, withdrawAddress } from './routers.ts'
 import { type Finished, run, type RunOptions } from './run.ts'
-import { hostOf, labAbsent, labHome, type LabHost, type LabState, updateLabState } from './state.ts'
+import {
+  hostOf,
+  labAbsent,
+  labHome,
+  type LabHost,
+  type LabState,
+  locationOf,
+  placeNamed,
+  updateLabState,
+  updatePlace,
+} from './state.ts'
 import { labEnvironment } from './tools.ts'
 import { type AddOptions, addHost, labDefaults, type LabOptions, startLab } from './up.ts'
+import { setUplink, type UplinkQuality } from './uplinks.ts'
 
 export interface AwaitOptions {
   readonly timeoutMs?: number
@@ -72,6 +88,21 @@ export class Lab {
     return this.state.hosts
   }
 
+  /** Where each machine stands; empty in a lab without places. */
+  get locations(): readonly (Location & { readonly name: string })[] {
+    return (this.state.places ?? []).flatMap((place) =>
+      place.residents.map(({ name }) => ({ name, ...locationIn(place, name) })),
+    )
+  }
+
+  /** The place and the addresses of a machine. Throws ERR_LAB_HOST_UNKNOWN if no place has it. */
+  locate(name: string): Location {
+    const location = locationOf(this.state, name)
+    if (location !== undefined) return location
+    const names = this.locations.map((each) => each.name).join(', ')
+    throw new MusterError('ERR_LAB_HOST_UNKNOWN', { name, names })
+  }
+
   /** Path of a host's API socket. */
   socket(host: string): string {
     return socketOf(hostOf(this.state, host))
@@ -107,7 +138,7 @@ export class Lab {
     }
   }
 
-  /** Runs a command on a host and waits until it ends, for at most a minute by default. */
+  /** Runs a command on a host, a machine without an agent or a router, and waits until it ends, for at most a minute by default. */
   async exec(
     host: string,
     command: readonly string[],
@@ -116,6 +147,15 @@ export class Lab {
   ): Promise<Finished> {
     const { state, entered } = this.#entered(host, command)
     return run(entered, { ...options, input, environment: this.#environment(state, host) })
+  }
+
+  /** Starts a command on a host, a machine without an agent or a router, and leaves it running. */
+  async spawn(machine: string, command: readonly string[]): Promise<Background> {
+    const state = this.state
+    const { enclosure, root } = machineOf(state, machine)
+    mkdirSync(root, { recursive: true, mode: 0o700 })
+    const log = join(mkdtempSync(join(root, 'spawned-')), 'output.log')
+    return startInBackground(enclosure, command, log, this.#environment(state, machine))
   }
 
   /** Runs a command on a host with the terminal of this process, and passes signals on. Returns its exit code. */
@@ -206,6 +246,33 @@ export class Lab {
     return this.#setFaults((state) => ({ ...state, faults: [] }))
   }
 
+  /** The router of a place forgets its mappings, and gives other ports to new ones. */
+  async forgetMappings(place: string): Promise<void> {
+    const internet = switchOf(this.state)
+    const changed = updatePlace(this.name, place, (each) => ({ ...each, resets: each.resets + 1 }))
+    await configureRouter(internet, changed)
+    await flushMappings(internet, changed)
+  }
+
+  /** The router of a place gets another public address, which is returned. The old one leads nowhere. */
+  async changeAddress(place: string): Promise<string> {
+    const state = this.state
+    const address = freeAddress(state.places ?? [])
+    const changed = updatePlace(this.name, place, (each) => ({ ...each, address }))
+    await withdrawAddress(switchOf(state), placeNamed(state, place))
+    await configureRouter(switchOf(state), changed)
+    await flushMappings(switchOf(state), changed)
+    if (state.faults.length > 0) await this.#setFaults((same) => same)
+    return address
+  }
+
+  /** Sets the delay and the loss between a place and the internet. `{}` ends both. */
+  async setUplink(place: string, quality: UplinkQuality): Promise<void> {
+    const state = this.state
+    const delayLine = await setUplink(switchOf(state), placeNamed(state, place), quality, state.directory)
+    updatePlace(this.name, place, (each) => ({ ...each, delayLine }))
+  }
+
   /** Ends the lab and leaves nothing behind. */
   async down(): Promise<void> {
     return endLab(this.name)
@@ -218,15 +285,16 @@ export class Lab {
 
   #entered(host: string, command: readonly string[]): { state: LabState; entered: string[] } {
     const state = this.state
-    return { state, entered: enterCommand(enclosureOf(state, hostOf(state, host)), command) }
+    return { state, entered: enterCommand(machineOf(state, host).enclosure, command) }
   }
 
   /** On a host, `muster` is this program and talks to that host's agent, and `kubectl` to its k3s. */
   #environment(state: LabState, host: string): Record<string, string> {
     const environment = labEnvironment(state.toolRoot)
-    const { root } = hostOf(state, host)
+    const { root } = machineOf(state, host)
     return {
       ...environment,
+      ...environmentIn(placeOf(state.places, host)),
       PATH: `${join(state.directory, 'bin')}:${environment['PATH'] ?? ''}`,
       MUSTER_ROOT: root,
       KUBECONFIG: join(root, 'etc/rancher/k3s/k3s.yaml'),

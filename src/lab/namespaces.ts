@@ -20,7 +20,7 @@ import { labEnvironment } from './tools.ts'
 //   └── lab init          own net (the switch: bridge `lab0`), pid, mount, uts; as an ordinary user: own user
 //       ├── host h1 init  own net (eth0 on the bridge), pid, mount, uts
 //       ├── host h2 init
-//       └── …
+//       └── …             in a lab with places also routers (routers.ts), and machines without an agent
 //
 // Everything that runs in the lab is in a pid namespace below the lab's. When a host's init is killed, the kernel kills
 // all processes of that host, as a power loss would. When the lab's init is killed, the whole lab ends, with its links,
@@ -36,6 +36,13 @@ export interface Enclosure {
   readonly toolRoot: string
   /** Control groups for commands that run here; none: those of the caller. */
   readonly groups: readonly string[]
+}
+
+/** How a host is connected. */
+export interface Wiring {
+  readonly bridge: string
+  /** Commands of `ip` that give it its addresses and routes. */
+  readonly setup: readonly string[]
 }
 
 const bridgeDevice = 'lab0'
@@ -109,6 +116,16 @@ ${addresses}`,
   return enclosure
 }
 
+/** Creates the namespaces of a host or a router, without any link. Returns their first process. */
+export function startMachineNamespaces(
+  outer: Enclosure,
+  groups: readonly string[] = [],
+): Promise<ProcessReference> {
+  const own = ['--net', '--mount', '--pid', '--uts', ...(groups.length > 0 ? ['--cgroup'] : [])]
+  const holder = ['unshare', ...own, '--fork', 'sh', '-c', holderScript]
+  return startHolder(commandWithin(groups, enterCommand(outer, holder)))
+}
+
 /**
  * Creates one host's namespaces and connects them to the switch. Returns the host's first process. If it is started in
  * control groups of its own, the host takes them for the root.
@@ -116,12 +133,10 @@ ${addresses}`,
 export async function startHostNamespaces(
   outer: Enclosure,
   host: { readonly name: string; readonly index: number },
-  network: NetworkMode,
+  wiring: Wiring,
   groups: readonly string[] = [],
 ): Promise<ProcessReference> {
-  const own = ['--net', '--mount', '--pid', '--uts', ...(groups.length > 0 ? ['--cgroup'] : [])]
-  const holder = ['unshare', ...own, '--fork', 'sh', '-c', holderScript]
-  const init = await startHolder(commandWithin(groups, enterCommand(outer, holder)))
+  const init = await startMachineNamespaces(outer, groups)
   const enclosure = { ...outer, init }
   const pidInLab = pidChain(init.pid).at(-2)
   const port = `port${host.index}`
@@ -130,7 +145,7 @@ export async function startHostNamespaces(
   await enterBatch(
     outer,
     `link add ${port} type veth peer name ${hostDevice} netns ${pidInLab} address ${macOf(host.index)}
-link set ${port} master ${bridgeDevice}
+link set ${port} master ${wiring.bridge}
 link set ${port} up
 `,
   )
@@ -140,23 +155,23 @@ link set ${port} up
     `mount -t proc proc /proc && hostname ${host.name}
 echo 0 > /proc/sys/net/ipv6/conf/${hostDevice}/accept_dad`,
   )
-  await enterBatch(enclosure, hostNetwork(host.index, network))
+  await enterBatch(enclosure, ['link set lo up', `link set ${hostDevice} up`, ...wiring.setup, ''].join('\n'))
   return init
 }
 
-/** Input of `ip -batch` that gives a host its addresses and routes. */
-function hostNetwork(index: number, network: NetworkMode): string {
-  const lines = ['link set lo up', `link set ${hostDevice} up`]
+/** How a host is connected in a lab with one LAN. */
+export function wiringOnLan(index: number, network: NetworkMode): Wiring {
+  const lines: string[] = []
   if (network !== 'ipv6-only') lines.push(`addr add ${address4Of(index)}/24 dev ${hostDevice}`)
   lines.push(`addr add ${address6Of(index)}/64 dev ${hostDevice} nodad`)
   if (network === 'default-route') {
     lines.push(`route add default via ${gateway.address4}`, `route add ::/0 via ${gateway.address6}`)
   }
-  return `${lines.join('\n')}\n`
+  return { bridge: bridgeDevice, setup: lines }
 }
 
 /** Runs `ip -batch` in these namespaces. */
-async function enterBatch(enclosure: Enclosure, batch: string): Promise<void> {
+export async function enterBatch(enclosure: Enclosure, batch: string): Promise<void> {
   await runInside(enclosure, ['ip', '-batch', '-'], batch)
 }
 

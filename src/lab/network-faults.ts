@@ -61,13 +61,22 @@ export function mergeFaults(current: readonly Fault[], added: readonly Fault[]):
   return [...byPair.values()].toSorted((a, b) => a.to - b.to || a.from - b.from)
 }
 
-/** nftables script that makes a host drop the frames of these faults. It replaces the previous rules atomically. */
-export function faultRules(faults: readonly Fault[], host: number): string {
+/**
+ * nftables script that makes a host drop the frames of these faults. It replaces the previous rules atomically.
+ * `remoteAddressOf`: the public address of a sender in another place, which its neighbours behind the same NAT share.
+ */
+export function faultRules(
+  faults: readonly Fault[],
+  host: number,
+  remoteAddressOf: (sender: number) => string | undefined = () => undefined,
+): string {
   const rules = faults
     .filter((fault) => fault.to === host)
     .map((fault) => {
       const share = fault.lossPercent >= 100 ? '' : `numgen random mod 100 < ${fault.lossPercent} `
-      return `    ether saddr ${macOf(fault.from)} ${share}drop\n`
+      const remote = remoteAddressOf(fault.from)
+      const sender = remote === undefined ? `ether saddr ${macOf(fault.from)}` : `ip saddr ${remote}`
+      return `    ${sender} ${share}drop\n`
     })
   const clear = 'table netdev muster_lab\ndelete table netdev muster_lab\n'
   if (rules.length === 0) return clear

@@ -2,7 +2,8 @@ import { callRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
 import { type AgentState, agentState, socketOf } from './hosts.ts'
-import type { LabState } from './state.ts'
+import type { Location } from './places.ts'
+import { type LabState, locationOf } from './state.ts'
 
 /** What is known of one host from outside: the state of its agent, and what the agent reports. */
 export interface HostObservation {
@@ -10,6 +11,8 @@ export interface HostObservation {
   readonly agent: AgentState
   /** Undefined while the agent does not answer. */
   readonly status: StatusResource | undefined
+  /** Only in a lab with places. */
+  readonly location?: Location
 }
 
 /** State that a lab should reach. */
@@ -34,7 +37,8 @@ export function observeHosts(state: LabState, timeoutMs = 3_000): Promise<HostOb
               timeoutMs,
             }).catch(() => undefined)
           : undefined
-      return { name: host.name, agent, status }
+      const location = locationOf(state, host.name)
+      return { name: host.name, agent, status, ...(location === undefined ? {} : { location }) }
     }),
   )
 }

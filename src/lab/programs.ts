@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { isSea } from 'node:sea'
 import { fileURLToPath } from 'node:url'
 
@@ -15,4 +16,9 @@ export function contractDouble(): readonly string[] | undefined {
     .map((place) => fileURLToPath(new URL(place, import.meta.url)))
     .find(existsSync)
   return double === undefined ? undefined : [process.execPath, double]
+}
+
+/** Command that starts a part of the lab's network that only tests ask for. It runs from the source tree. */
+export function labProgram(name: 'connect-proxy' | 'delay-line'): readonly string[] {
+  return [process.execPath, join(import.meta.dirname, `${name}.ts`)]
 }

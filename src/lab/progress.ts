@@ -2,6 +2,7 @@ import type { StatusResource } from '../api/resources.ts'
 import { Redraw, type Screen } from '../terminal/redraw.ts'
 import type { Column } from '../terminal/table.ts'
 import { type HostObservation, situationOf } from './observe.ts'
+import type { Location } from './places.ts'
 
 /** Columns of `muster lab status`. */
 export const hostColumns: readonly Column<HostObservation>[] = [
@@ -14,6 +15,15 @@ export const hostColumns: readonly Column<HostObservation>[] = [
   { title: 'NODE', of: (host) => host.status?.nodeId ?? '', wide: true },
   { title: 'ADDRESS6', of: (host) => host.status?.assignment?.address6 ?? '', wide: true },
   { title: 'STATUS', of: situationOf },
+]
+
+/** Columns of the table that `lab up` and `lab status` add for a lab with places. */
+export const placeColumns: readonly Column<Location & { readonly name: string }>[] = [
+  { title: 'MACHINE', of: ({ name }) => name },
+  { title: 'PLACE', of: ({ place }) => place },
+  { title: 'NETWORK', of: ({ kind }) => kind },
+  { title: 'LOCAL ADDRESS', of: ({ address }) => address },
+  { title: 'PUBLIC ADDRESS', of: ({ publicAddress }) => publicAddress },
 ]
 
 /** A lab host or an emulated machine. */

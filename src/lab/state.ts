@@ -1,6 +1,7 @@
 import { MusterError } from '../errors/index.ts'
 import type { NetworkMode } from './addresses.ts'
 import type { Fault } from './network-faults.ts'
+import { type Location, locationIn, type Place, placeOf } from './places.ts'
 import type { ProcessReference } from './processes.ts'
 import { StateHome } from './state-home.ts'
 
@@ -13,6 +14,14 @@ export interface LabHost {
   readonly init: ProcessReference
   /** The host's own directory: `etc`, `var`, `run` and the agent's log are below it. */
   readonly root: string
+}
+
+/** A place whose router runs. */
+export interface LabPlace extends Place {
+  /** First process of the router. */
+  readonly init: ProcessReference
+  /** The process that delays the frames of its uplink. */
+  readonly delayLine?: ProcessReference | undefined
 }
 
 /** Everything that a later command needs to find a lab again. Stored in `lab.json`. */
@@ -44,6 +53,10 @@ export interface LabState {
   /** First process of the lab. It holds the switch's namespaces, and when it dies, everything in the lab dies. */
   readonly init: ProcessReference
   readonly hosts: readonly LabHost[]
+  /** Left out: all hosts are on one LAN. */
+  readonly places?: readonly LabPlace[]
+  /** Machines that run no agent. */
+  readonly extras?: readonly LabHost[]
   readonly faults: readonly Fault[]
   /** Wall-clock time, for display. */
   readonly startedAt: string
@@ -64,6 +77,31 @@ export function updateLabState(name: string, change: (state: LabState) => LabSta
   const changed = change(state)
   labHome.save(changed)
   return changed
+}
+
+/** A place by name. Throws ERR_USAGE with the names that exist. */
+export function placeNamed({ places = [] }: LabState, name: string): LabPlace {
+  const place = places.find((candidate) => candidate.name === name)
+  if (place !== undefined) return place
+  const names = places.map((each) => each.name).join(', ') || 'none'
+  throw new MusterError('ERR_USAGE', {
+    detail: `the lab has no place named ${name}; its places are: ${names}`,
+  })
+}
+
+/** Changes a place in the state, and returns it. */
+export function updatePlace(lab: string, name: string, change: (place: LabPlace) => LabPlace): LabPlace {
+  const changed = updateLabState(lab, (state) => {
+    const before = placeNamed(state, name)
+    return { ...state, places: (state.places ?? []).map((each) => (each === before ? change(each) : each)) }
+  })
+  return placeNamed(changed, name)
+}
+
+/** Where a machine stands; undefined in a lab without places. */
+export function locationOf({ places }: Pick<LabState, 'places'>, machine: string): Location | undefined {
+  const place = placeOf(places, machine)
+  return place && locationIn(place, machine)
 }
 
 /** A host by name. Throws ERR_LAB_HOST_UNKNOWN with the names that exist. */

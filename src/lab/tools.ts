@@ -10,6 +10,7 @@ export const packageOf = {
   unshare: 'util-linux',
   ip: 'iproute2',
   nft: 'nftables',
+  conntrack: 'conntrack',
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
   keepalived: 'keepalived',

@@ -3,18 +3,28 @@ import { join, resolve } from 'node:path'
 import { newNetwork } from '../client/operator.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
-import { address4Of, address6Of, labHostsMax, type NetworkMode } from './addresses.ts'
+import { address4Of, address6Of, isPlacesMode, labHostsMax, type NetworkMode } from './addresses.ts'
 import { createLabGroups } from './cgroups.ts'
 import { labCloudConfig, withTokenAlone } from './cloud-config.ts'
 import { clearLab } from './down.ts'
-import { makeHost, startAgent } from './hosts.ts'
+import { makeExtra, makeHost, startAgent, switchOf } from './hosts.ts'
 import { readLabImage } from './machine/lab-image.ts'
 import { brokenK3s } from './machine/power.ts'
 import { labVoucher, admitHost, operatorKeyOf } from './operator.ts'
 import { namespaceBlocker, startSwitch } from './namespaces.ts'
+import { isHost, isReachable, layoutOf, newPlace, type PlaceLayout, planPlaces } from './places.ts'
 import { isAlive } from './processes.ts'
 import { contractDouble } from './programs.ts'
-import { labAbsent, labHome, type LabState, updateLabState } from './state.ts'
+import { configureRouter, startInternet, startPlace } from './routers.ts'
+import {
+  labAbsent,
+  labHome,
+  type LabState,
+  locationOf,
+  placeNamed,
+  updateLabState,
+  updatePlace,
+} from './state.ts'
 import { provideTools, type ToolName } from './tools.ts'
 import { thisProgram } from '../system/this-program.ts'
 
@@ -38,6 +48,12 @@ export interface LabOptions {
   /** Text of the cloud-config for all hosts; default: one with a new token. */
   readonly config?: string
   readonly network?: NetworkMode
+  /** Places behind routers, in place of `network` and `nodes`. By default, the hosts of the first one are the servers. */
+  readonly places?: readonly PlaceLayout[]
+  /** In a lab with places: the hosts whose public addresses the cloud-config names; default: the first reachable one. */
+  readonly peers?: readonly string[]
+  /** More lines below `muster:` in the cloud-config that the lab makes, with their indentation. */
+  readonly moreConfig?: string
   /** Whether hosts discover each other by multicast; default yes. Otherwise the first host is configured as a peer. */
   readonly mdns?: boolean
   /** Command that starts muster; default: this source tree or bundle. */
@@ -60,10 +76,14 @@ export const labDefaults: { readonly name: string; readonly nodes: number; reado
  */
 export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const name = options.name ?? labDefaults.name
-  const nodes = options.nodes ?? labDefaults.nodes
+  const network = options.places === undefined ? (options.network ?? 'default-route') : 'nat'
+  const asked = options.nodes ?? labDefaults.nodes
+  const places = planPlaces(options.places ?? (isPlacesMode(network) ? layoutOf(network, asked) : []))
+  const sizes = places.map(({ residents }) => residents.filter(isHost).length)
+  const nodes = isPlacesMode(network) ? sizes.reduce((sum, size) => sum + size, 0) : asked
   const expect = options.expect ?? nodes
-  const controlPlane = options.controlPlane ?? Math.min(labDefaults.controlPlane, nodes)
-  const network = options.network ?? 'default-route'
+  const together = sizes.find((size) => size > 0) ?? nodes
+  const controlPlane = options.controlPlane ?? Math.min(labDefaults.controlPlane, together)
   if (nodes < 1 || nodes > labHostsMax) {
     throw new MusterError('ERR_USAGE', { detail: `a lab has 1 to ${labHostsMax} hosts, not ${nodes}` })
   }
@@ -92,6 +112,8 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const program = options.program ?? thisProgram()
   try {
     const switchPart = await startSwitch(directory, rootless, network, toolRoot)
+    if (places.length > 0) await startInternet(switchPart)
+    const routed = await Promise.all(places.map((place) => startPlace(switchPart, place, directory)))
     const base: LabState = {
       version: 1,
       name,
@@ -109,6 +131,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
       toolRoot,
       init: switchPart.init,
       hosts: [],
+      ...(places.length > 0 ? { places: routed } : {}),
       faults: [],
       startedAt: new Date().toISOString(),
     }
@@ -121,7 +144,9 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     if (base.machine !== undefined) writeProgram(directory, 'broken-k3s', brokenK3s(base.k3s))
     const indices = Array.from({ length: nodes }, (_, position) => position + 1)
     const hosts = await Promise.all(indices.map((index) => makeHost(base, index, cloudConfig)))
-    const state = { ...base, hosts }
+    const others = places.flatMap(({ residents }) => residents.filter((each) => !isHost(each)))
+    const extras = await Promise.all(others.map((extra) => makeExtra(base, extra)))
+    const state = { ...base, hosts, ...(extras.length > 0 ? { extras } : {}) }
     labHome.save(state)
     if (options.startAgents ?? true) {
       await Promise.all(hosts.map((host) => startAgent(name, host.name)))
@@ -151,25 +176,53 @@ function absolute(path: string): string {
 export interface AddOptions {
   /** Whether to omit `admission` and `voucher` from its cloud-config, to simulate a leaked token. */
   readonly tokenAlone?: boolean
+  /** In a lab with places: the one in which it stands; default: a new one behind NAT, as `--network` named it. */
+  readonly place?: string
 }
 
 /** Adds a host to a running lab, with the same cloud-config, and starts its agent. Returns its name. */
-export async function addHost(name: string, { tokenAlone = false }: AddOptions = {}): Promise<string> {
+export async function addHost(name: string, { tokenAlone = false, place }: AddOptions = {}): Promise<string> {
   const state = labHome.load(name)
   if (state === undefined || !isAlive(state.init)) throw labAbsent(name)
+  if (place !== undefined) placeNamed(state, place)
   const next = Math.max(0, ...state.hosts.map((host) => host.index)) + 1
   const index = labHome.addDirectory(state, 'h', next, labHostsMax)
   if (index === undefined)
     throw new MusterError('ERR_USAGE', { detail: `a lab has at most ${labHostsMax} hosts` })
   const cloudConfig = readFileSync(join(state.directory, 'config.yaml'), 'utf8')
-  const host = await makeHost(state, index, tokenAlone ? withTokenAlone(cloudConfig) : cloudConfig)
+  const host = await makeHost(
+    await settle(state, index, place),
+    index,
+    tokenAlone ? withTokenAlone(cloudConfig) : cloudConfig,
+  )
   updateLabState(name, (latest) => ({ ...latest, hosts: [...latest.hosts, host] }))
   await startAgent(name, host.name)
   return host.name
 }
 
+/** Gives a new host its place, if the lab has places. Returns the state that has it. */
+async function settle(state: LabState, index: number, place: string | undefined): Promise<LabState> {
+  const { name, network, places = [] } = state
+  if (!isPlacesMode(network)) return state
+  const host = { name: `h${index}`, index }
+  if (place !== undefined) {
+    const grown = updatePlace(name, place, (each) => ({ ...each, residents: [...each.residents, host] }))
+    await configureRouter(switchOf(state), grown)
+    return { ...state, places: [grown] }
+  }
+  // The index is this process's alone, even if another one adds a host at the same time.
+  const number = index + places.filter(({ residents }) => !residents.some(isHost)).length
+  const started = await startPlace(
+    switchOf(state),
+    newPlace(number, { kind: network }, [host]),
+    state.directory,
+  )
+  return updateLabState(name, (latest) => ({ ...latest, places: [...(latest.places ?? []), started] }))
+}
+
 function toolsFor(options: LabOptions): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
+  if (options.places !== undefined) tools.push('conntrack')
   if (options.k3s === undefined) tools.push('etcd', 'etcdctl')
   if (/\b(api_address|eip):/.test(options.config ?? '')) tools.push('keepalived')
   return tools
@@ -185,20 +238,31 @@ async function checkRights(rootless: boolean): Promise<void> {
   }
 }
 
-async function newCloudConfig(state: LabState, { mdns = true, admission }: LabOptions): Promise<string> {
+async function newCloudConfig(state: LabState, options: LabOptions): Promise<string> {
+  const { mdns = true, admission, moreConfig = '' } = options
   const { token, operatorKey } = newNetwork({ name: tokenName(state.name) })
   const keyText = `${operatorKey.privateKeyText}\n`
   writeFileSync(operatorKeyOf(state), keyText, { mode: 0o600 })
-  const firstHost = state.network === 'ipv6-only' ? address6Of(1) : address4Of(1)
   return labCloudConfig({
     token,
     expect: state.expect,
     controlPlane: state.controlPlane,
     mdns,
-    peers: mdns ? [] : [firstHost],
+    peers: peersOf(state, options),
+    more: moreConfig,
     ...(admission === 'approve' ? { admission } : {}),
     ...(admission === 'voucher' ? { voucher: await labVoucher(state, token) } : {}),
   })
+}
+
+/** The addresses that the cloud-config names. */
+function peersOf(state: LabState, { mdns = true, peers }: LabOptions): string[] {
+  const { places, network } = state
+  if (places === undefined) return mdns ? [] : [network === 'ipv6-only' ? address6Of(1) : address4Of(1)]
+  const reachable = places.flatMap((place) =>
+    place.residents.filter((each) => isHost(each) && isReachable(place, each.name)).map(({ name }) => name),
+  )
+  return (peers ?? reachable.slice(0, 1)).map((name) => locationOf(state, name)?.publicAddress ?? name)
 }
 
 /** Name of a lab's token: at most 32 characters, and no hyphen at the end. */

@@ -9,7 +9,13 @@ import { spelledCommand, spelledMuster } from './lab-outcome.ts'
  * the ones above it.
  */
 export function labHints(
-  { name, directory, groups, machine }: Pick<LabState, 'name' | 'directory' | 'groups' | 'machine'>,
+  {
+    name,
+    directory,
+    groups,
+    machine,
+    places,
+  }: Pick<LabState, 'name' | 'directory' | 'groups' | 'machine' | 'places'>,
   hosts: readonly HostObservation[],
 ): readonly (readonly [what: string, command: string])[] {
   const server = hosts.find((host) => host.status?.assignment?.role === 'control-plane')?.name ?? 'h1'
@@ -18,7 +24,10 @@ export function labHints(
   const lab = spelledCommand('lab', name)
   const on = (command: string): string => lab(`exec ${server}`, ` -- ${command}`)
   return [
-    ['list the hosts', lab('status')],
+    [places === undefined ? 'list the hosts' : 'list hosts and places', lab('status')],
+    ...(places === undefined
+      ? []
+      : [['show paths to peers', lab(`exec ${other?.name ?? server}`, ' -- muster get peers')] as const]),
     ...(groups !== undefined && isActive ? [['list the k3s nodes', on('kubectl get nodes')] as const] : []),
     ['diagnose a node', on('muster why')],
     ['show the plan', on('muster get plan')],

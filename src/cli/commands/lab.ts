@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { apiVersion } from '../../api/resources.ts'
 import type { ExitCode } from '../../errors/index.ts'
-import type { NetworkMode } from '../../lab/addresses.ts'
+import { type NetworkMode, placesModes } from '../../lab/addresses.ts'
 import type { Admission } from '../../core/model/access.ts'
 import type { Lab } from '../../lab/lab.ts'
 import type { LabGoal } from '../../lab/observe.ts'
@@ -45,10 +45,18 @@ Works as root, or as an ordinary user if user namespaces are enabled.
 
 By default, hosts run a k3s test double with a real etcd. A real k3s (--k3s) requires root. Hosts cannot reach a
 registry, so put the container images in an \`images\` directory next to the k3s binary, such as
-\`k3s-airgap-images-amd64.tar.zst\` from the same release.`,
+\`k3s-airgap-images-amd64.tar.zst\` from the same release.
+
+With --network nat, symmetric-nat or no-udp, h1 has a public address in a simulated internet, and every other host
+is behind a router of its own. With cloud, all are behind 1:1 NAT. The cloud-config names h1 as a peer, and one host
+becomes the server. \`muster lab exec router-p2 -- nft list ruleset\` shows a router's rules.`,
     flags: {
       nodes: { type: 'string', value: 'N', default: '5', summary: 'number of hosts' },
-      'control-plane': { type: 'string', value: 'N', summary: 'number of servers (default 3)' },
+      'control-plane': {
+        type: 'string',
+        value: 'N',
+        summary: 'number of servers (default 3; behind routers 1)',
+      },
       expect: { type: 'string', value: 'N', summary: 'number of hosts needed to bootstrap (default: all)' },
       admission: {
         type: 'string',
@@ -70,7 +78,7 @@ registry, so put the container images in an \`images\` directory next to the k3s
       network: {
         type: 'string',
         value: 'MODE',
-        choices: ['default-route', 'no-route', 'ipv6-only'],
+        choices: ['default-route', 'no-route', 'ipv6-only', ...placesModes],
         default: 'default-route',
         summary: 'network setup of the hosts',
       },
@@ -84,6 +92,7 @@ registry, so put the container images in an \`images\` directory next to the k3s
     examples: [
       'muster lab up',
       'muster lab up --nodes 3 --network ipv6-only',
+      'muster lab up --nodes 3 --network nat',
       'muster lab up --admission voucher',
       'muster lab up --name big --nodes 9 --expect 5 --wait chartered',
     ],
@@ -101,14 +110,16 @@ registry, so put the container images in an \`images\` directory next to the k3s
     run: async (invocation) => {
       const { flags, signal, terminal } = invocation
       const lab = await labOf(invocation)
-      const { hostColumns } = await import('../../lab/progress.ts')
+      const { hostColumns, placeColumns } = await import('../../lab/progress.ts')
       const screen = new Redraw(terminal.stdout)
       do {
         const items = await lab.status()
         const list = { apiVersion, kind: 'LabHostList', items } as const
-        const text = await resourceText(terminal, formatOf(invocation), list, (view) =>
-          formatTable(hostColumns, items, view),
-        )
+        const text = await resourceText(terminal, formatOf(invocation), list, (view) => {
+          const { locations } = lab
+          const places = locations.length === 0 ? '' : `\n${formatTable(placeColumns, locations, view)}`
+          return `${formatTable(hostColumns, items, view)}${places}`
+        })
         if (flags.isSet('watch') && terminal.stdout.isTTY === true) screen.draw(text)
         else terminal.stdout.write(text)
         if (flags.isSet('watch')) await sleep(1_000, undefined, { signal }).catch(() => undefined)
