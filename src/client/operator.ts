@@ -7,6 +7,8 @@ import {
   tokenPrimitives,
 } from '../components/keys.ts'
 import { encodeCanonical } from '../core/model/codec.ts'
+import type { RelayAddress } from '../core/model/relay.ts'
+import { relayMultiaddr } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import { defaultSpec } from '../core/model/spec.ts'
 import type { Settings, SettingsRequest } from '../core/model/settings.ts'
@@ -38,6 +40,8 @@ export interface NetworkOptions {
   readonly addresses4?: string
   /** Multiaddrs of peers to contact first. */
   readonly peers?: readonly string[]
+  /** Servers that run `muster relay`. */
+  readonly relays?: readonly RelayAddress[]
   readonly bootstrap?: BootstrapSetting
   readonly controlPlane?: number
   /** Write the token in its compact form, which muster 0.1.0 cannot read. */
@@ -61,7 +65,7 @@ export function newNetwork(options: NetworkOptions): NewNetwork {
     secret: newSecret(),
     operatorKey: operatorKey.publicKey,
     addresses4: options.addresses4 ?? defaultSpec.addresses.ipv4,
-    bootstrapPeers: options.peers ?? [],
+    bootstrapPeers: [...(options.peers ?? []), ...(options.relays ?? []).map(relayMultiaddr)],
     ...(options.bootstrap === undefined ? {} : { bootstrap: options.bootstrap }),
     ...(options.controlPlane === undefined ? {} : { controlPlane: options.controlPlane }),
   }

@@ -43,6 +43,7 @@ import { shortId } from '../core/model/ids.ts'
 import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelOf } from '../core/model/level.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
+import { splitRelays } from '../core/model/relay.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
@@ -86,7 +87,7 @@ export interface ComponentsInit {
   /** Path of the k3s binary. */
   readonly k3sPath: string
   readonly hostname: string | undefined
-  /** Peers that the token names, in addition to those of the configuration. */
+  /** Peers and relays that the token names, in addition to those of the configuration. */
   readonly tokenPeers: readonly string[]
   readonly logger: Logger
 }
@@ -220,7 +221,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
         keysOf: (secret) => linkKeys(secret, keys.networkId),
         listenPort: config.listen.port,
-        staticPeers: [...config.discovery.staticPeers, ...init.tokenPeers],
+        staticPeers: [...config.discovery.staticPeers, ...splitRelays(init.tokenPeers).peers],
         remembered,
         discovery: config.discovery,
         protocolVersion,

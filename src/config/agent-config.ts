@@ -1,5 +1,6 @@
 import type { Admission } from '../core/model/access.ts'
 import type { NodeRole } from '../core/model/plan.ts'
+import type { RelayAddress } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
 import type { BackupConfig } from './backup.ts'
@@ -33,8 +34,14 @@ export interface AgentConfig {
   /** How long the agent waits after starting before it votes on an initial plan. */
   readonly bootstrapDelayMs: number
   readonly discovery: DiscoveryConfig
-  /** 0: any free port. */
-  readonly listen: { readonly port: number; readonly overlayPort: number }
+  /** A port of 0 is any free one. `announce`: multiaddrs at which others reach this node, besides its own. */
+  readonly listen: {
+    readonly port: number
+    readonly overlayPort: number
+    readonly announce: readonly string[]
+  }
+  /** Whether this node relays for others, and how much for each sender. */
+  readonly relay: { readonly enabled: boolean; readonly bytesPerSecond: number }
   /** `mtu` undefined: derived from the underlying links. */
   readonly overlay: { readonly mtu: number | undefined }
   readonly k3s: K3sConfig
@@ -65,6 +72,8 @@ export interface DiscoveryConfig {
   readonly dht: boolean
   /** Multiaddrs to dial first, in the order of the configuration. */
   readonly staticPeers: readonly string[]
+  /** In addition to those of the token. */
+  readonly relays: readonly RelayAddress[]
 }
 
 /** Per-node k3s settings. Cluster-wide ones are in the spec. */

@@ -16,6 +16,7 @@ import { readKairos } from './kairos.ts'
 import type { KairosReading } from './kairos.ts'
 import { checkNetworks } from './networks.ts'
 import { peerMultiaddr } from './peers.ts'
+import { readAnnounced, readRelaying, readRelays } from './relays.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Variables } from './schema/fields.ts'
 import { timerFields } from './schema/muster.ts'
@@ -61,6 +62,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
   const listen = {
     port: own.listen?.port ?? defaults.port,
     overlayPort: own.listen?.overlay_port ?? defaults.overlayPort,
+    announce: readAnnounced(own, statements),
   }
   return {
     token: own.token ?? kairos.token?.value,
@@ -75,6 +77,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),
     discovery: readDiscovery(own, kairos, listen.port, statements),
     listen,
+    relay: readRelaying(own, statements),
     overlay: { mtu: own.overlay?.mtu },
     k3s: {
       enabled:
@@ -227,6 +230,7 @@ function readDiscovery(
     beacon: own.discovery?.beacon ?? true,
     dht: agreed(statements, stated('muster.discovery.dht', own.discovery?.dht), kairos.dht)?.value ?? true,
     staticPeers: [...new Set(staticPeers)],
+    relays: readRelays(own, statements),
   }
 }
 

@@ -4,6 +4,7 @@ import type { LogLevel } from './schema/muster.ts'
 export const defaults: {
   readonly port: number
   readonly overlayPort: number
+  readonly relayRate: string
   readonly k3sPath: string
   readonly stateDirectory: string
   readonly socket: string
@@ -11,6 +12,7 @@ export const defaults: {
 } = {
   port: 4_710,
   overlayPort: 4_711,
+  relayRate: '250Mbit',
   k3sPath: '/usr/local/bin/k3s',
   stateDirectory: '/var/lib/muster',
   socket: '/run/muster/agent.sock',

@@ -1,4 +1,6 @@
 import { isIPv4, isIPv6 } from 'node:net'
+import type { RelayAddress } from '../core/model/relay.ts'
+import { relayPortDefault } from '../core/model/relay.ts'
 
 /** A host name of RFC 1123. */
 const hostName =
@@ -16,6 +18,13 @@ export function peerMultiaddr(text: string, defaultPort: number): string | undef
   const host = match[1] ?? match[2] ?? ''
   if (match[1] !== undefined && !isIPv6(host)) return undefined
   return toMultiaddr(host, match[3] === undefined ? defaultPort : Number(match[3]))
+}
+
+/** Reads `host`, `host:port`, `address` or `[address]:port`. Undefined for anything else. */
+export function relayAddress(text: string): RelayAddress | undefined {
+  const multiaddr = text.startsWith('/') ? undefined : peerMultiaddr(text, relayPortDefault)
+  const [, host, port] = /^\/(?:ip4|ip6|dns)\/([^/]+)\/tcp\/(\d+)$/.exec(multiaddr ?? '') ?? []
+  return host === undefined ? undefined : { host, port: Number(port) }
 }
 
 function toMultiaddr(host: string, port: number): string | undefined {

@@ -7,6 +7,7 @@ import { usage, wholeNumber } from '../arguments.ts'
 import type { Command, Invocation } from '../command.ts'
 import { k3sVersion } from '../k3s-release.ts'
 import { askerOf } from '../questions.ts'
+import { relayFlag, relaysOf } from '../relay-flag.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 import { spelledMuster } from './lab-outcome.ts'
 
@@ -45,6 +46,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
       multiple: true,
       summary: 'SSH key for admin (`iso` only): a public key, a file, or github:NAME',
     },
+    ...relayFlag,
     key: {
       type: 'string',
       value: 'FILE',
@@ -65,6 +67,7 @@ async function init(invocation: Invocation): Promise<void> {
   const [path = 'site.yaml'] = words
   refuseExisting(path)
   const keyPath = flags.text('key') ?? ''
+  const relays = await relaysOf(flags)
   using asker = askerOf(invocation)
   const answer = (flag: string, question: string, usual: string): Promise<string> =>
     asker.ask({ flag, question, usual })
@@ -94,6 +97,7 @@ async function init(invocation: Invocation): Promise<void> {
   const { token, operatorKey } = newNetwork({
     name,
     bootstrap: { mode: 'expect', expect: machines },
+    relays,
     isShort: true,
   })
   const until = new Date(Date.now() + voucherDays * 86_400_000)

@@ -2,11 +2,13 @@ import { rmSync } from 'node:fs'
 import { apiVersion } from '../../api/resources.ts'
 import type { RuleViolation } from '../../config/index.ts'
 import { membersMax } from '../../core/model/limits.ts'
+import { relayName, splitRelays } from '../../core/model/relay.ts'
 import type { BootstrapSetting } from '../../core/model/spec.ts'
 import { describeBootstrap } from '../../core/model/spec.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type FlagValues, type Invocation, outputFlag } from '../command.ts'
+import { relayFlag, relaysOf } from '../relay-flag.ts'
 import { formatOf, printResource } from '../render.ts'
 import { reportExposure } from '../report-exposure.ts'
 import { lockFlags, writeNewKey } from './key.ts'
@@ -38,6 +40,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
         multiple: true,
         summary: 'host, host:port or multiaddr of a peer, for networks without multicast',
       },
+      ...relayFlag,
       expect: {
         type: 'string',
         value: 'N',
@@ -73,10 +76,12 @@ async function newToken(invocation: Invocation): Promise<void> {
   const bootstrap = bootstrapOf(flags)
   const controlPlane = flags.text('control-plane')
   const peers = await peersOf(flags.texts('peer'))
+  const relays = await relaysOf(flags)
   const network = checked(() =>
     newNetwork({
       name: flags.text('name') ?? '',
       peers,
+      relays,
       isShort: flags.isSet('short'),
       ...(addresses === undefined ? {} : { addresses4: addresses }),
       ...(bootstrap === undefined ? {} : { bootstrap }),
@@ -126,6 +131,7 @@ async function inspect(invocation: Invocation): Promise<void> {
   if (file !== undefined) reportExposure(terminal, file, 'use the token in it')
   const resource = { apiVersion, kind: 'Token', ...summary } as const
   await printResource(terminal, formatOf(invocation), resource, () => {
+    const { peers, relays } = splitRelays(summary.bootstrapPeers)
     const facts: readonly (readonly [string, string])[] = [
       ['Name', summary.name],
       ['Fingerprint', summary.fingerprint],
@@ -133,7 +139,8 @@ async function inspect(invocation: Invocation): Promise<void> {
       ...(summary.network === undefined ? [] : [['Network', `${summary.network.prefix6}, rotated`] as const]),
       ['Operator', summary.operatorKey],
       ['Addresses', summary.addresses4],
-      ['Peers', summary.bootstrapPeers.join(', ') || 'none'],
+      ['Peers', peers.join(', ') || 'none'],
+      ...(relays.length === 0 ? [] : [['Relays', relays.map(relayName).join(', ')] as const]),
       ['Bootstrap', summary.bootstrap === undefined ? 'as configured' : describeBootstrap(summary.bootstrap)],
       ['Control plane', summary.controlPlane === undefined ? 'as configured' : String(summary.controlPlane)],
     ]

@@ -80,12 +80,20 @@ export interface MusterBlock {
   control_plane?: number | undefined
   addresses?: { ipv4?: string | undefined } | undefined
   discovery?:
-    | { mdns?: boolean | undefined; beacon?: boolean | undefined; dht?: boolean | undefined }
+    | {
+        mdns?: boolean | undefined
+        beacon?: boolean | undefined
+        relays?: string[] | undefined
+        dht?: boolean | undefined
+      }
     | undefined
   peers?: string[] | undefined
   zone?: string | undefined
   roles?: ('control-plane' | 'worker' | 'master' | 'witness')[] | undefined
-  listen?: { port?: number | undefined; overlay_port?: number | undefined } | undefined
+  listen?:
+    | { port?: number | undefined; overlay_port?: number | undefined; announce?: string[] | undefined }
+    | undefined
+  relay?: { enabled?: boolean | undefined; rate?: string | undefined } | undefined
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
@@ -282,6 +290,10 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs).',
           true,
         ),
+        relays: texts(
+          'Servers that run `muster relay`, as `host` or `host:port` (default port 443), in addition to those of the token. Nodes behind NAT find and reach each other through them.',
+          ['relay.example.org'],
+        ),
       })
       .optional()
       .describe('How nodes discover each other.'),
@@ -312,9 +324,24 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           'UDP port for overlay traffic. 0 picks a free port.',
           defaults.overlayPort,
         ),
+        announce: texts(
+          'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that.',
+          ['203.0.113.7:14710'],
+        ),
       })
       .optional()
       .describe('Ports that the agent listens on.'),
+    relay: z
+      .strictObject({
+        enabled: flag('Relay for nodes that can reach this node, but not each other.', true),
+        rate: z.string().optional().meta({
+          description:
+            'Limit for what this node relays for each sender, in `kbit`, `Mbit` or `Gbit` per second.',
+          default: defaults.relayRate,
+        }),
+      })
+      .optional()
+      .describe('How this node relays for others. It cannot read what it relays.'),
     overlay: z
       .strictObject({
         mtu: whole(

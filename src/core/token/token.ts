@@ -24,7 +24,7 @@ export interface NetworkToken {
   readonly operatorKey: string
   /** Overlay IPv4 prefix, for example `10.144.0.0/16`. */
   readonly addresses4: string
-  /** Multiaddrs to dial where multicast does not reach. */
+  /** Multiaddrs to dial where multicast does not reach, and those of relays (see `splitRelays`). */
   readonly bootstrapPeers: readonly string[]
   /** How the charter is decided; takes precedence over the configuration. */
   readonly bootstrap?: BootstrapSetting
