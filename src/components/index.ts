@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createClock } from '../adapters/clock.ts'
 import type { Clock } from '../adapters/clock.ts'
-import { createCrypto } from '../adapters/crypto.ts'
+import { createCrypto, tokenPrimitives } from '../adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { readFacts } from '../adapters/facts.ts'
@@ -62,6 +62,7 @@ import type {
 } from '../core/ports.ts'
 import type { NetworkKeys } from '../core/token/key-schedule.ts'
 import { hex } from '../core/token/primitives.ts'
+import { relayKeyOf } from '../core/token/relay-key.ts'
 import { secretsAtStart } from '../core/token/secrets.ts'
 import { MusterError } from '../errors/index.ts'
 import { protocolVersion, version } from '../version.ts'
@@ -202,6 +203,8 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       { links, clock },
       {
         psk: keys.overlayKey,
+        relayKey: relayKeyOf(keys, tokenPrimitives),
+        relayBytesPerSecond: 250e6 / 8,
         self,
         port: config.listen.overlayPort,
         device: overlayDeviceName,

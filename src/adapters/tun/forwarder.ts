@@ -3,39 +3,37 @@ import type { FrameKind } from '../../core/overlay/frame.ts'
 import { frameKinds, frameOverheadBytes } from '../../core/overlay/frame.ts'
 import type { Greeting } from '../../core/overlay/greeting.ts'
 import { greetingBytes, readGreeting, writeGreeting } from '../../core/overlay/greeting.ts'
-import type { OverlayIntent, OverlayPeer, OverlayPeerState } from '../../core/overlay/intent.ts'
+import type { OverlayIntent, OverlayPeerState } from '../../core/overlay/intent.ts'
 import { offloadHeaderBytes } from '../../core/overlay/offload.ts'
 import { overlayMtuMin } from '../../core/overlay/mtu.ts'
 import { PacketCutter } from '../../core/overlay/packet-cutter.ts'
 import { PathWidth } from '../../core/overlay/path-width.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
-import { choosePath } from '../../core/overlay/path.ts'
+import type { Route, Sending } from '../../core/overlay/peer-path.ts'
+import { isDetour } from '../../core/overlay/peer-path.ts'
+import { decodeProbe, encodeProbe } from '../../core/overlay/probe.ts'
 import type { NetworkBehind } from '../../core/overlay/links.ts'
 import type { DropReason, RouteEntry } from '../../core/overlay/route-table.ts'
 import { RouteTable } from '../../core/overlay/route-table.ts'
 import { tooBigBytesMax, writeTooBig } from '../../core/overlay/too-big.ts'
+import type { Carrier, FrameSocket } from './channel.ts'
+import { envelopeBytes, isRelayDatagram } from './envelope.ts'
+import { FrameStream } from './frame-stream.ts'
 import type { NativeBytes } from './native-bytes.ts'
 import { nativeBytes } from './native-bytes.ts'
+import type { PathFinderComponents, PeerRoute } from './path-finder.ts'
+import { PathFinder } from './path-finder.ts'
 import type { FrameFault, SessionTable } from './session-table.ts'
 import type { TunEvents, TunFile } from './tun-file.ts'
-import type { UdpEvents, UdpSocket } from './udp-socket.ts'
+import type { UdpEvents } from './udp-socket.ts'
 
-/**
- * A peer that was sent nothing for this long gets an empty frame. It tells the peer where we are, and keeps a NAT
- * between us open for answers.
- */
-const keepPathMs = 10_000
-/** A peer sends something at least every 12 s. If one is silent for this long, all its addresses are tried. */
-const silentMs = 13_000
+/** A peer that has sent no greeting is asked for one this often. */
+const askAgainMs = 10_000
 /** A peer that is silent for this long is reported as such. */
 const cutOffMs = 40_000
-/** A peer that moved sends frames to all our addresses in a row. This waits for the last one, which we answer. */
-const answerDelayMs = 100
 /** Minimum interval between checks for changed routes. */
 const refreshNetworksMs = 10_000
 
-/** The UDP socket, as far as frames need it. */
-export type FrameSocket = Pick<UdpSocket, 'port' | 'outbox' | 'isPlain' | 'room' | 'send' | 'flush' | 'close'>
 /** The TUN device's file, as far as packets need it. */
 export type PacketFile = Pick<
   TunFile,
@@ -55,19 +53,13 @@ export interface ForwarderComponents {
 }
 
 interface Peer {
-  readonly key: string
-  readonly announced: readonly UdpEndpoint[]
-  heard: HeardEndpoint | undefined
-  /** Since when it could be heard. */
-  readonly since: Instant
-  /** When a frame was last sent to it. */
-  sentAt: Instant
-  /** When all its addresses were last tried. */
-  triedAt: Instant
+  readonly way: PeerRoute
   /** Its capabilities; undefined until it has sent a greeting, which older versions never do. */
   greeting: Greeting | undefined
   askedAt: Instant
-  readonly width: PathWidth
+  /** The width of the path that was last used, whose proof this is. */
+  width: PathWidth
+  widthOf: object | undefined
   readonly counters: Counters
 }
 
@@ -80,13 +72,15 @@ interface Counters {
   readonly drops: Partial<Record<keyof DropCounts, number>>
 }
 
-type HeardEndpoint = UdpEndpoint & { at: Instant }
-
 /** Where frames come and go while the overlay is started. */
 interface Plane {
   readonly socket: FrameSocket
   readonly sessions: SessionTable
+  readonly paths: PathFinder
 }
+
+/** What finding paths needs from outside. */
+export type PathSettings = Pick<PathFinderComponents, 'agreement' | 'relayKey' | 'dialer' | 'bytesPerSecond'>
 
 const nothing = nativeBytes(0)
 /** Room for a greeting as large as the largest packet of any ordinary network. */
@@ -99,6 +93,7 @@ const hello = nativeBytes(16_384)
  *  TUN ──▶ route ──▶ path ──▶ seal ──▶ outbox ──▶ UDP
  *  TUN ◀── tray ◀─── route ◀── open ◀── inbox ◀─── UDP
  * ```
+ * On a path through a relay, the frame is in an envelope, and a stream may take the place of UDP.
  */
 export class Forwarder {
   readonly tunEvents: Omit<TunEvents, 'onLost'> = {
@@ -140,11 +135,7 @@ export class Forwarder {
   /** The MTU that was last announced to peers. */
   #announcedMtu = 0
   #refreshedNetworksAt: Instant = Number.NEGATIVE_INFINITY
-  #overlayHosts: ReadonlySet<string> = new Set()
-  /** Peers whose frames come from another address than before; they are answered together. */
-  readonly #moved = new Set<NodeId>()
   #cutter = new PacketCutter(nothing.bytes)
-  #answer: NodeJS.Timeout | undefined
 
   constructor(self: NodeId, components: ForwarderComponents) {
     this.#self = self
@@ -154,28 +145,35 @@ export class Forwarder {
   }
 
   /** Begins to carry packets. */
-  start(socket: FrameSocket, sessions: SessionTable): void {
-    this.#plane = { socket, sessions }
+  start(socket: FrameSocket, sessions: SessionTable, settings: PathSettings): PathFinder {
+    const paths = new PathFinder({
+      ...{ ...settings, self: this.#self, socket, clock: this.#clock },
+      onFrame: (inbox, at, size, from) => this.#onFrame(inbox, at, size, from, this.#clock.now()),
+      send: (way, sending) => this.#sendProbe(way, sending),
+      flush: this.socketEvents.onDrained,
+    })
+    this.#plane = { socket, sessions, paths }
+    return paths
   }
 
   stop(): void {
-    clearTimeout(this.#answer)
-    this.#answer = undefined
-    this.#moved.clear()
+    this.#plane?.paths.stop()
     this.#plane?.socket.close()
     this.#plane = undefined
+    this.#peers = new Map()
   }
 
   /** Replaces the peers and the addresses. */
   apply(intent: OverlayIntent): void {
-    const now = this.#clock.now()
+    if (this.#plane === undefined) return
+    const { sessions, paths } = this.#plane
     const own = { id: this.#self, address4: intent.address4, address6: intent.address6 }
-    this.#plane?.sessions.setPeers(intent.peers, now)
+    sessions.setPeers(intent.peers, this.#clock.now())
     this.#nodes = [own, ...intent.peers]
     this.#routes = new RouteTable(this.#self, this.#nodes, this.#networks)
-    this.#overlayHosts = new Set(this.#nodes.flatMap((node) => [node.address4, node.address6]))
+    paths.setPeers(intent.peers, new Set(this.#nodes.flatMap((node) => [node.address4, node.address6])))
     const previous = this.#peers
-    this.#peers = new Map(intent.peers.map((peer) => [peer.id, peerOf(peer, previous.get(peer.id), now)]))
+    this.#peers = new Map(intent.peers.map(({ id }) => [id, peerOf(paths.peer(id)!, previous.get(id))]))
   }
 
   /** Replaces the networks of pods: what comes from there, and goes there, belongs to their nodes. */
@@ -188,13 +186,14 @@ export class Forwarder {
   peers(): OverlayPeerState[] {
     const now = this.#clock.now()
     return [...this.#peers].map(([id, peer]) => {
-      const isSilent = now - (peer.heard?.at ?? peer.since) >= cutOffMs
-      const { counters } = peer
+      const { counters, way } = peer
+      const isSilent = now - (way.path.heardAt ?? way.since) >= cutOffMs
+      const path = this.#plane?.paths.pathOf(way, now)
       const drops = { ...counters.drops }
       const droppedPackets = Object.values(drops).reduce((sum, count) => sum + count, 0)
-      const limit = this.#limitTo(peer)
+      const limit = this.#limitTo(peer, way.path.route(now))
       const mtu = Number.isFinite(limit) ? limit : 0
-      return { id, ...counters, isSilent, mtu, droppedPackets, drops }
+      return { id, ...counters, isSilent, ...(path && { path }), mtu, droppedPackets, drops }
     })
   }
 
@@ -222,74 +221,59 @@ export class Forwarder {
     return Object.fromEntries(Object.entries(unattributed).filter(([, count]) => count > 0))
   }
 
-  /** Call this every two seconds: sends keepalives to idle peers, and probes silent ones. */
-  keepPaths(): void {
+  /** Call this every two seconds: tells peers of a new MTU, and checks that paths carry large packets. */
+  checkWidths(): void {
     const now = this.#clock.now()
     const mtu = this.#components.mtu()
     const hasMtuChanged = mtu !== this.#announcedMtu
     this.#announcedMtu = mtu
-    for (const [id, peer] of this.#peers) {
-      if (hasMtuChanged && peer.greeting !== undefined) this.#greet(id, peer, 0)
-      const isSilent = peer.heard === undefined || now - peer.heard.at >= silentMs
-      if (isSilent && now - peer.triedAt >= keepPathMs) this.#tryAll(id, peer)
-      else if (now - peer.sentAt >= keepPathMs) this.#sendKeepalive(id, peer)
-      const probes = peer.greeting === undefined ? 0 : peer.width.questions(now, peer.heard?.at ?? 0)
-      if (probes > 0) this.#greet(id, peer, 0)
-      for (let count = 0; count < probes; count++) this.#greet(id, peer, 0, this.#probeBytes(peer))
+    for (const peer of this.#peers.values()) {
+      if (peer.greeting === undefined) continue
+      const { proof, heardAt = 0 } = peer.way.path
+      if (proof !== undefined && proof !== peer.widthOf) {
+        if (peer.widthOf !== undefined) peer.width = new PathWidth()
+        peer.widthOf = proof
+      }
+      const probes = peer.width.questions(now, heardAt)
+      if (hasMtuChanged || probes > 0) this.#greet(peer, 0)
+      for (let count = 0; count < probes; count++) this.#greet(peer, 0, this.#probeBytes(peer))
     }
     this.#flush()
   }
 
   /** The largest packet that a peer can be sent. */
-  #limitTo({ greeting, width }: Peer): number {
+  #limitTo({ greeting, width }: Peer, route: Route<Carrier> | undefined): number {
     if (width.isNarrow) return overlayMtuMin
     // 0: its device is not made yet.
-    return greeting === undefined || greeting.mtu === 0 ? Infinity : Math.max(greeting.mtu, overlayMtuMin)
+    const limit = greeting === undefined || greeting.mtu === 0 ? Infinity : greeting.mtu
+    const narrowerBy = route !== undefined && isDetour(route) ? route.narrowerBy : 0
+    return Math.max(
+      narrowerBy === 0 ? limit : Math.min(limit, this.#components.mtu()) - narrowerBy,
+      overlayMtuMin,
+    )
   }
 
   /** Size of a greeting that shows whether a path carries the packets of this device. */
-  #probeBytes({ greeting }: Peer): number {
+  #probeBytes({ greeting, way }: Peer): number {
+    const route = way.path.proof?.route
     const mtu = Math.min(this.#components.mtu(), greeting?.mtu ?? 0, hello.bytes.length)
-    return Math.max(mtu, overlayMtuMin)
+    return Math.max(mtu - (route !== undefined && isDetour(route) ? route.narrowerBy : 0), overlayMtuMin)
   }
 
-  /** Sends an empty frame to each address of a peer. The best comes last, since the peer answers the newest frame. */
-  #tryAll(id: NodeId, peer: Peer): void {
-    const now = this.#clock.now()
-    const { announced, heard } = peer
-    const isKnown = heard === undefined || announced.some((one) => isSameEndpoint(one, heard))
-    for (const endpoint of [...(isKnown ? [] : [heard]), ...announced.toReversed()]) {
-      // If the socket accepts none of them, the next call retries.
-      if (!this.#send(id, frameKinds.packet, nothing, 0, 0, endpoint) || this.#plane?.socket.flush() !== 0)
-        continue
-      peer.triedAt = now
-      peer.sentAt = now
-    }
-  }
-
-  /** Sends an empty frame to where a peer is. */
-  #sendKeepalive(id: NodeId, peer: Peer): void {
-    const now = this.#clock.now()
-    const path = choosePath(peer.announced[0], peer.heard, now)
-    if (path === undefined || !this.#send(id, frameKinds.packet, nothing, 0, 0, path)) return
-    if (this.#plane?.socket.flush() === 0) peer.sentAt = now
-  }
-
-  /** Soon sends an empty frame to a peer that has moved: it may have lost the address at which it knew us. */
-  #answerSoon(id: NodeId): void {
-    this.#moved.add(id)
-    this.#answer ??= setTimeout(() => {
-      this.#answer = undefined
-      for (const one of this.#moved) {
-        const peer = this.#peers.get(one)
-        if (peer !== undefined) this.#sendKeepalive(one, peer)
-      }
-      this.#moved.clear()
-    }, answerDelayMs).unref()
+  /** Sends a probe or an empty frame at once. False if the socket refused it. */
+  #sendProbe(way: PeerRoute, { route, probe, isShortLived }: Sending<Carrier>): boolean {
+    const bytes = probe === undefined ? new Uint8Array(0) : encodeProbe(probe)
+    hello.bytes.set(bytes)
+    this.#drops.link += this.#plane?.socket.flush() ?? 0
+    const kind = probe === undefined ? frameKinds.packet : frameKinds.probe
+    return (
+      this.#send(way, kind, hello, 0, bytes.length, route, isShortLived) && this.#plane?.socket.flush() === 0
+    )
   }
 
   #flush(): void {
     this.#drops.link += (this.tun?.flush() ?? 0) + (this.#plane?.socket.flush() ?? 0)
+    FrameStream.flush()
   }
 
   /** What this machine sends into the overlay: a packet, or several that the kernel has joined. */
@@ -307,22 +291,22 @@ export class Forwarder {
     }
     const now = this.#clock.now()
     const peer = this.#peers.get(verdict.peer)
-    const path = peer === undefined ? undefined : choosePath(peer.announced[0], peer.heard, now)
+    if (peer !== undefined) this.#plane?.paths.used(peer.way, now)
+    const path = peer?.way.path.route(now)
     if (peer === undefined || path === undefined) {
       this.#drop('no-path', verdict.peer)
       return
     }
-    const limit = this.#limitTo(peer)
+    const limit = this.#limitTo(peer, path)
     if (cutter.largest > overlayMtuMin) peer.width.used(now)
     if (cutter.largest > limit) {
       this.#drop('too-large', verdict.peer)
       this.#answerTooBig(input, size, limit)
       return
     }
-    peer.sentAt = now
     while (cutter.next(peer.greeting?.takesPartial === true)) {
       const kind = cutter.isPartial ? frameKinds.partialPacket : frameKinds.packet
-      if (this.#send(verdict.peer, kind, input, cutter.at, cutter.size, path)) {
+      if (this.#send(peer.way, kind, input, cutter.at, cutter.size, path)) {
         peer.counters.sentPackets++
         peer.counters.sentBytes += cutter.size
       } else this.#drop('no-path', verdict.peer)
@@ -341,18 +325,23 @@ export class Forwarder {
 
   /** Puts a packet into the outbox as a frame. False if there is no session with the peer. */
   #send(
-    id: NodeId,
+    { id, destination }: PeerRoute,
     kind: FrameKind,
     packet: NativeBytes,
     at: number,
     size: number,
-    to: UdpEndpoint,
+    to: Route<Carrier>,
+    isShortLived = false,
   ): boolean {
     if (this.#plane === undefined) return false
     const { socket, sessions } = this.#plane
-    const frameBytes = size + frameOverheadBytes
-    if (!sessions.seal(id, kind, packet, at, size, socket.outbox, socket.room(frameBytes))) return false
-    socket.send(frameBytes, to)
+    const before = isDetour(to) ? envelopeBytes : 0
+    const datagramBytes = before + size + frameOverheadBytes
+    const room = socket.room(datagramBytes)
+    if (!sessions.seal(id, kind, packet, at, size, socket.outbox, room + before)) return false
+    if (isDetour(to)) to.carry(room, datagramBytes, destination)
+    else if (isShortLived) socket.sendShortLived(datagramBytes, to)
+    else socket.send(datagramBytes, to)
     return true
   }
 
@@ -361,10 +350,14 @@ export class Forwarder {
     // Source port 0 is forged, and cannot be replied to.
     if (from.port === 0) return
     const now = this.#clock.now()
-    for (let at = 0; at < size; at += step) this.#onFrame(inbox, at, Math.min(step, size - at), from, now)
+    for (let at = 0; at < size; at += step) {
+      const bytes = Math.min(step, size - at)
+      if (!isRelayDatagram(inbox.bytes, at, bytes)) this.#onFrame(inbox, at, bytes, from, now)
+      else if (this.#plane?.paths.onDatagram(inbox, at, bytes, from) === false) this.#drops['not-a-frame']++
+    }
   }
 
-  #onFrame(inbox: NativeBytes, at: number, size: number, from: UdpEndpoint, now: Instant): void {
+  #onFrame(inbox: NativeBytes, at: number, size: number, from: Route<Carrier>, now: Instant): void {
     const tray = this.tun?.tray ?? spare
     const to = this.tun?.room(size) ?? 0
     const opened = this.#plane?.sessions.open(inbox, at, size, tray, to, now)
@@ -379,12 +372,19 @@ export class Forwarder {
       this.#drops['unknown-key']++
       return
     }
-    // A path through the overlay itself would be a loop.
-    if (opened.isNewest && !this.#overlayHosts.has(from.host)) this.#notePath(id, peer, from, now)
-    if (opened.frame === frameKinds.greeting) {
-      if (opened.isNewest) this.#onGreeting(id, peer, readGreeting(tray.bytes, to, opened.size), opened.size)
-      return
+    const { way } = peer
+    let isDue = way.path.heard(from, opened.isNewest, now)
+    const probe = opened.frame === frameKinds.probe && decodeProbe(tray.bytes.subarray(to, to + opened.size))
+    if (probe) way.path.probed(probe, from, now)
+    if (opened.frame === frameKinds.greeting && opened.isNewest) {
+      this.#onGreeting(peer, readGreeting(tray.bytes, to, opened.size), opened.size, from)
+      isDue = true
+    } else if (peer.greeting === undefined && now - peer.askedAt >= askAgainMs) {
+      peer.askedAt = now
+      this.#greet(peer, 0, greetingBytes, from)
     }
+    if (isDue || probe) this.#plane?.paths.step(way, now)
+    if (opened.frame === frameKinds.greeting || opened.frame === frameKinds.probe) return
     if (opened.size === 0) return
     const verdict = this.#routes.incoming(id, tray.bytes, to, opened.size)
     if (verdict.kind === 'drop') this.#drop(verdict.reason, id)
@@ -395,37 +395,27 @@ export class Forwarder {
     } else this.#drop('malformed', id)
   }
 
-  #onGreeting(id: NodeId, peer: Peer, greeting: Greeting | undefined, size: number): void {
+  #onGreeting(peer: Peer, greeting: Greeting | undefined, size: number, from: Route<Carrier>): void {
     if (greeting === undefined) return
     peer.greeting = greeting
-    if (!greeting.isAnswer) this.#greet(id, peer, size)
+    peer.way.path.greeted(greeting.answersPings)
+    if (!greeting.isAnswer) this.#greet(peer, size, greetingBytes, from)
     else if (greeting.heardBytes >= this.#probeBytes(peer)) peer.width.proved(this.#clock.now())
   }
 
   /**
    * @param heardBytes size of the greeting that is answered; 0: this one asks for an answer
    * @param size padded to this size, to see whether it arrives
+   * @param from where the frame came from that caused this one
    */
-  #greet(id: NodeId, peer: Peer, heardBytes: number, size = greetingBytes): void {
-    const path = choosePath(peer.announced[0], peer.heard, this.#clock.now())
-    if (path === undefined) return
+  #greet({ way }: Peer, heardBytes: number, size = greetingBytes, from?: Route<Carrier>): void {
+    const route = from !== undefined && isDetour(from) ? from : way.path.route(this.#clock.now())
+    if (route === undefined) return
     const takesPartial = this.tun?.canOffload === true
-    const greeting = { isAnswer: heardBytes > 0, takesPartial, mtu: this.#components.mtu(), heardBytes }
+    const mtu = this.#components.mtu()
+    const greeting = { isAnswer: heardBytes > 0, takesPartial, answersPings: true, mtu, heardBytes }
     writeGreeting(hello.bytes, greeting, 0, size)
-    this.#send(id, frameKinds.greeting, hello, 0, size, path)
-  }
-
-  #notePath(id: NodeId, peer: Peer, from: UdpEndpoint, now: Instant): void {
-    if (peer.greeting === undefined && now - peer.askedAt >= keepPathMs) {
-      peer.askedAt = now
-      this.#greet(id, peer, 0)
-    }
-    if (peer.heard !== undefined && isSameEndpoint(peer.heard, from)) {
-      peer.heard.at = now
-      return
-    }
-    this.#answerSoon(id)
-    peer.heard = { host: from.host, port: from.port, at: now }
+    this.#send(way, frameKinds.greeting, hello, 0, size, route)
   }
 
   #refreshNetworks(): void {
@@ -449,24 +439,16 @@ const routingDrops: ReadonlySet<keyof DropCounts> = new Set(['no-route', 'wrong-
 /** Where frames are opened while there is no device for their packets. */
 const spare = nativeBytes(65_536)
 
-/** Keeps the counters of a peer while this agent runs. The address where it was heard is dropped when it restarts. */
-function peerOf({ key, endpoints: announced }: OverlayPeer, previous: Peer | undefined, now: Instant): Peer {
-  if (previous?.key === key) return { ...previous, announced }
+/** Keeps the counters of a peer while this agent runs. What it can do is asked again when it restarts. */
+function peerOf(way: PeerRoute, previous: Peer | undefined): Peer {
+  if (previous?.way === way) return previous
   const none: Counters = { sentPackets: 0, receivedPackets: 0, sentBytes: 0, receivedBytes: 0, drops: {} }
   return {
-    key,
-    announced,
-    heard: undefined,
-    since: now,
-    sentAt: Number.NEGATIVE_INFINITY,
-    triedAt: Number.NEGATIVE_INFINITY,
+    way,
     greeting: undefined,
     askedAt: Number.NEGATIVE_INFINITY,
     width: new PathWidth(),
+    widthOf: undefined,
     counters: previous?.counters ?? none,
   }
-}
-
-function isSameEndpoint(a: UdpEndpoint, b: UdpEndpoint): boolean {
-  return a.host === b.host && a.port === b.port
 }

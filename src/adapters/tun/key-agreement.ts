@@ -43,18 +43,28 @@ export class KeyAgreement {
   /** Keys shared with a peer; undefined if the peer's key is invalid (for example a point of small order). */
   agree(self: string, peer: SessionEnd): SessionKeys | undefined {
     const own: SessionEnd = { id: self, key: this.publicKey }
-    let shared: Buffer
-    try {
-      const der = Buffer.concat([x25519Prefix, Buffer.from(peer.key, 'hex')])
-      const publicKey = createPublicKey({ key: der, format: 'der', type: 'spki' })
-      shared = diffieHellman({ privateKey: this.#privateKey, publicKey })
-    } catch {
-      // OpenSSL refuses malformed keys and an all-zero result (RFC 7748, 6.1).
-      return undefined
-    }
+    const shared = this.#sharedWith(peer.key)
+    if (shared === undefined) return undefined
     return {
       send: this.#derive(shared, sessionKeyInfo(own, peer), 'seal'),
       receive: this.#derive(shared, sessionKeyInfo(peer, own), 'open'),
+    }
+  }
+
+  /** The secret between a node and a relay, from the other one's key; undefined if that is invalid. */
+  relaySecret(key: string): Uint8Array | undefined {
+    const shared = this.#sharedWith(key)
+    return shared && new Uint8Array(hkdfSync('sha256', shared, '', 'muster/relay/proof', keyBytes))
+  }
+
+  #sharedWith(key: string): Buffer | undefined {
+    try {
+      const der = Buffer.concat([x25519Prefix, Buffer.from(key, 'hex')])
+      const publicKey = createPublicKey({ key: der, format: 'der', type: 'spki' })
+      return diffieHellman({ privateKey: this.#privateKey, publicKey })
+    } catch {
+      // OpenSSL refuses malformed keys and an all-zero result (RFC 7748, 6.1).
+      return undefined
     }
   }
 

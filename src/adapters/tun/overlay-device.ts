@@ -2,15 +2,21 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { overlayDeviceName } from '../../core/k3s/files.ts'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
+import type { RelayAddress } from '../../core/model/relay.ts'
 import type { OverlayIntent, OverlayState } from '../../core/overlay/intent.ts'
 import type { Links, NetworkBehind } from '../../core/overlay/links.ts'
+import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import type { OverlayDevice } from '../../core/ports.ts'
-import type { DropCounts, FrameSocket, PacketFile } from './forwarder.ts'
+import type { FrameSocket } from './channel.ts'
+import type { DropCounts, PacketFile } from './forwarder.ts'
 import { Forwarder } from './forwarder.ts'
 import { KeyAgreement } from './key-agreement.ts'
 import { LastIntent } from './last-intent.ts'
 import type { LinkControllerInit } from './link-controller.ts'
 import { LinkController, watchIntervalMs } from './link-controller.ts'
+import type { PathFinder } from './path-finder.ts'
+import { kernelDialer, listenForStreams } from './relay-dialer.ts'
+import type { RelayDialer } from './relay-pool.ts'
 import { SessionMemory } from './session-memory.ts'
 import { SessionTable } from './session-table.ts'
 import type { TunEvents } from './tun-file.ts'
@@ -22,11 +28,15 @@ import { UdpSocket } from './udp-socket.ts'
 export interface OverlayEnds {
   bind(port: number, events: UdpEvents): Promise<FrameSocket>
   attach(device: string, events: TunEvents): PacketFile
+  readonly dialer: RelayDialer
+  readonly listen: typeof listenForStreams
 }
 
 export const kernelEnds: OverlayEnds = {
   bind: (port, events) => UdpSocket.bind(port, events),
   attach: (device, events) => new TunFile(device, events),
+  dialer: kernelDialer,
+  listen: listenForStreams,
 }
 
 /** What the data plane needs from outside. */
@@ -41,6 +51,10 @@ export interface OverlayDeviceComponents {
 export interface OverlayDeviceInit extends LinkControllerInit {
   /** Secret of the network, from the token's key schedule; the salt of all session keys. */
   readonly psk: Uint8Array
+  /** What this node proves to relays. */
+  readonly relayKey: Uint8Array
+  /** The rate at which this node relays for each peer; undefined: it does not relay. */
+  readonly relayBytesPerSecond?: number | undefined
   readonly self: NodeId
   /** UDP port; 0 takes any free one. */
   readonly port: number
@@ -58,6 +72,10 @@ const unconfirmedMs = 30_000
 /** The userspace data plane: the port, and its counters of drops for metrics. */
 export interface UserspaceOverlay extends OverlayDevice {
   drops(): DropCounts
+  /** Replaces the `muster relay`s. Call this after `start`. */
+  setRelays(relays: readonly RelayAddress[]): void
+  /** Says where the router has mapped the UDP port. Call this after `start`. */
+  setMapped(endpoint: UdpEndpoint | undefined): void
 }
 
 /** Joins a TUN device and a UDP socket by sealed frames; see core/overlay/frame.ts. */
@@ -76,6 +94,8 @@ class TunOverlay implements UserspaceOverlay {
   readonly #forwarder: Forwarder
   readonly #last: LastIntent
   #isStarted = false
+  #paths: PathFinder | undefined
+  #stopListening: (() => void) | undefined
   #confirmation: NodeJS.Timeout | undefined
   #intent: OverlayIntent | undefined
   #watch: NodeJS.Timeout | undefined
@@ -97,13 +117,25 @@ class TunOverlay implements UserspaceOverlay {
 
   async start(): Promise<{ readonly port: number; readonly publicKey: string }> {
     if (this.#isStarted) throw new Error('the overlay is already started')
-    const { psk, self, port } = this.#init
+    const { psk, self, port, relayKey, relayBytesPerSecond: bytesPerSecond, onEvent } = this.#init
     // Bind first, which only one process can do: two processes with the same counters would reuse nonces.
     const socket = await this.#ends.bind(port, this.#forwarder.socketEvents)
     const memory = this.#openMemory()
     const agreement = new KeyAgreement(psk, memory.privateKey)
     memory.privateKey = agreement.privateKey
-    this.#forwarder.start(socket, new SessionTable(self, agreement, memory))
+    const settings = { agreement, relayKey, bytesPerSecond, dialer: this.#ends.dialer }
+    const paths = this.#forwarder.start(socket, new SessionTable(self, agreement, memory), settings)
+    this.#paths = paths
+    if (bytesPerSecond !== undefined) {
+      this.#stopListening = this.#ends.listen(
+        socket.port,
+        (stream, from) => paths.accept(stream, from),
+        (error) => {
+          const message = `cannot listen on TCP port ${socket.port}, so nodes without UDP cannot use this one as a relay: ${error.message}`
+          onEvent?.({ level: 'warn', reason: 'RelayWithoutTcp', message })
+        },
+      )
+    }
     this.#link.start()
     this.#isStarted = true
     this.#resume()
@@ -148,9 +180,17 @@ class TunOverlay implements UserspaceOverlay {
     this.#forwarder.apply(intent)
     this.#watch ??= setInterval(() => {
       this.#link.check()
-      this.#forwarder.keepPaths()
+      this.#forwarder.checkWidths()
     }, watchIntervalMs).unref()
     await this.#link.apply(intent)
+  }
+
+  setRelays(relays: readonly RelayAddress[]): void {
+    this.#paths?.setRelays(relays)
+  }
+
+  setMapped(endpoint: UdpEndpoint | undefined): void {
+    this.#paths?.setMapped(endpoint)
   }
 
   linksChanged(): void {
@@ -167,6 +207,7 @@ class TunOverlay implements UserspaceOverlay {
       detail: [this.#link.detail, ...this.#forwarder.slowdowns].filter((text) => text !== '').join('; '),
       peers: this.#forwarder.peers(),
       drops: this.#forwarder.unattributedDrops(),
+      ...(this.#paths && { reach: this.#paths.reach() }),
     }
   }
 
@@ -179,6 +220,8 @@ class TunOverlay implements UserspaceOverlay {
     clearInterval(this.#watch)
     this.#watch = undefined
     this.#isStarted = false
+    this.#stopListening?.()
+    this.#paths = undefined
     this.#forwarder.stop()
     await this.#link.stop()
     this.#forwarder.tun = undefined

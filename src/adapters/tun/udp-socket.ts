@@ -24,6 +24,8 @@ const callsPerTurnMax = 16
 const batchFramesMax = 64
 const batchBytesMax = 65_535 - 28
 const outboxBytes = 256 * 1_024
+/** A datagram with this hop limit passes the machine's own router, and ends at the next. */
+const shortLivedHops = 2
 /** Pause after the kernel has reported an error instead of datagrams. */
 const errorPauseMs = 100
 
@@ -37,6 +39,8 @@ const sizeOptions = [
 ] as const
 const ipProtoIpv6 = 41
 const ipv6Only = 26
+/** Level and name of the option for a packet's hop limit. */
+const hopOptions = { 4: [0, 2], 6: [ipProtoIpv6, 16] } as const
 const solUdp = 17
 const udpSegment = 103
 const udpGro = 104
@@ -122,6 +126,17 @@ export class UdpSocket {
     this.#count++
     // A shorter one can only be the last.
     if (size < this.#step) this.#transmit()
+  }
+
+  /** Like `send`, but at once, and the datagram gets only as far as needed to open a NAT. */
+  sendShortLived(size: number, to: UdpEndpoint): void {
+    this.#transmit()
+    const family = to.host.includes(':') ? 6 : 4
+    const socket = family === 6 ? this.#ipv6 : this.#ipv4
+    socket?.setHops(family, shortLivedHops)
+    this.send(size, to)
+    this.#transmit()
+    socket?.setHops(family, -1)
   }
 
   /**
@@ -242,6 +257,12 @@ class FamilySocket {
       if (libc().sendmsg(this.#descriptor, message.address, dontWait) < 0) isSent = false
     }
     return isSent
+  }
+
+  /** @param hops -1: the system's default */
+  setHops(family: Family, hops: number): void {
+    const [level, name] = hopOptions[family]
+    setOption(this.#descriptor, level, name, hops)
   }
 
   close(): void {

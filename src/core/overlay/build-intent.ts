@@ -12,6 +12,7 @@ import type { OverlayIntent, OverlayPeer } from './intent.ts'
 import { flannelHeaderBytes, overlayMtuMin } from './mtu.ts'
 import type { UdpEndpoint } from './path.ts'
 import { isRoutable, multiaddrHost } from './path.ts'
+import { relayKindOf } from './relay-choice.ts'
 import { isOverlayKey } from './session-key.ts'
 
 /** What the overlay of a node depends on. */
@@ -67,6 +68,7 @@ interface KnownPeer {
   readonly assignment: NodeAssignment
   readonly port: number
   readonly key: string
+  readonly version: string
   readonly remote: string | undefined
   readonly prefix4: string
   readonly prefix6: string
@@ -85,6 +87,7 @@ function knownPeer(
   overlays: readonly Prefix[],
 ): OverlayPeer | undefined {
   const { overlayPort: port, overlayKey: key, endpoints } = record
+  const { version } = record.facts
   const memory = remote === undefined ? announcedPeers : connectedPeers
   const { prefix6 } = body
   const prefix4 = body.spec.addresses.ipv4
@@ -94,6 +97,7 @@ function knownPeer(
     sameAddress(before.assignment, assignment) &&
     before.port === port &&
     before.key === key &&
+    before.version === version &&
     before.remote === remote &&
     before.prefix4 === prefix4 &&
     before.prefix6 === prefix6
@@ -101,7 +105,7 @@ function knownPeer(
     return before.peer
   }
   const peer = overlayPeer(assignment, record, remote, overlays)
-  memory.set(endpoints, { assignment, port, key, remote, prefix4, prefix6, peer })
+  memory.set(endpoints, { assignment, port, key, version, remote, prefix4, prefix6, peer })
   return peer
 }
 
@@ -122,7 +126,8 @@ function overlayPeer(
   if (!isOverlayKey(record.overlayKey)) return undefined
   const { nodeId, address4, address6 } = assignment
   const endpoints = endpointsOf(record, remote, overlays)
-  return { id: nodeId, address4, address6, key: record.overlayKey, endpoints }
+  const relay = relayKindOf(record)
+  return { id: nodeId, address4, address6, key: record.overlayKey, endpoints, ...(relay && { relay }) }
 }
 
 /** First the address of the connection, which is known to work, then those of the record. */

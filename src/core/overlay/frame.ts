@@ -28,6 +28,8 @@ export const frameKinds = {
   partialPacket: 0x01_01,
   /** What the sender can do (greeting.ts). */
   greeting: 0x02_00,
+  /** Finds and proves paths (probe.ts). */
+  probe: 0x03_00,
 } as const
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds]
 /** A session ends here, long before a counter would be used twice: 2^53 - 1. */
@@ -62,7 +64,8 @@ export function readFrameHeader(
 }
 
 function isFrameKind(kind: number): kind is FrameKind {
-  return kind === frameKinds.packet || kind === frameKinds.partialPacket || kind === frameKinds.greeting
+  const { packet, partialPacket, greeting, probe } = frameKinds
+  return kind === packet || kind === partialPacket || kind === greeting || kind === probe
 }
 
 /** A key id as the frame carries it: the first six bytes of `derived`, as a number. */

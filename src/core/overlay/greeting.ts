@@ -15,6 +15,8 @@ export interface Greeting {
   readonly isAnswer: boolean
   /** The sender completes partial checksums. */
   readonly takesPartial: boolean
+  /** The sender knows probes. */
+  readonly answersPings: boolean
   /** The largest packet that the sender's device takes. */
   readonly mtu: number
   /** Size of the greeting that this one answers. */
@@ -26,6 +28,7 @@ export const greetingBytes = 6
 
 const answerFlag = 1
 const partialFlag = 2
+const pingFlag = 4
 
 /** Writes a greeting of `size` bytes at `at`. */
 export function writeGreeting(
@@ -35,7 +38,10 @@ export function writeGreeting(
   size: number = greetingBytes,
 ): void {
   bytes.fill(0, at, at + size)
-  bytes[at + 1] = (greeting.isAnswer ? answerFlag : 0) | (greeting.takesPartial ? partialFlag : 0)
+  bytes[at + 1] =
+    (greeting.isAnswer ? answerFlag : 0) |
+    (greeting.takesPartial ? partialFlag : 0) |
+    (greeting.answersPings ? pingFlag : 0)
   writeNumber(bytes, at + 2, greeting.mtu)
   writeNumber(bytes, at + 4, greeting.heardBytes)
 }
@@ -51,6 +57,7 @@ export function readGreeting(
   return {
     isAnswer: (flags & answerFlag) !== 0,
     takesPartial: (flags & partialFlag) !== 0,
+    answersPings: (flags & pingFlag) !== 0,
     mtu: readNumber(bytes, at + 2),
     heardBytes: readNumber(bytes, at + 4),
   }

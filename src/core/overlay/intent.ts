@@ -10,6 +10,8 @@ export interface OverlayPeer {
   readonly key: string
   /** Where its data plane may be reached, the best first: IP addresses (with zone where link-local) and a UDP port. */
   readonly endpoints: readonly UdpEndpoint[]
+  /** Set if it can relay frames: whether other places may reach it. */
+  readonly relay?: 'public' | 'private'
 }
 
 /** The overlay that this node should have. */
@@ -42,6 +44,42 @@ export interface OverlayState {
   readonly peers: readonly OverlayPeerState[]
   /** Packets of no peer that were dropped, for each reason. */
   readonly drops?: Readonly<Record<string, number>>
+  readonly reach?: OverlayReach
+}
+
+/** What is known of this node's UDP port beyond its LAN. */
+export interface OverlayReach {
+  readonly port: number
+  /** Where relays and peers see the port, each with the observer's address. */
+  readonly observed: readonly (UdpEndpoint & { readonly by: string })[]
+  /** What the router has mapped. */
+  readonly mapped?: UdpEndpoint
+  readonly relays: readonly RelayState[]
+}
+
+/** A relay that this node uses or tries. */
+export interface RelayState {
+  /** The node id of a member, or the name of a `muster relay`. */
+  readonly name: string
+  /** Set while this node is registered there. */
+  readonly transport?: 'udp' | 'tcp'
+  readonly rttMs?: number
+  /** Why it is not; empty during the first attempts. */
+  readonly error: string
+}
+
+/** The path that the overlay uses to a peer. */
+export interface OverlayPath {
+  /** `lan`: to a private address. `direct`: through a NAT, or to a public address. */
+  readonly kind: 'lan' | 'direct' | 'relayed'
+  /** How frames leave this node. */
+  readonly transport: 'udp' | 'tcp'
+  /** The peer's address and UDP port, unless frames take a relay or TCP. */
+  readonly endpoint?: string
+  /** The node id of a member, or the name of a `muster relay`. */
+  readonly relay?: string
+  /** Unknown for nodes of 0.1.0 and 0.2.0. */
+  readonly rttMs?: number
 }
 
 /** Counters of one peer. */
@@ -53,6 +91,8 @@ export interface OverlayPeerState {
   readonly receivedBytes: number
   /** Nothing has come from it for so long that something must be in the way: each peer sends every 12 s at least. */
   readonly isSilent: boolean
+  /** Left out while none is known to work. */
+  readonly path?: OverlayPath
   /** The largest packet that it can be sent: larger ones get lost, or its device is smaller. 0: no limit is known. */
   readonly mtu: number
   readonly droppedPackets: number

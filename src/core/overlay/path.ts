@@ -8,11 +8,20 @@ export interface UdpEndpoint {
   readonly port: number
 }
 
+export function isSameEndpoint(a: UdpEndpoint, b: UdpEndpoint): boolean {
+  return a.host === b.host && a.port === b.port
+}
+
+/** `ADDRESS:PORT`, with brackets for IPv6. */
+export function formatEndpoint({ host, port }: UdpEndpoint): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
 /** How long a received frame proves that its path works. Tailscale trusts one for 6.5 s. */
 const pathTrustMs = 35_000
 
 /**
- * Which endpoint to send to: the one a peer was lately heard from (it may be behind NAT, or have moved),
+ * Which endpoint to send to while no path is proved: the one a peer was lately heard from (it may be behind NAT, or have moved),
  * otherwise the first that it announces, otherwise the last one heard.
  *
  * ```
@@ -54,6 +63,16 @@ export function isRoutable(host: string): boolean {
   const address = parseAddress(host.split('%')[0] ?? '')
   return address === undefined || !local.some((network) => contains(network, address))
 }
+
+/** Whether an address means nothing on the internet: RFC 1918, a carrier's NAT, unique local, and the local ones. */
+export function isPrivate(host: string): boolean {
+  const address = parseAddress(host.split('%')[0] ?? '')
+  return address !== undefined && [...local, ...unrouted].some((network) => contains(network, address))
+}
+
+const unrouted = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7'].flatMap(
+  (network) => parsePrefix(network) ?? [],
+)
 
 const local = ['127.0.0.0/8', '0.0.0.0/8', '169.254.0.0/16', '::/127', 'fe80::/10'].flatMap(
   (network) => parsePrefix(network) ?? [],

@@ -53,6 +53,7 @@ const overlay: UserspaceOverlay = createOverlayDevice(
   { links: createLinks({ run: runProgram }), clock: createClock(), ends },
   {
     ...{ psk, self, port: Number(port), ...(memory === '' ? {} : { memory }) },
+    ...{ relayKey: psk, relayBytesPerSecond: 1e12 },
     onEvent: (event) => say({ event }),
     onDeviceMade: () => say({ deviceMade: true }),
   },

@@ -71,7 +71,7 @@ describe('a change of the peers', () => {
     await vi.advanceTimersByTimeAsync(60_000)
     expect(looks, 'one full check, and none behind it').toBe(1)
     await a.apply([b])
-    await vi.advanceTimersByTimeAsync(2_000)
+    await vi.advanceTimersByTimeAsync(100)
     expect(a.sent.map(({ to }) => to)).toEqual(['192.0.2.2'])
   })
 

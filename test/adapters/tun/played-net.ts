@@ -1,6 +1,7 @@
 // A network of data planes in one process: datagrams go from host to host, and the devices swallow what they get.
+import type { Duplex } from 'node:stream'
 import { vi } from 'vitest'
-import type { FrameSocket } from '../../../src/adapters/tun/forwarder.ts'
+import type { FrameSocket } from '../../../src/adapters/tun/channel.ts'
 import { nativeBytes } from '../../../src/adapters/tun/native-bytes.ts'
 import type { UserspaceOverlay } from '../../../src/adapters/tun/overlay-device.ts'
 import { createOverlayDevice } from '../../../src/adapters/tun/overlay-device.ts'
@@ -8,10 +9,12 @@ import type { LinkIntent, LinkReport } from '../../../src/core/overlay/links.ts'
 import { frameKinds, readFrameHeader } from '../../../src/core/overlay/frame.ts'
 import { offloadHeaderBytes } from '../../../src/core/overlay/offload.ts'
 import type { OverlayIntent, OverlayPeer } from '../../../src/core/overlay/intent.ts'
+import type { UdpEndpoint } from '../../../src/core/overlay/path.ts'
 import { ipPacket } from '../../core/overlay/packets.ts'
 import { native } from './frames.ts'
 
-const port = 7_947
+export const port = 7_947
+export const relayKey = new Uint8Array(32).fill(7)
 
 /** One node with an address in each of its networks. */
 export class PlayedNode {
@@ -20,7 +23,7 @@ export class PlayedNode {
   readonly hosts: readonly string[]
   readonly overlay: UserspaceOverlay
   /** Each datagram that its socket took. */
-  readonly sent: { readonly from: string; readonly to: string }[] = []
+  readonly sent: { readonly from: string; readonly to: string; readonly bytes: number }[] = []
   readonly sentToPorts = new Set<number>()
   /** So many datagrams are taken between two looks of the watch. */
   takesPerLook = Number.POSITIVE_INFINITY
@@ -42,6 +45,9 @@ export class PlayedNode {
   /** A program of the released version, which knows only frames with a whole packet. */
   isReleased = false
   key = ''
+  /** What its record says of it as a relay. */
+  relay: OverlayPeer['relay']
+  onStream: (stream: Duplex, from: UdpEndpoint) => void = (stream) => stream.destroy()
   #taken = { at: 0, count: 0 }
 
   constructor(net: PlayedNet, index: number, hosts: readonly string[]) {
@@ -53,12 +59,22 @@ export class PlayedNode {
         links: { configure: (intent) => this.configure(intent), isConfigured: () => true },
         clock: { now: () => Date.now() },
         ends: {
-          bind: async (_, { onDatagrams }) => {
+          bind: async (_, { onDatagrams, onDrained }) => {
             this.onDatagram = (datagram, host, from) => {
               if (this.isReleased && !isWhole(datagram)) return
               onDatagrams(native(datagram), datagram.length, datagram.length, { host, port: from })
+              onDrained()
             }
             return this.#socket(net)
+          },
+          dialer: {
+            lookUp: async (host) => [host],
+            connect: (endpoints) => net.connect(this, endpoints),
+            open: (relay) => net.connect(this, [relay]),
+          },
+          listen: (_, onStream) => {
+            this.onStream = onStream
+            return () => undefined
           },
           attach: (device, { onPacket, onDrained }) => {
             this.onPacket = (packet) => {
@@ -85,7 +101,14 @@ export class PlayedNode {
           },
         },
       },
-      { psk: new Uint8Array(32), self: this.id, port, mtu: async () => this.mtu },
+      {
+        psk: new Uint8Array(32),
+        relayKey,
+        relayBytesPerSecond: 1e6,
+        self: this.id,
+        port,
+        mtu: async () => this.mtu,
+      },
     )
   }
 
@@ -108,29 +131,38 @@ export class PlayedNode {
   asPeer(): OverlayPeer {
     const { id, index, key, hosts } = this
     const endpoints = hosts.map((host) => ({ host, port }))
-    return { id, address4: `10.144.0.${index}`, address6: `fd77::${index}`, key, endpoints }
+    return {
+      id,
+      address4: `10.144.0.${index}`,
+      address6: `fd77::${index}`,
+      key,
+      endpoints,
+      ...(this.relay && { relay: this.relay }),
+    }
   }
 
   /** Whether a packet from here arrives there. */
-  async reaches(other: PlayedNode): Promise<boolean> {
+  async reaches(other: PlayedNode, withinMs = 5): Promise<boolean> {
     const before = other.received
     this.onPacket(ipPacket(this.asPeer().address4, other.asPeer().address4))
-    await vi.advanceTimersByTimeAsync(5)
+    await vi.advanceTimersByTimeAsync(withinMs)
     return other.received > before
   }
 
   #socket(net: PlayedNet): FrameSocket {
     const outbox = nativeBytes(65_536)
     let refused = 0
+    const send = (size: number, to: UdpEndpoint, isShortLived: boolean): void => {
+      this.sentToPorts.add(to.port)
+      if (!this.#take(net, Uint8Array.from(outbox.bytes.subarray(0, size)), to, isShortLived)) refused++
+    }
     return {
       port,
       outbox,
       isPlain: false,
       room: () => 0,
-      send: (size, to) => {
-        this.sentToPorts.add(to.port)
-        if (!this.#take(net, Uint8Array.from(outbox.bytes.subarray(0, size)), to.host)) refused++
-      },
+      send: (size, to) => send(size, to, false),
+      sendShortLived: (size, to) => send(size, to, true),
       flush: () => {
         const count = refused
         refused = 0
@@ -140,14 +172,14 @@ export class PlayedNode {
     }
   }
 
-  #take(net: PlayedNet, datagram: Uint8Array, to: string): boolean {
+  #take(net: PlayedNet, datagram: Uint8Array, to: UdpEndpoint, isShortLived: boolean): boolean {
     const at = Date.now()
     if (this.#taken.at !== at) this.#taken = { at, count: 0 }
     if (this.#taken.count++ >= this.takesPerLook) return false
     if (this.isReleased && !isWhole(datagram)) return true
-    const from = this.hosts.find((host) => networkOf(host) === networkOf(to)) ?? ''
-    this.sent.push({ from, to })
-    net.carry(datagram, from, to)
+    const from = this.hosts.find((host) => networkOf(host) === networkOf(to.host)) ?? ''
+    this.sent.push({ from, to: to.host, bytes: datagram.length })
+    net.carry(datagram, from, to, this, isShortLived)
     return true
   }
 }
@@ -165,10 +197,20 @@ export class PlayedNet {
     return node
   }
 
-  carry(datagram: Uint8Array, from: string, to: string): void {
-    if (from === '' || this.dead.has(networkOf(to))) return
-    const receiver = this.#nodes.find(({ hosts }) => hosts.includes(to))
+  carry(
+    datagram: Uint8Array,
+    from: string,
+    to: UdpEndpoint,
+    _sender: PlayedNode,
+    _isShortLived: boolean,
+  ): void {
+    if (from === '' || this.dead.has(networkOf(to.host))) return
+    const receiver = this.#nodes.find(({ hosts }) => hosts.includes(to.host))
     setTimeout(() => receiver?.onDatagram(datagram, from, port), 1)
+  }
+
+  async connect(_from: PlayedNode, _to: readonly UdpEndpoint[]): Promise<Duplex> {
+    throw new Error('connection refused')
   }
 }
 

@@ -9,7 +9,7 @@ import { overlaySuite } from '../../../src/testing/overlay-suite.ts'
 for (const { name, run } of overlaySuite) {
   const device = createOverlayDevice(
     { links: createLinks({ run: runProgram }), clock: createClock() },
-    { psk: new Uint8Array(32), self: '12D3KooWSelf', port: 0 },
+    { psk: new Uint8Array(32), relayKey: new Uint8Array(32), self: '12D3KooWSelf', port: 0 },
   )
   let failure = ''
   try {
