@@ -127,6 +127,14 @@ export interface MemberItem extends Dated {
 /** The nodes, sorted by id. */
 export type MemberList = ResourceList<'MemberList', MemberItem>
 
+/** How traffic reaches a peer. */
+export interface PeerPath {
+  /** `lan`: without address translation. `direct`: through a NAT, or to a public address. */
+  readonly kind: 'lan' | 'direct' | 'relayed'
+  /** On a relayed path: the relaying node, or the address of a `muster relay`. */
+  readonly relay?: string
+}
+
 /** The connection to one peer. `hostname` is empty if it is unknown. */
 export interface PeerItem {
   readonly nodeId: NodeId
@@ -138,6 +146,16 @@ export interface PeerItem {
   readonly lastError: string
   readonly sinceMs: number
   readonly retryInMs?: number
+  /** The path of muster's own messages. Omitted while the peer is not connected. */
+  readonly linkPath?: PeerPath
+  /** The path of the overlay's packets. Omitted while none is known to work. */
+  readonly overlayPath?: PeerPath & {
+    /** `tcp`: this node, or a peer that it reaches directly, cannot use UDP. */
+    readonly transport: 'udp' | 'tcp'
+    /** The peer's address and UDP port, if packets go there. */
+    readonly endpoint?: string
+    readonly rttMs?: number
+  }
   /** Overlay traffic with this peer since the agent started. Omitted if it is not in the overlay. */
   readonly overlay?: {
     readonly sentPackets: number

@@ -3,6 +3,7 @@ import type {
   ExplainResource,
   MemberItem,
   PeerItem,
+  PeerPath,
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
@@ -53,10 +54,12 @@ export const peerColumns: readonly Column<PeerItem>[] = [
   },
   { title: 'CONNECTED', of: ({ connected }) => (connected ? 'yes' : 'no') },
   { title: 'VIA', of: ({ via }) => via },
+  { title: 'PATH', of: pathText },
   { title: 'RTT', of: ({ rttMs }) => (rttMs === undefined ? '' : `${rttMs.toFixed(1)}ms`) },
   { title: 'SINCE', of: ({ sinceMs }) => formatAge(sinceMs) },
   { title: 'RETRY', of: ({ retryInMs }) => (retryInMs === undefined ? '' : formatAge(retryInMs)) },
   { title: 'LAST ERROR', of: ({ lastError }) => lastError },
+  { title: 'LINK', of: ({ linkPath }) => (linkPath === undefined ? '' : kindText(linkPath)), wide: true },
   { title: 'SENT', of: ({ overlay }) => formatBytes(overlay?.sentBytes), wide: true },
   { title: 'RECEIVED', of: ({ overlay }) => formatBytes(overlay?.receivedBytes), wide: true },
   { title: 'MTU', of: ({ overlay }) => String(overlay?.mtu || ''), wide: true },
@@ -64,6 +67,19 @@ export const peerColumns: readonly Column<PeerItem>[] = [
   { title: 'ENDPOINT', of: ({ endpoint }) => endpoint, wide: true },
   { title: 'NODE', of: ({ nodeId }) => nodeId, wide: true },
 ]
+
+/** The overlay's path, or the link's before the peer is in the overlay. */
+function pathText({ overlay, overlayPath, linkPath }: PeerItem): string {
+  if (overlayPath !== undefined)
+    return `${kindText(overlayPath)}${overlayPath.transport === 'tcp' ? ' (TCP)' : ''}`
+  if (overlay !== undefined) return 'none'
+  return linkPath === undefined ? '' : kindText(linkPath)
+}
+
+function kindText({ kind, relay }: PeerPath): string {
+  if (kind === 'relayed') return `relayed by ${relay ?? 'a peer'}`
+  return kind === 'lan' ? 'LAN' : kind
+}
 
 /** For example `1.2 GB`. */
 function formatBytes(bytes: number | undefined): string {

@@ -38,7 +38,7 @@ export const overlaySuite: readonly OverlayCase[] = [
       const intent = exampleIntent(deviceName)
       await device.start()
       await device.apply(intent)
-      const { peers, detail, drops: _, ...link } = device.state()
+      const { peers, detail, drops: _, reach: __, ...link } = device.state()
       const { address4, address6, mtu } = intent
       assert.deepEqual(link, { up: true, device: deviceName, address4, address6, mtu })
       assert.equal(detail, '')

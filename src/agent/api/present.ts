@@ -6,7 +6,7 @@ import { announced, levelOf } from '../../core/model/level.ts'
 import { majorityOf } from '../../core/model/majority.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { assignmentOf, changeOf } from '../../core/model/plan.ts'
-import type { OverlayPeerState } from '../../core/overlay/intent.ts'
+import type { OverlayPath, OverlayPeerState } from '../../core/overlay/intent.ts'
 import type { PeerStatus } from '../../core/ports.ts'
 import { anyLife } from '../../core/planner/deaths.ts'
 import { explain } from '../../core/planner/explain.ts'
@@ -150,19 +150,43 @@ const silent = {
 
 export function presentPeers(view: NodeView, peers: readonly PeerStatus[]): PeerList {
   const traffic = new Map(view.overlay?.peers.map((peer) => [peer.id, trafficOf(peer)]))
-  const items = peers.map(({ id, connected, via, endpoint, rttMs, lastError, sinceMs, retryInMs }) => ({
-    nodeId: id,
-    hostname: hostnames(view).get(id) ?? '',
-    connected,
-    via,
-    endpoint,
-    ...(rttMs === undefined ? {} : { rttMs }),
-    lastError,
-    sinceMs,
-    ...(retryInMs === undefined ? {} : { retryInMs }),
-    ...(traffic.has(id) ? { overlay: traffic.get(id)! } : {}),
-  }))
+  const names = hostnames(view)
+  const paths = new Map(view.overlay?.peers.map(({ id, path }) => [id, path]))
+  const items = peers.map(
+    ({ id, connected, via, endpoint, rttMs, lastError, sinceMs, retryInMs, ...link }) => ({
+      nodeId: id,
+      hostname: names.get(id) ?? '',
+      connected,
+      ...pathsOf(connected ? link : undefined, paths.get(id), names),
+      via,
+      endpoint,
+      ...(rttMs === undefined ? {} : { rttMs }),
+      lastError,
+      sinceMs,
+      ...(retryInMs === undefined ? {} : { retryInMs }),
+      ...(traffic.has(id) ? { overlay: traffic.get(id)! } : {}),
+    }),
+  )
   return { apiVersion, kind: 'PeerList', now: view.now, items, overlayDrops: view.overlay?.drops ?? {} }
+}
+
+/** The paths of a peer's link and of the overlay, with relaying members by name. */
+function pathsOf(
+  link: Pick<PeerStatus, 'path' | 'relay'> | undefined,
+  overlay: OverlayPath | undefined,
+  names: ReadonlyMap<NodeId, string>,
+): Pick<PeerItem, 'linkPath' | 'overlayPath'> {
+  const named = (relay: string | undefined): { relay?: string } =>
+    relay === undefined ? {} : { relay: names.get(relay) ?? relay }
+  const linkPath = link && { kind: link.path ?? 'lan', ...named(link.relay) }
+  // A LAN may have public addresses, and a NAT private ones: the link knows whether they are translated.
+  const isAlike = overlay?.endpoint !== undefined && linkPath !== undefined && linkPath.kind !== 'relayed'
+  const overlayPath = overlay && {
+    ...overlay,
+    ...named(overlay.relay),
+    kind: isAlike ? linkPath.kind : overlay.kind,
+  }
+  return { ...(linkPath && { linkPath }), ...(overlayPath && { overlayPath }) }
 }
 
 function trafficOf(peer: OverlayPeerState): NonNullable<PeerItem['overlay']> {

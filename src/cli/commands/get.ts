@@ -53,7 +53,7 @@ export const getCommands: readonly Command[] = [
   ),
   readCommand(
     'get peers',
-    "List this node's peers: how each was discovered, and its last error",
+    "List this node's peers: how each was discovered, its path, and its last error",
     (client, options) => client.peers(options),
     ({ items }, view) => formatTable(peerColumns, items, view),
   ),
