@@ -204,7 +204,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       {
         psk: keys.overlayKey,
         relayKey: relayKeyOf(keys, tokenPrimitives),
-        relayBytesPerSecond: 250e6 / 8,
+        relayBytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : undefined,
         self,
         port: config.listen.overlayPort,
         device: overlayDeviceName,
