@@ -77,6 +77,7 @@ async function runSearches(): Promise<void> {
     '--seeds',
     '60',
   ])
+  await runCheck('nat', [...node, 'simulations/run/main.ts', '--faults', 'nat', '--seeds', '100'])
   await runCheck('explorer', [...node, 'simulations/explore/main.ts'])
   await runCheck('seeded bugs', [...node, 'simulations/run/main.ts', '--mutants'])
 }

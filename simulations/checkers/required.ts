@@ -90,6 +90,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
   },
   disasters: { seeds: 300, names: disasterNames },
   clocks: { seeds: 40, names: [...clockNames, 'healed and formed'] },
+  nat: { seeds: 100, names: ['active certified', 'healed and formed', 'plans stopped changing'] },
   'beyond-premise': { seeds: 60, names: forks },
 }
 

@@ -8,6 +8,7 @@ import { k3sMutants } from './k3s.ts'
 import { liarMutants } from './liars.ts'
 import { membershipMutants } from './membership.ts'
 import type { Mutant } from './mutant.ts'
+import { placeMutants } from './places.ts'
 import { plannerMutants } from './planner.ts'
 import { removalMutants } from './removals.ts'
 import { rollOutMutants } from './roll-outs.ts'
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...rollOutMutants,
   ...settingsMutants,
   ...witnessMutants,
+  ...placeMutants,
   ...epochMutants,
   ...clockMutants,
 ]

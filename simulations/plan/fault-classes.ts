@@ -17,6 +17,7 @@ export const presets = [
   'witness',
   'disasters',
   'clocks',
+  'nat',
   'beyond-premise',
 ] as const
 export type Preset = (typeof presets)[number]
@@ -117,11 +118,18 @@ const besideClocks: readonly string[] = [
   'grown',
 ]
 
+/** What else goes wrong in a site with several places. */
+const besideNat: readonly string[] = [
+  'loss', 'tails', 'cut', 'power-cut', 'crash-at-write', 'stop', 'wipe', 'k3s-hang', 'order', 'fewer', 'late', 'long-death',
+  'leave', 'grown', 'remove', 'ban', 'auto', 'named', 'closed',
+] // prettier-ignore
+
 /** The classes of the presets that list their own. `disasters` adds its faults to a site with these. */
 const classesOf: Partial<Record<Preset, readonly string[]>> = {
   witness: besideWitness,
   disasters: besideDisasters,
   clocks: besideClocks,
+  nat: besideNat,
 }
 
 /** What a preset with one purpose is for: all its sites have it. */
@@ -144,6 +152,7 @@ const shareIn: Partial<Record<Preset, Readonly<Record<string, number>>>> = {
   witness: { grown: 0.7, order: 0.4, 'long-death': 0.4, leave: 0.3 },
   disasters: Object.fromEntries(besideDisasters.map((name) => [name, 0.12])),
   clocks: { grown: 0.6 },
+  nat: { grown: 0.5, 'long-death': 0.3, late: 0.3, auto: 0.15 },
   'roll-outs': { grown: 1, renew: 0.2, upgrade: 0.2, 'long-death': 0.3 },
   access: { closed: 0.6, strangers: 0.5, ban: 0.5, rotate: 0.3, admission: 0.3, hasty: 0.3, grown: 0.8 },
 }

@@ -6,6 +6,7 @@ import { withClocks } from './clocks.ts'
 import { withDisasters } from './disasters.ts'
 import type { Preset } from './fault-classes.ts'
 import { drawClasses } from './fault-classes.ts'
+import { withPlaces } from './places.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
 import { rollOuts, withChannel, withConfigurations } from './roll-outs.ts'
@@ -124,6 +125,7 @@ export function generatePlan(options: GenerateOptions): Plan {
   if (has('hasty')) plan = withHastyOperator(plan, draw('hasty'))
   if (has('conspire')) plan = withConspiracy(plan, draw('conspire'))
   if (has('grown')) plan = later(plan, grownMs)
+  if (preset === 'nat') return withPlaces(plan, draw('places'))
   if (preset === 'clocks') return withClocks(plan, draw('clocks'))
   return preset === 'beyond-premise' ? beyondPremise(plan) : plan
 }
@@ -463,12 +465,14 @@ const trialShare: Partial<Record<Preset, number>> = {
   k3s: 0.06,
   access: 0.1,
   witness: 0.3,
+  nat: 0.5,
 }
 
 const generalTrials: readonly Trial[] = trials.filter(
   (trial) => trial !== 'two-requests' && trial !== 'each-server-dies',
 )
 const trialsOf: Partial<Record<Preset, readonly Trial[]>> = {
+  nat: ['quiet', 'server-dies', 'power-cut', 'leader-dies'],
   access: ['ban', 'new-secret', 'two-requests', 'remove-server'],
   witness: ['each-server-dies', 'server-dies', 'power-cut', 'leave', 'remove-server', 'new-flags', 'ban'],
 }

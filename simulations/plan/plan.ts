@@ -94,6 +94,8 @@ export const faultSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('pause'), at: ms, forMs: ms, node }),
   /** Messages on these links are delayed until the fault ends. */
   z.object({ kind: z.literal('clog'), at: ms, forMs: ms, from: z.array(node), to: z.array(node) }),
+  /** These machines reach each other only through a relay. Only in a plan with `places`. */
+  z.object({ kind: z.literal('detour'), at: ms, forMs: ms, from: z.array(node), to: z.array(node) }),
   z.object({ kind: z.literal('slow-disk'), at: ms, forMs: ms, node, syncMs: ms }),
   z.object({ kind: z.literal('full-disk'), at: ms, forMs: ms, node }),
   /** The disk is emptied: the machine comes back with a new identity. */
@@ -282,6 +284,8 @@ const unlike = z.object({
   worker: z.boolean().optional(),
   /** Its configuration has the role `witness`. */
   witness: z.boolean().optional(),
+  /** Its configuration has `stretch: true`. */
+  stretch: z.boolean().optional(),
 })
 
 /** How one machine differs from the others. */
@@ -315,6 +319,13 @@ export const planSchema = z.object({
   noPath: z.array(z.tuple([node, node])),
   /** The NAT that each machine is behind, 0: none. Machines behind two different ones can never connect. */
   nats: z.array(z.number().int().min(0)).optional(),
+  /**
+   * Where each machine stands. Between two places there is NAT: a link needs one end that is reachable, or else a relay.
+   * Every reachable machine relays. Left out: links have no kind, and nothing is relayed.
+   */
+  places: z.array(z.object({ place: z.number().int().min(0), isReachable: z.boolean() })).optional(),
+  /** A `muster relay` outside the site, and when it is down. The healing repairs it, or sets one up. */
+  relay: z.object({ outages: z.array(z.object({ at: ms, forMs: ms })) }).optional(),
   /** Version of the protocol of each machine at its first start; 1 by default. */
   versions: z.array(z.number().int().min(1)).optional(),
   /** Highest level that the machines announce; by default that of today. */

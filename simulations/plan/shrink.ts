@@ -70,6 +70,7 @@ export function withoutMachine(plan: Plan, gone: number): Plan | undefined {
       .filter((ends) => !ends.includes(gone))
       .map(([a, b]): [number, number] => [moved(a, gone), moved(b, gone)]),
     ...(plan.nats === undefined ? {} : { nats: others(plan.nats) }),
+    ...(plan.places === undefined ? {} : { places: others(plan.places) }),
     ...(plan.versions === undefined ? {} : { versions: others(plan.versions) }),
     ...(plan.old === undefined ? {} : { old: left(plan.old) }),
     ...(plan.previous === undefined ? {} : { previous: left(plan.previous) }),

@@ -19,6 +19,7 @@ import { agree, coreToHeal, isOut, lacks, locksOutTwin, waitsForTwins } from '..
 import { memberListChecker } from '../checkers/member-lists.ts'
 import { namingChecker } from '../checkers/naming.ts'
 import { outsiderChecker } from '../checkers/outsiders.ts'
+import { placeChecker } from '../checkers/places.ts'
 import { plannerChecker } from '../checkers/planner.ts'
 import { recordChecker } from '../checkers/records.ts'
 import { Violations } from '../checkers/violations.ts'
@@ -63,7 +64,7 @@ export interface SimulateOptions {
 }
 
 /**
- * Runs a plan: faults until the horizon, with S1 to S25 checked at every event; then the healed machines must form a
+ * Runs a plan: faults until the horizon, with S1 to S26 checked at every event; then the healed machines must form a
  * cluster or keep it, and pass the trials. Ends early at the first violation.
  */
 export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRun {
@@ -94,6 +95,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     executionChecker(getWorld, violations, grants),
     clusterChecker(getWorld, violations, () => isForked(lineages), grants),
     witnessChecker(getWorld, violations),
+    ...(plan.places === undefined ? [] : [placeChecker(getWorld, violations)]),
     recordChecker(getWorld, violations),
     plannerChecker(getWorld, violations),
     voteChecker(getWorld, violations),

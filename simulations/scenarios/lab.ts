@@ -48,9 +48,9 @@ export function impossibleInLab(scenario: Scenario): readonly string[] {
       .filter((word) => impossible.has(word))
       .map((word) => `\`${word}\` at ${event.at}`),
   )
-  const settings = (['network', 'segments', 'no_path', 'workers', 'zones'] as const).filter(
-    (key) => scenario[key] !== undefined,
-  )
+  const settings = (
+    ['network', 'segments', 'no_path', 'places', 'reachable', 'workers', 'zones'] as const
+  ).filter((key) => scenario[key] !== undefined)
   // A machine has a key only when it runs, so a configuration cannot name it before.
   const voters = scenario.bootstrap.voters === undefined ? [] : ['bootstrap.voters']
   return [...events, ...[...voters, ...settings].map((key) => `\`${key}\``)]

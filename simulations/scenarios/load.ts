@@ -44,6 +44,11 @@ function checkMeaning(scenario: Scenario, complain: Complain): void {
   for (const [index, text] of (scenario.zones ?? []).entries()) {
     checkNames(text, scenario.machines, ['zones', index], complain)
   }
+  for (const [index, text] of (scenario.places ?? []).entries()) {
+    checkNames(text, scenario.machines, ['places', index], complain)
+  }
+  if (scenario.reachable !== undefined)
+    checkNames(scenario.reachable, scenario.machines, ['reachable'], complain)
   if (scenario.workers !== undefined) checkNames(scenario.workers, scenario.machines, ['workers'], complain)
   for (const [index, text] of (scenario.no_path ?? []).entries()) {
     checkSides(text, scenario.machines, ['no_path', index], complain)

@@ -126,6 +126,15 @@ export const scenarioSchema = z.strictObject({
     .optional()
     .describe('Machines that multicast reaches together, a line for each segment; default: all.'),
   no_path: z.array(sides).optional().describe('Pairs that can never connect, such as `h1 / h4`.'),
+  places: z
+    .array(machineList)
+    .optional()
+    .describe(
+      'Machines behind one NAT, a line for each; the others share one more. Default: there is no NAT.',
+    ),
+  reachable: machineList
+    .optional()
+    .describe('With `places`: machines that accept connections from other places, and relay for them.'),
   timeline: z.array(event).optional().describe('What happens.'),
   expect: z
     .array(z.string())

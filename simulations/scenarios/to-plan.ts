@@ -23,6 +23,7 @@ export function scenarioPlan(scenario: Scenario, seed: number): Plan {
     controlPlane: scenario.control_plane ?? 3,
     boots,
     segments: segmentsOf(scenario),
+    ...placesIn(scenario),
     unlike: unlikeIn(scenario),
     noPath: (scenario.no_path ?? []).flatMap((text) => {
       const { left, right } = sidesIn(text)
@@ -60,7 +61,14 @@ function bootstrapOf({ bootstrap, machines }: Scenario): Plan['bootstrap'] {
   return { mode: 'tolerate', expect, tolerate, slack: slack ?? 0 }
 }
 
-function segmentsOf({ segments, machines }: Scenario): number[] {
+function placesIn({ places, reachable, machines }: Scenario): Pick<Plan, 'places'> {
+  if (places === undefined) return {}
+  const open = reachable === undefined ? [] : machinesIn(reachable, machines)
+  const numbers = segmentsOf({ segments: places, machines })
+  return { places: numbers.map((place, index) => ({ place, isReachable: open.includes(index) })) }
+}
+
+function segmentsOf({ segments, machines }: Pick<Scenario, 'segments' | 'machines'>): number[] {
   if (segments === undefined) return []
   const of = Array.from({ length: machines }, () => segments.length)
   for (const [segment, text] of segments.entries())

@@ -5,6 +5,7 @@ import { changeOf } from '../../src/core/model/plan.ts'
 import type { SettingsRequest } from '../../src/core/model/settings.ts'
 import type { Etcd } from '../world/k3s-parts.ts'
 import type { Machine } from '../world/machine.ts'
+import { naturalPath } from '../world/routes.ts'
 import { isLive, unlikenessOf } from '../world/wishes.ts'
 import type { World } from '../world/world.ts'
 
@@ -53,12 +54,18 @@ export class TrialSite {
     return assignments.flatMap((one) => (one.role === 'control-plane' ? (this.holder(one.nodeId) ?? []) : []))
   }
 
-  /** Machines that are ready workers of the newest plan. */
+  /** Machines that are ready workers of the newest plan, in the place of a server. */
   get spares(): readonly Machine[] {
+    const { servers, world } = this
     const assignments = this.plan?.body.assignments ?? []
     return assignments
       .flatMap((one) => (one.role === 'worker' ? (this.holder(one.nodeId) ?? []) : []))
       .filter((machine) => machine.core?.view().own.phase === 'k3s-ready')
+      .filter(
+        ({ index }) =>
+          world.plan.places === undefined ||
+          servers.some((one) => naturalPath(world.plan, index, one.index) === 'lan'),
+      )
   }
 
   /** How many servers there should be: as many as the spec asks for and the ready machines allow, an odd number. */

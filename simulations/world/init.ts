@@ -40,6 +40,7 @@ export function initOf(
         : announce(release, released[release].level),
     ),
     isWitness: unlikenessOf(plan, index)?.witness === true,
+    mayStretch: unlikenessOf(plan, index)?.stretch === true,
     birth: birthDigest(hardwareOf(index, board), identity.crypto),
     boot: nextBoot(previous, Buffer.from(entropy.slice(0, 16)).toString('hex')),
     entropy,

@@ -1,3 +1,4 @@
+import { fullMeshMax } from '../../src/core/membership/contacts.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Message } from '../../src/core/model/message.ts'
@@ -12,6 +13,8 @@ import type { Fault, Plan } from '../plan/plan.ts'
 import { readAcross, readBack, readCorrupt, readWhole } from './frames.ts'
 import type { Arrival } from './frames.ts'
 import { between, pairKey } from './pairs.ts'
+import type { Route } from './routes.ts'
+import { Routes } from './routes.ts'
 
 /** A connection whose other end is silent is given up after this. */
 const silenceMs = [3_000, 15_000] as const
@@ -33,6 +36,13 @@ const foundMax = 8
 const everybodyMax = 128
 /** Machines that find each other do not connect if both have this many links (adapter: `discoveredLinksMax`). */
 const discoveredLinksMax = 48
+
+/** How often links move to a better route, and those of a dead relay end. */
+const rerouteMs = 1_000
+/** How many links begin at a relay although there is a better route. */
+const relayedFirst = 0.2
+/** A link that carries nothing for this long is closed by an end that does not want it. */
+const spareAfterMs = 60_000
 
 /** A fault of links, not of a machine. */
 export type LinkFault = Extract<Fault, { readonly from: number[] }>
@@ -70,6 +80,11 @@ export class SimulatedNetwork {
   readonly #dialling = new Set<string>()
   /** Pairs without a path that got one after the healing. */
   readonly #mended = new Set<string>()
+  /** Only if the plan has `places`; and the route of each link, by pair. */
+  readonly #routes: Routes | undefined
+  readonly #taken = new Map<string, Route>()
+  /** When each pair last exchanged a message; only where not all are connected to all. */
+  readonly #usedAt: Map<string, number> | undefined
   #healedCore: ReadonlySet<number> = new Set()
   #serial = 0
   /** Serial of the last old message that the network has repeated: its sender has no part in that. */
@@ -86,6 +101,67 @@ export class SimulatedNetwork {
     this.#links = endpoints.map(() => new Map())
     this.#linksById = endpoints.map(() => new Map())
     this.#kept = endpoints.map(() => [])
+    this.#usedAt = endpoints.length > fullMeshMax ? new Map() : undefined
+    if (this.#usedAt !== undefined) this.#every(spareAfterMs / 6, () => this.#closeSpareLinks())
+    this.#routes =
+      plan.places &&
+      new Routes(plan, {
+        now: () => timeline.now,
+        isHealed: (a, b) => this.#isHealed(a, b),
+        serves: (relay, index) =>
+          this.#links[relay]?.has(index) === true &&
+          this.#taken.get(pairKey(relay, index))?.path !== 'relayed' &&
+          !this.#blocked(relay, index),
+      })
+    if (this.#routes !== undefined) this.#every(rerouteMs, () => this.#reroute())
+  }
+
+  #every(intervalMs: number, act: () => void): void {
+    this.#timeline.after(intervalMs, () => {
+      act()
+      this.#every(intervalMs, act)
+    })
+  }
+
+  #closeSpareLinks(): void {
+    for (const [index, links] of this.#links.entries()) {
+      for (const [other, id] of links) {
+        const isIdle = this.#timeline.now >= (this.#usedAt?.get(pairKey(index, other)) ?? 0) + spareAfterMs
+        if (!isIdle || this.#kept[index]?.includes(id) === true) continue
+        this.#down(index, other, id, 'spare')
+        this.#down(other, index, undefined, 'spare')
+      }
+    }
+  }
+
+  /** Ends the links whose route is gone, and moves those that have a direct one now. */
+  #reroute(): void {
+    for (const [a, links] of this.#links.entries()) {
+      for (const [b, id] of links) {
+        const taken = this.#taken.get(pairKey(a, b))
+        if (b < a || this.#endpoints[b]?.id !== id) continue
+        const routes = this.#routes?.between(a, b) ?? []
+        const [best] = routes
+        if (!routes.some(({ path, relay }) => path === taken?.path && relay === taken.relay)) {
+          this.#down(a, b, id, 'silent')
+          this.#down(b, a, undefined, 'silent')
+        } else if (best !== undefined && best.path !== taken?.path) {
+          this.#taken.set(pairKey(a, b), best)
+          this.#announce(a, b)
+          this.#announce(b, a)
+        }
+      }
+    }
+  }
+
+  /** Chooses the route of a new link. Returns false if there is none now. */
+  #route(a: number, b: number): boolean {
+    if (this.#routes === undefined || (this.#links[a]?.has(b) === true && this.#links[b]?.has(a) === true))
+      return true
+    const [best, next] = this.#routes.between(a, b)
+    const route = (this.#discovery.unit() < relayedFirst ? next : undefined) ?? best
+    if (route !== undefined) this.#taken.set(pairKey(a, b), route)
+    return route !== undefined
   }
 
   /** Machines that this one is connected to. */
@@ -93,8 +169,9 @@ export class SimulatedNetwork {
     return [...(this.#links[index] as Map<number, NodeId>).keys()]
   }
 
-  /** Whether packets pass both ways now, as k3s and etcd need it. No third machine forwards them. */
+  /** Whether packets pass both ways now, as k3s and etcd need it. Only a relay forwards them. */
   reaches(a: number, b: number): boolean {
+    if (a !== b && this.#routes?.between(a, b).length === 0) return false
     return !this.#blocked(a, b) && !this.#blocked(b, a) && !this.#hasNoPath(a, b)
   }
 
@@ -109,6 +186,8 @@ export class SimulatedNetwork {
       case 'clog':
         this.#clogs.push({ until, blocks: there })
         return
+      case 'detour':
+        return this.#routes?.detour(there, until)
       case 'corrupt':
         this.#corruptions.push({ until, blocks: there, share: fault.share })
         return
@@ -235,6 +314,7 @@ export class SimulatedNetwork {
       return
     }
     this.#told.sent(serial, from, to, message)
+    this.#usedAt?.set(pairKey(from, to), this.#timeline.now)
     const healed = this.#isHealed(from, to)
     const random = this.#random
     const lossy = random.unit()
@@ -354,7 +434,7 @@ export class SimulatedNetwork {
       if (key !== this.#pairNow(a, b)) return
       if (this.#endpoints[a]?.id === undefined || this.#endpoints[b]?.id === undefined) return
       if ((this.#refused.get(pairKey(a, b)) ?? 0) > this.#timeline.now) return
-      if (this.#blocked(a, b) || this.#blocked(b, a))
+      if (this.#blocked(a, b) || this.#blocked(b, a) || !this.#route(a, b))
         return this.#dial(a, b, this.#discovery.between(...redialMs))
       if (this.#gater.refusal(a, b) !== undefined) return this.#refuseBoth(a, b)
       this.#up(a, b)
@@ -420,7 +500,19 @@ export class SimulatedNetwork {
     }
     links.set(other, id)
     this.#linksById[index]?.set(id, other)
-    this.#endpoints[index]?.push({ kind: 'peer-up', peer: id, endpoint: addressOf(other), via: 'mdns' })
+    this.#usedAt?.set(pairKey(index, other), this.#timeline.now)
+    this.#announce(index, other)
+  }
+
+  #announce(index: number, other: number): void {
+    const peer = this.#links[index]?.get(other)
+    if (peer === undefined) return
+    const { path, relay } = this.#taken.get(pairKey(index, other)) ?? {}
+    const route = {
+      ...(path === undefined ? {} : { path }),
+      ...(relay === undefined ? {} : { relay: this.#endpoints[relay]?.id ?? 'relay.example' }),
+    }
+    this.#endpoints[index]?.push({ kind: 'peer-up', peer, endpoint: addressOf(other), via: 'mdns', ...route })
   }
 
   #down(index: number, other: number, id: NodeId | undefined, reason: string): void {
@@ -431,7 +523,8 @@ export class SimulatedNetwork {
     this.#linksById[index]?.delete(held)
     this.#endpoints[index]?.push({ kind: 'peer-down', peer: held, reason })
     this.#timeline.after(this.#discovery.between(...redialMs), () => {
-      if (this.#endpoints[other]?.id !== undefined) this.#dial(index, other, 0)
+      const isWanted = this.#usedAt === undefined || this.#kept[index]?.includes(held) === true
+      if (isWanted && this.#endpoints[other]?.id !== undefined) this.#dial(index, other, 0)
     })
   }
 

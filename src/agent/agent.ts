@@ -1,6 +1,7 @@
 import type { ShownBackups } from '../core/backups/shown.ts'
 import type { Effect, LocalAnswer } from '../core/effect.ts'
 import type { ChannelReport, Input, LocalRequest } from '../core/input.ts'
+import { withUnreached } from '../core/model/paths.ts'
 import type { ClusterNode, NodeView } from '../core/node.ts'
 import type {
   Distribution,
@@ -15,6 +16,7 @@ import { errorText, MusterError } from '../errors/index.ts'
 import type { Logger } from '../components/index.ts'
 import { LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
+import { unreachedIn } from './status.ts'
 
 /** A smaller difference is clock drift, not a step. */
 const clockStepSeconds = 10
@@ -130,6 +132,17 @@ export class Agent {
   /** Publishes this node's backups in its record. */
   showBackups(shown: ShownBackups): void {
     this.#push({ kind: 'backups', shown })
+  }
+
+  /** Publishes the live peers to which this node gets no link, so that every node's status names the pair. */
+  showUnreached(): void {
+    const view = this.view()
+    const peers = unreachedIn(view)
+    if (
+      withUnreached({}, peers)['unreached'] !== view.own.specKeys['unreached'] &&
+      this.storeFailure === undefined
+    )
+      this.#push({ kind: 'unreached', peers })
   }
 
   /** Passes on what this node has found in the site's channel. */

@@ -130,6 +130,7 @@ async function run(
       spec: specOf(config, token),
       facts: components.facts,
       isWitness,
+      mayStretch: config.mayStretch === true,
       ...(await shownSystemOf(components.installations, logger)),
       birth: components.birth,
       boot: components.boot,
@@ -210,6 +211,7 @@ async function run(
         socketPath: join(options.root, config.socket),
         token,
         imageKeys,
+        namedPeers: [...config.discovery.staticPeers, ...token.bootstrapPeers],
       },
     )
     const checkHealth = (): ConfigHealth => ({

@@ -1,6 +1,8 @@
 import type { ConditionDraft, ConditionLog } from '../core/status/condition-log.ts'
 import { waitFor } from '../core/status/condition-log.ts'
 import { buildStatus } from '../core/status/build-status.ts'
+import type { NodeId } from '../core/model/ids.ts'
+import { unreachedPeers } from '../core/status/paths.ts'
 import { correctNumber } from '../core/status/phrases.ts'
 import type { NodeStatus, StatusInput } from '../core/status/types.ts'
 import { otherEpochOf } from '../core/status/other-epoch.ts'
@@ -14,6 +16,10 @@ export interface StatusSurroundings {
   readonly storeFailure: string | undefined
   /** Milliseconds until the next discovery round; undefined if discovery is disabled. */
   readonly nextCallInMs: number | undefined
+  /** What the network knows of each peer. */
+  readonly dials?: StatusInput['dials']
+  /** The addresses that the token or the configuration says to contact first. */
+  readonly namedPeers?: readonly string[] | undefined
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
   /** Undefined: the cluster is not active. */
@@ -64,6 +70,11 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
   return { ...status, ready: false, waiting: [disk, ...status.waiting], conditions }
 }
 
+/** The live peers to which this node gets no link. */
+export function unreachedIn({ now, membership, spec, missingLinks, refusals }: NodeView): readonly NodeId[] {
+  return unreachedPeers({ now, view: membership, spec, missingLinks, refused: refusals })
+}
+
 /** Why this node's identity or its memory of votes is in doubt; undefined if neither is. */
 function identityDoubt({ quarantine, consensus }: NodeView): StatusInput['quarantine'] {
   if (quarantine !== undefined) {
@@ -94,7 +105,8 @@ function forkOf(view: NodeView): StatusInput['fork'] {
   return otherEpochOf(view) ?? found.find(({ holders }) => holders.length > 0)
 }
 
-function statusInput(view: NodeView, { bootstrapInToken, nextCallInMs }: StatusSurroundings): StatusInput {
+function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusInput {
+  const { bootstrapInToken, nextCallInMs, dials = [], namedPeers = [] } = surroundings
   const { consensus, founding } = view
   const answered = new Set([...consensus.have, ...consensus.refusals.map(({ voter }) => voter)])
   const idle = consensus.stage === 'idle'
@@ -108,6 +120,11 @@ function statusInput(view: NodeView, { bootstrapInToken, nextCallInMs }: StatusS
     identitiesSeen: view.seen.length,
     linkUp: view.linkUp,
     connected: view.connected,
+    links: view.links,
+    missingLinks: view.missingLinks,
+    dials,
+    namedPeers,
+    spec: view.spec,
     refused: view.refusals.map(({ peer, address, code, detail }) => ({ peer, address, code, detail })),
     quarantine: identityDoubt(view),
     plan: view.chain.newest,

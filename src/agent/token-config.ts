@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { tokenPrimitives } from '../components/keys.ts'
 import type { AgentConfig, RuleViolation, Rule } from '../config/index.ts'
 import { overlayFaults } from '../config/index.ts'
+import { podCapacity, podNetworkFor } from '../core/k3s/pod-capacity.ts'
 import { defaultSpec, describeBootstrap } from '../core/model/spec.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import { parseToken } from '../core/token/text.ts'
@@ -42,7 +43,8 @@ export const tokenRule: Rule = (config) => {
   const { token, tokenFile, spec, saidBy } = config
   if (token === undefined) {
     const message = 'no token is set: with only this file, a node cannot join a cluster'
-    return tokenFile === undefined ? [{ path: '', message, severity: 'warning' }] : []
+    const missing = tokenFile === undefined ? [{ path: '', message, severity: 'warning' as const }] : []
+    return [...missing, ...capacityFaults(config, undefined)]
   }
   const parsed = parseToken(token, tokenPrimitives)
   const path = saidBy.token ?? 'muster.token'
@@ -52,7 +54,26 @@ export const tokenRule: Rule = (config) => {
   return [
     ...contradictions(config, parsed.token),
     ...admissionFaults(config, parsed.token),
+    ...capacityFaults(config, parsed.token),
     ...network.map((fault) => ({ ...fault, message: `its overlay network ${ipv4}: ${fault.message}` })),
+  ]
+}
+
+/** Warns of a pod network that is too small for the machines that bootstrap the cluster, or that the voucher admits. */
+function capacityFaults(config: AgentConfig, token: NetworkToken | undefined): readonly RuleViolation[] {
+  const bootstrap = token?.bootstrap ?? config.bootstrap
+  const voucher = config.voucher === undefined ? undefined : parseVoucher(config.voucher, tokenPrimitives)
+  const vouched = typeof voucher === 'object' ? voucher.machines : 0
+  const nodes = Math.max(vouched, bootstrap !== undefined && 'expect' in bootstrap ? bootstrap.expect : 0)
+  const capacity = podCapacity(config.spec.k3s) ?? nodes
+  if (nodes <= capacity || !config.k3s.enabled) return []
+  return [
+    {
+      path: nodes === vouched ? 'muster.voucher' : (config.saidBy.bootstrap ?? config.saidBy.token ?? ''),
+      severity: 'warning',
+      message: `is for ${nodes} nodes, but the pod network ${config.spec.k3s.clusterCidr} has room for ${capacity}: the others could not run pods`,
+      suggestion: `Set \`muster.k3s.cluster_cidr: ${podNetworkFor(nodes)}\`. It cannot be changed after bootstrap.`,
+    },
   ]
 }
 

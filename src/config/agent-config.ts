@@ -27,6 +27,8 @@ export interface AgentConfig {
   readonly roles: readonly NodeRole[]
   /** In either role it runs no pods, and as a server only etcd. */
   readonly isWitness?: boolean
+  /** It may be a server or a voter although it is on another network than the others. */
+  readonly mayStretch?: boolean
   /** The spec that this node proposes if it bootstraps a cluster. */
   readonly spec: ClusterSpec
   /** Undefined: the token's setting, or else `auto`. */

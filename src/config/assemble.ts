@@ -72,6 +72,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     hostname: readHostname(root, statements),
     zone: own.zone ?? '',
     ...readRoles(own, kairos, statements),
+    ...(own.stretch === true ? { mayStretch: true } : {}),
     spec,
     bootstrap: bootstrap?.value,
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),

@@ -55,6 +55,8 @@ export type Input =
   | { readonly kind: 'channel'; readonly report: ChannelReport }
   /** What this node's record is to show of its backups. */
   | { readonly kind: 'backups'; readonly shown: ShownBackups }
+  /** Live peers to which this node has had no link for too long. Its record shows them to the others. */
+  | { readonly kind: 'unreached'; readonly peers: readonly NodeId[] }
   /** The machine's clock was set: seconds since 1970. */
   | { readonly kind: 'clock'; readonly seconds: number }
   /** The agent is shutting down in an orderly way. */

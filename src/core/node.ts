@@ -8,6 +8,7 @@ import type { MembershipView } from './model/member.ts'
 import { historyOf } from './model/epoch.ts'
 import { type Instant, type NodeId, shortId } from './model/ids.ts'
 import type { MembershipMessage, Message, StatementMessage } from './model/message.ts'
+import { withUnreached } from './model/paths.ts'
 import type { CertifiedPlan } from './model/plan.ts'
 import { Random } from './model/random.ts'
 import { isHeaderRequest } from './planner/epoch.ts'
@@ -20,6 +21,7 @@ import { Execution } from './node/execution.ts'
 import { History } from './node/history.ts'
 import type { ForkReport, NodeGlance, NodeInit, NodeView } from './node/node-view.ts'
 import { Keyring } from './node/keyring.ts'
+import { Links } from './node/links.ts'
 import { Moment } from './node/moment.ts'
 import { Outbox } from './node/outbox.ts'
 import { factsAfter, firstRecord, provenFacts } from './node/own-record.ts'
@@ -62,6 +64,7 @@ export class ClusterNode {
   readonly #decisions: Decisions
   readonly #execution: Execution
   readonly #connectivity: Connectivity
+  readonly #links: Links
   readonly #admission: AdmissionControl
   readonly #keyring: Keyring
   readonly #gate: PeerGate
@@ -107,6 +110,7 @@ export class ClusterNode {
     const { timers } = this.#history.spec
     const own = firstRecord(init, this.#history.chain)
     this.#membership = new Membership({ self, networkId, crypto, random, timers, own, now })
+    this.#links = new Links(this.#membership)
     const parts = {
       admission: this.#admission,
       keyring: this.#keyring,
@@ -175,6 +179,8 @@ export class ClusterNode {
       lastHeard: (id) => this.#membership.lastHeard(id),
       own: this.#membership.own().record,
       connected: this.#connectivity.connected,
+      links: this.#links.open,
+      missingLinks: this.#links.missing,
       consensus: this.#decisions.consensus,
       founding: this.#decisions.founding,
       clusterObstacle: this.#decisions.charterRefused ?? this.#connectivity.overlayRefused,
@@ -265,6 +271,11 @@ export class ClusterNode {
           { specKeys: withBackups(this.#membership.own().record.specKeys, input.shown) },
           now,
         )
+      case 'unreached':
+        return this.#membership.update(
+          { specKeys: withUnreached(this.#membership.own().record.specKeys, input.peers) },
+          now,
+        )
       case 'clock':
         return this.#moment.setClock(input.seconds)
       case 'stopping':
@@ -278,12 +289,18 @@ export class ClusterNode {
   #takeNetworkEvent(event: Exclude<NetworkEvent, { kind: 'message' | 'peer-found' }>): void {
     const { now } = this.#moment
     switch (event.kind) {
-      case 'peer-up':
+      case 'peer-up': {
+        const { path = 'lan', relay } = event
+        this.#links.peerUp(event.peer, relay === undefined ? { path } : { path, relay })
+        // Before the greeting, so that the peer learns of this node and of its distance together.
+        if (path !== 'lan') this.#links.show(this.#history.plan, now)
         this.#connectivity.peerUp(event.peer, event.endpoint)
         this.#refusals.admitted(event.peer, event.endpoint)
         this.#history.peerUp(event.peer, this.#membership.member(event.peer)?.record)
         return this.#gate.peerUp(event.peer)
+      }
       case 'peer-down':
+        this.#links.peerDown(event.peer)
         this.#connectivity.peerDown(event.peer)
         this.#history.peerDown(event.peer)
         return this.#gate.peerDown(event.peer)
@@ -389,6 +406,7 @@ export class ClusterNode {
       this.#changeHistory()
       this.#history.askAgain()
       this.#gate.settle()
+      this.#links.show(this.#history.plan, this.#moment.now)
       const view = this.#membership.view()
       this.#statements.testify(view, this.#admission.insiders(this.#connectivity.connected, view))
       this.#reviewIdentity()
@@ -401,7 +419,8 @@ export class ClusterNode {
     // In quarantine, another machine may have this overlay address: the two would cut each other off.
     const plan = this.#quarantine.isActive ? undefined : this.#history.plan
     const membership = this.#membership
-    const contacts = membership.contacts(this.#companions)
+    const contacts = membership.contacts(this.#companions, this.#expectedSize)
+    this.#links.watch(contacts, this.#connectivity.connected, this.#moment.now)
     const isFenced = plan !== undefined && this.#execution.mayRunOldServer(plan)
     const { banned } = this.#admission
     this.#connectivity.settle(plan, membership.view(), membership.ways(), contacts, banned, isFenced)
@@ -414,6 +433,12 @@ export class ClusterNode {
     if (certified !== undefined) this.#adopted(this.#history.certified(certified))
     const rival = this.#epochs.chooseRival()
     if (rival !== undefined) this.#adopted(this.#history.moveTo(rival))
+  }
+
+  /** How many members there will be. A node that knows only some of a large network yet must not dial them all. */
+  get #expectedSize(): number {
+    const { bootstrap } = this.#init
+    return this.#history.plan?.body.assignments.length ?? ('expect' in bootstrap ? bootstrap.expect : 0)
   }
 
   /** Peers to which this node needs a connection, however large the network is. */

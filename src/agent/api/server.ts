@@ -81,6 +81,8 @@ export interface ApiComponents {
 
 export interface ApiInit {
   readonly socketPath: string
+  /** The addresses that the token or the configuration says to contact first. */
+  readonly namedPeers?: readonly string[]
   /** The token in this node's configuration. */
   readonly token: NetworkToken
   /** Public keys that may sign images, in PEM; empty if this machine does not run a muster image. */
@@ -122,7 +124,10 @@ export class ApiServer {
       process.umask(before)
     })
     chmodSync(socketPath, 0o600)
-    this.#stamping = setInterval(() => this.status(), stampIntervalMs)
+    this.#stamping = setInterval(() => {
+      this.status()
+      this.#components.agent.showUnreached()
+    }, stampIntervalMs)
   }
 
   async stop(): Promise<void> {
@@ -145,6 +150,8 @@ export class ApiServer {
         bootstrapInToken: this.#init.token.bootstrap !== undefined,
         storeFailure: agent.storeFailure,
         nextCallInMs: network.nextCallInMs(),
+        dials: network.peers(),
+        namedPeers: this.#init.namedPeers,
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
         time: this.#components.time?.conditions,

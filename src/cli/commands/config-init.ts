@@ -1,6 +1,8 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { podCapacity, podNetworkFor } from '../../core/k3s/pod-capacity.ts'
+import { defaultSpec } from '../../core/model/spec.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import { MusterError, unreadable } from '../../errors/index.ts'
 import { usage, wholeNumber } from '../arguments.ts'
@@ -182,6 +184,16 @@ ${method === 'iso' ? system : ''}muster:
   voucher: ${voucher}
   # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}
+${podNetworkText(join)}`
+}
+
+/** A larger pod network, unless the default one lets the site double. The overlay's default has room for any site. */
+function podNetworkText(machines: number): string {
+  if (2 * machines <= (podCapacity(defaultSpec.k3s) ?? 0)) return ''
+  const clusterCidr = podNetworkFor(machines)
+  return `  k3s:
+    # The pod network, with room for ${podCapacity({ ...defaultSpec.k3s, clusterCidr })} nodes. It cannot be changed after bootstrap.
+    cluster_cidr: ${clusterCidr}
 `
 }
 

@@ -89,6 +89,7 @@ export interface MusterBlock {
     | undefined
   peers?: string[] | undefined
   zone?: string | undefined
+  stretch?: boolean | undefined
   roles?: ('control-plane' | 'worker' | 'master' | 'witness')[] | undefined
   listen?:
     | { port?: number | undefined; overlay_port?: number | undefined; announce?: string[] | undefined }
@@ -304,6 +305,9 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
     zone: text(
       'Failure domain of this node, such as a rack or room. Servers are spread across zones.',
       'rack-1',
+    ),
+    stretch: flag(
+      'Let this node be a server or voter although there is NAT or the internet between it and the other servers. It still needs a direct connection to each, and etcd wants round trips below 50 ms. Default: `false`, so remote nodes are workers.',
     ),
     roles: z
       .array(z.enum(['control-plane', 'worker', 'master', 'witness']))

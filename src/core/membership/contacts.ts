@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
-import { compareIds, sortedIds } from '../model/ids.ts'
+import { compareIds } from '../model/ids.ts'
 import type { RecordTable } from './record-table.ts'
 
 /** Up to this many members, every node stays connected to every other. */
@@ -19,9 +19,14 @@ const deadContacts = 4
  * one. While some members are dead or have left, it may look at every member.
  * @param before the former selection: its living peers stay selected, so that a growing network does not keep dialling
  */
-export function chooseContacts(self: NodeId, table: RecordTable, before: readonly NodeId[] = []): NodeId[] {
+export function chooseContacts(
+  self: NodeId,
+  table: RecordTable,
+  before: readonly NodeId[] = [],
+  isFullMesh: boolean = table.ids.length <= fullMeshMax,
+): NodeId[] {
   const eligible = (id: NodeId): boolean => id !== self && (table.isComplete || table.liveness(id) !== 'left')
-  if (table.ids.length <= fullMeshMax) return table.ids.filter(eligible)
+  if (isFullMesh) return table.ids.filter(eligible)
   const chosen = new Set<NodeId>()
   for (const step of [1, -1]) addNeighbours(self, table, step, eligible, chosen)
   const kept = before
@@ -40,22 +45,6 @@ export function chooseContacts(self: NodeId, table: RecordTable, before: readonl
     chosen.add(id)
   }
   return [...chosen].toSorted(compareIds)
-}
-
-/** Whether this node probes a member that has appeared: in a large network, only if the two are connected. */
-export function isWatched(id: NodeId, table: RecordTable, connected: readonly NodeId[]): boolean {
-  return table.ids.length <= fullMeshMax || connected.includes(id)
-}
-
-/** Living members that this node probes, sorted: all in a small network, contacts and connected peers in a large. */
-export function probeCandidates(
-  self: NodeId,
-  table: RecordTable,
-  contacts: readonly NodeId[],
-  connected: readonly NodeId[],
-): readonly NodeId[] {
-  const near = table.ids.length <= fullMeshMax ? table.ids : sortedIds([...contacts, ...connected])
-  return near.filter((id) => id !== self && table.isLiving(id))
 }
 
 function addNeighbours(

@@ -18,7 +18,9 @@ export interface DetectorHost {
   candidates(): readonly NodeId[]
   /** Whether a member still counts as living. */
   isLiving(id: NodeId): boolean
-  /** Connected peers, sorted. */
+  /** Whether it is still among the candidates. */
+  isWatched(id: NodeId): boolean
+  /** Connected peers that may be asked for help, sorted. */
   connected(): readonly NodeId[]
   timers(): SpecTimers
   /** The probe of a member failed. */
@@ -179,7 +181,7 @@ export class FailureDetector {
     for (let attempt = 0; attempt < 2; attempt++) {
       while (this.#round.length > 0) {
         const id = this.#round.pop() as NodeId
-        if (this.#host.isLiving(id)) return id
+        if (this.#host.isWatched(id)) return id
       }
       const candidates = this.#host.candidates()
       this.#round = this.#random.sample(candidates, candidates.length)

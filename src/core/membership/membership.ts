@@ -18,7 +18,7 @@ import { Allowances } from './allowance.ts'
 import { claimAgainst, packRecords } from './anti-entropy.ts'
 import { Awareness } from './awareness.ts'
 import { Comparisons } from './comparisons.ts'
-import { chooseContacts, fullMeshMax, isWatched, probeCandidates } from './contacts.ts'
+import { chooseContacts, fullMeshMax } from './contacts.ts'
 import { DeadRetries } from './dead-retries.ts'
 import type { MembershipInit, MembershipOutput } from './contract.ts'
 import { sendLimit } from './dissemination.ts'
@@ -64,6 +64,9 @@ export class Membership {
   readonly #throttledOwn = new RecordThrottle()
   readonly #contacts = new Memo<readonly PeerAddress[]>()
   #chosen: readonly NodeId[] = []
+  /** The chosen peers and the companions, sorted. */
+  #wanted: readonly NodeId[] = []
+  #expected = 0
   #timers: SpecTimers
   #own: SignedRecord
   /** Sorted. */
@@ -100,9 +103,13 @@ export class Membership {
       {
         send: (to, message) => this.#send(to, message),
         claimsFor: (target) => this.#claimsFor(target),
-        candidates: () => probeCandidates(this.#self, this.#table, this.#chosen, this.#connected),
+        candidates: () =>
+          (this.#isFullMesh ? this.#table.ids : this.#wanted).filter(
+            (id) => id !== this.#self && this.#table.isLiving(id),
+          ),
         isLiving: (id) => this.#table.isLiving(id),
-        connected: () => this.#connected,
+        isWatched: (id) => this.#isWatched(id),
+        connected: () => this.#inUse(this.#connected),
         timers: () => this.#timers,
         failed: (id) => this.#probeFailed(id),
       },
@@ -148,7 +155,7 @@ export class Membership {
     this.#now = now
     this.#connected = this.#connected.filter((id) => id !== peer)
     this.#strangers.delete(peer)
-    if (this.#table.isLiving(peer)) this.#detector.probeSoon(peer, now)
+    if (this.#isWatched(peer)) this.#detector.probeSoon(peer, now)
   }
 
   /** A message of an admitted peer. */
@@ -291,14 +298,36 @@ export class Membership {
    * Peers to stay connected to, sorted: all in a small network, a selection in a large one (`chooseContacts`). The same
    * list until an address or a liveness changes.
    * @param companions nodes to which this one needs a connection in any case
+   * @param expected how many members the network has, if that is known from elsewhere
    */
-  contacts(companions: readonly NodeId[] = nobody): readonly PeerAddress[] {
-    return this.#contacts.of(this.#now, [this.ways(), companions], () => {
-      this.#chosen = chooseContacts(this.#self, this.#table, this.#chosen)
+  contacts(companions: readonly NodeId[] = nobody, expected = 0): readonly PeerAddress[] {
+    this.#expected = expected
+    return this.#contacts.of(this.#now, [this.ways(), companions, expected > fullMeshMax], () => {
+      this.#chosen = chooseContacts(this.#self, this.#table, this.#chosen, this.#isFullMesh)
       let ids = this.#chosen
       for (const id of companions) if (id !== this.#self && this.#table.has(id)) ids = withId(ids, id)
+      this.#wanted = ids
       return ids.map((id) => this.#table.address(id))
     })
+  }
+
+  get #isFullMesh(): boolean {
+    return Math.max(this.#table.ids.length, this.#expected) <= fullMeshMax
+  }
+
+  /** Whether this node probes a member: in a large network, only the peers that it wants. A probe would open a link. */
+  #isWatched(id: NodeId): boolean {
+    return this.#table.isLiving(id) && (this.#isFullMesh || this.#wanted.includes(id))
+  }
+
+  /**
+   * Those of these connected peers with which this node starts exchanges. In a large network, a link that neither end wants
+   * then falls idle, and the network closes it.
+   */
+  #inUse(connected: readonly NodeId[]): readonly NodeId[] {
+    if (this.#isFullMesh) return connected
+    const wanted = connected.filter((id) => this.#wanted.includes(id))
+    return wanted.length < gossipFanout ? connected : wanted
   }
 
   #onHello(from: NodeId, { record: signed }: HelloMessage): void {
@@ -339,8 +368,7 @@ export class Membership {
       const wasDead = this.#forgetCharges(id)
       if (wasDead && current.liveness === 'alive') this.#revived(from, id)
     }
-    if (current.liveness === 'alive' && !wasLiving && isWatched(id, this.#table, this.#connected))
-      this.#detector.add(id)
+    if (current.liveness === 'alive' && !wasLiving && this.#isWatched(id)) this.#detector.add(id)
     return true
   }
 
@@ -491,7 +519,9 @@ export class Membership {
 
   /** Connected peers that are neither dead nor have left. */
   #audience(): readonly NodeId[] {
-    return this.#table.isComplete ? this.#connected : this.#connected.filter((id) => !this.#table.isGone(id))
+    return this.#inUse(
+      this.#table.isComplete ? this.#connected : this.#connected.filter((id) => !this.#table.isGone(id)),
+    )
   }
 
   #changed(id: NodeId, current: MemberView): void {

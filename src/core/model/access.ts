@@ -134,6 +134,9 @@ export const shownKeys: readonly string[] = [
   'database',
   'apart',
   'role',
+  'paths',
+  'stretch',
+  'unreached',
 ]
 
 const ticketForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/

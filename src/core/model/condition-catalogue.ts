@@ -122,6 +122,19 @@ export const conditionCatalogue = {
       },
     ],
   },
+  PeersReachable: {
+    meaning: 'Whether nodes that are up can connect to each other. Shown only when two cannot.',
+    cases: [
+      {
+        status: 'false',
+        reasons: ['NoPath'],
+        cause:
+          'Other nodes see both running, but the two have had no connection for 20 s. On each of them, the message has the addresses that were tried and the last error.',
+        action:
+          "Check the firewalls between them. Across NAT, one machine must be reachable for all others: forward muster's ports to it and set `muster.listen.announce`, or name a `muster relay` in the token. `muster netcheck` shows what a network allows.",
+      },
+    ],
+  },
   MembersHeard: {
     meaning: 'Whether all nodes of the cluster are reachable from this one.',
     cases: [
@@ -720,6 +733,20 @@ export const conditionCatalogue = {
       { status: 'unknown', reasons: ['NotAssigned'], cause: 'The node is not in a plan yet.' },
     ],
   },
+  PodNetworkFree: {
+    meaning:
+      'Whether the pod network has a share left for more nodes. Shown only when it runs short, also before bootstrap.',
+    cases: [
+      {
+        status: 'false',
+        reasons: ['NearlyFull', 'Exhausted'],
+        cause:
+          'Each node needs a /24 of the pod network, so the default /16 ends at 256 nodes. Further nodes join, but cannot run pods.',
+        action:
+          'Before bootstrap, set a larger `muster.k3s.cluster_cidr`. Afterwards it cannot be changed: remove nodes that are gone.',
+      },
+    ],
+  },
   VotersQuorum: {
     meaning:
       "Whether a majority of the voters is reachable. Voters are the nodes, at most seven, that decide changes to the cluster's plan.",
@@ -744,6 +771,28 @@ export const conditionCatalogue = {
         status: 'unknown',
         reasons: ['NotAMember'],
         cause: 'This node has left the cluster, or is not admitted.',
+      },
+    ],
+  },
+  ServersTogether: {
+    meaning:
+      'Whether servers and voters reach each other without a relay. Shown only in a cluster with nodes behind NAT or relays.',
+    cases: [
+      { status: 'true', reasons: ['Direct'], cause: 'None of them needs a relay to reach another.' },
+      {
+        status: 'true',
+        reasons: ['RemoteWorkers'],
+        cause:
+          'There are fewer servers than the spec asks for, because the other nodes are on other networks.',
+        action:
+          "Add nodes to the servers' network, or set `muster.stretch: true` on nodes that may be servers elsewhere.",
+      },
+      {
+        status: 'false',
+        reasons: ['Relayed'],
+        cause:
+          'Two servers or voters have lost their direct connection. They keep their roles, and depend on the relay.',
+        action: 'Check the firewalls and forwarded ports between them with `muster netcheck`.',
       },
     ],
   },
@@ -777,6 +826,13 @@ export const conditionCatalogue = {
         cause: 'A peer is connected, but none of its overlay traffic arrives: UDP is being dropped.',
         action:
           'Allow the UDP port that the hint names in both directions, and all incoming traffic on `muster0`.',
+      },
+      {
+        status: 'false',
+        reasons: ['NoPath'],
+        cause:
+          'Other nodes see a peer running, but this node has neither a connection to it nor its overlay traffic.',
+        action: 'Allow the UDP port that the hint names. Across NAT, see [PeersReachable](#peersreachable).',
       },
       {
         status: 'false',

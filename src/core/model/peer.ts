@@ -27,3 +27,9 @@ export type RefusalCode =
  * through a NAT, or to a public address. `relayed`: through a circuit relay.
  */
 export type LinkPath = 'lan' | 'direct' | 'relayed'
+
+/** A connection to a peer. `relay`: on a relayed path, the node id of the relaying member, or the name of the relay. */
+export interface Link {
+  readonly path: LinkPath
+  readonly relay?: string
+}

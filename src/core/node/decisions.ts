@@ -20,6 +20,7 @@ import type { PlannedView, PlannerContext, Planned } from '../planner/context.ts
 import { nextPlanningAt, sameToPlanner } from '../planner/context.ts'
 import { judge } from '../planner/judge.ts'
 import { planNext } from '../planner/next.ts'
+import { hasRemoteLinks } from '../planner/places.ts'
 import { untilWindowChanges } from '../planner/schedule.ts'
 import type { Wait } from '../planner/notes.ts'
 import { actionSentence } from '../planner/sentences.ts'
@@ -38,6 +39,9 @@ import type { Statements } from './statements.ts'
 
 /** How long a node that could bootstrap alone first listens for an existing cluster. */
 const listenMs = 10_000
+
+/** How long a site with remote nodes waits with its charter, for relayed links to become direct and records to show that. */
+const pathsSettleMs = 3_000
 
 /** Rate limit for a peer's ballots: per second, and burst. An honest one sends a few a second. */
 const ballotsPerSecond = 20
@@ -72,6 +76,8 @@ export class Decisions {
   readonly #ballots = new TokenBuckets(ballotsPerSecond, ballotsAtOnce)
   #isSeenToWrite = false
   #lastNewIdentityAt: Instant
+  /** When this node may propose a charter for a site with remote nodes. */
+  #pathsSettledAt: Instant | undefined
   #planning: readonly Wait[] = []
   /** The last plan that this node drafted, so that each is logged only once. */
   #proposed: ClusterPlan | undefined
@@ -209,9 +215,11 @@ export class Decisions {
 
   nextDeadline(): Instant | undefined {
     const { holdMs } = this
+    const { now } = this.#context.moment
     const next = this.#consensus.nextDeadline()
-    if (holdMs === 0 || this.#sources.history.plan !== undefined) return next
-    return Math.min(this.#context.moment.now + holdMs, next ?? Number.POSITIVE_INFINITY)
+    const waitMs = holdMs > 0 ? holdMs : (this.#pathsSettledAt ?? now) - now
+    if (waitMs <= 0 || this.#sources.history.plan !== undefined) return next
+    return Math.min(now + waitMs, next ?? Number.POSITIVE_INFINITY)
   }
 
   /** The next moment at which time alone may change what this node would plan. */
@@ -240,7 +248,8 @@ export class Decisions {
     const isBootstrapping = plan === undefined && this.#terms() !== undefined
     // What is wrong with our charter matters only while we would propose one.
     if (!isBootstrapping) this.#charterRefused = undefined
-    if (plan === undefined) return this.#consensus.want(isBootstrapping, moment.now)
+    if (plan === undefined)
+      return this.#consensus.want(isBootstrapping && this.#arePathsSettled(), moment.now)
     if (!plan.header.voters.includes(init.self)) {
       this.#planning = []
       return
@@ -248,6 +257,14 @@ export class Decisions {
     const planned = this.#planNext()
     this.#planning = planned.kind === 'nothing' ? planned.waits : []
     this.#consensus.want(planned.kind === 'propose', moment.now)
+  }
+
+  /** Called while enough nodes are there for a charter. A site in one place never waits. */
+  #arePathsSettled(): boolean {
+    const { now } = this.#context.moment
+    if (!hasRemoteLinks(this.#sources.membership.view())) return true
+    this.#pathsSettledAt ??= now + pathsSettleMs
+    return now >= this.#pathsSettledAt
   }
 
   /** Executes what consensus asks for. Returns the plans that it saw certified, in order. */

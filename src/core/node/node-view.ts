@@ -7,6 +7,7 @@ import type { Admission } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import type { MemberRecord, MembershipView, NodeFacts } from '../model/member.ts'
+import type { Link } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { SystemReport } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
@@ -46,6 +47,8 @@ export interface NodeInit {
   readonly facts: NodeFacts
   /** The configuration gives this node the role `witness`; `startsAsWitness` says whether that applies yet. */
   readonly isWitness?: boolean
+  /** This node may be a server or a voter although it stands in another place than the others. */
+  readonly mayStretch?: boolean
   /** Digest of the birth record. */
   readonly birth: Hash
   /** This start of the agent, with the counter already raised. */
@@ -88,6 +91,10 @@ export interface NodeView {
   readonly lastHeard: (id: NodeId) => Instant | undefined
   readonly own: MemberRecord
   readonly connected: readonly NodeId[]
+  /** The path of each connection. */
+  readonly links: ReadonlyMap<NodeId, Link>
+  /** Wanted peers that seem alive and have no link, and since when. */
+  readonly missingLinks: ReadonlyMap<NodeId, Instant>
   readonly consensus: ConsensusView
   readonly founding: BootstrapOffer | undefined
   /** Why no charter can be made, or why this machine has no overlay although there is a plan. */

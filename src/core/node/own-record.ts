@@ -80,6 +80,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...firstTicket(stored.values.pass, init.pass),
       ...(system === undefined ? {} : { image: system }),
       ...(isWitness ? { role: 'witness' } : {}),
+      ...(init.mayStretch === true ? { stretch: 'true' } : {}),
     },
     plan: {
       clusterId: header === undefined ? '' : historyOf(header),

@@ -13,6 +13,7 @@ import { bodyAt, withProvenance, withTeam } from './draft.ts'
 import { candidate, serverBlocker } from './fitness.ts'
 import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
+import { chooseHome } from './together.ts'
 import { charterVoters } from './voters.ts'
 import { overlapOf } from './overlap.ts'
 import { clockHint, expirySentence } from './voucher-expiry.ts'
@@ -80,11 +81,14 @@ export function planCharter(input: CharterInput): CharterResult {
     return facts !== undefined && serverBlocker(facts) === undefined
   }
   const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
-  const voters = charterVoters(admitted.map(candidateOf), canServe)
+  const { controlPlane } = spec
+  const nodes = nodeIds.map(candidateOf)
+  const isAtHome = chooseHome({ view, level, controlPlane, nodes, promisers: admitted, canServe })
+  const voters = charterVoters(admitted.filter(isAtHome).map(candidateOf), canServe)
   const team = chooseTeam({
-    eligible: nodeIds.filter(canServe).map(candidateOf),
+    eligible: nodes.filter(({ id }) => canServe(id) && isAtHome(id)),
     voters,
-    controlPlane: spec.controlPlane,
+    controlPlane,
     chosenBefore: [],
   })
 

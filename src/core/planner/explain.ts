@@ -1,10 +1,13 @@
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
+import { mayStretch } from '../model/paths.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf, changeOf } from '../model/plan.ts'
+import type { PlannedView } from './context.ts'
 import { serversOf } from './evidence.ts'
 import { largestOdd } from './fitness.ts'
 import { causeText } from './sentences.ts'
+import { remoteReason } from './together.ts'
 
 /** The answer of `plan explain NODE`: one sentence a line, from the plan alone, so that every node says the same. */
 export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
@@ -49,4 +52,20 @@ export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
     wanted === body.spec.controlPlane ? '' : ` (${body.spec.controlPlane}, rounded down to an odd number)`
   lines.push(`The plan has ${servers} of the ${wanted} servers that the spec asks for${rounded}.`)
   return lines
+}
+
+/** What `plan explain NODE` adds for a worker that its network path keeps out of the control plane. */
+export function explainPlace(view: PlannedView, plan: ClusterPlan, node: NodeId): readonly string[] {
+  const reason = remoteReason(view, plan, node)
+  if (reason === undefined) return []
+  if (reason === 'relayed')
+    return [
+      'It stays a worker because it reaches a server only through a relay: servers and voters need direct connections.',
+    ]
+  const member = view.members.find(({ record }) => record.nodeId === node)
+  return [
+    member !== undefined && mayStretch(member.record)
+      ? 'It stays a worker although it has `muster.stretch`, because it has no direct connection to every server and voter.'
+      : 'It stays a worker because it is not on the same network as the servers. To stretch the control plane across networks, set `muster.stretch: true` on it.',
+  ]
 }

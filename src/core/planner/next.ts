@@ -121,6 +121,7 @@ function grant(context: PlanningContext, draft: Draft): Draft {
   const eligible = draft.assignments
     .map((assignment) => assignment.nodeId)
     .filter((id) => context.present(id) && context.canServe(id))
+    .filter((id) => draft.voters.includes(id) || context.together(id))
     .map(context.candidateOf)
   const choice = { eligible, voters: draft.voters, controlPlane: draft.spec.controlPlane }
   const chosenBefore = draft.assignments
@@ -214,8 +215,9 @@ function sparesOf(
   const able = assignments.flatMap(({ nodeId: id, role }) =>
     role === 'worker' && !isBusy(id) && context.stable(id) && isAble(id) && !context.foreign(id) ? [id] : [],
   )
-  const ready = able.filter(context.ready)
-  return ready.length > 0 ? ready : able
+  const near = able.filter(context.together)
+  const ready = near.filter(context.ready)
+  return ready.length > 0 ? ready : near
 }
 
 /** Whether etcd should run on this node. One that has halted sees no members, but this says nothing about etcd. */

@@ -11,6 +11,8 @@ import type { DeathProof, Loss } from './evidence.ts'
 import { lossesUnder, provenDeaths, withBanned } from './evidence.ts'
 import type { Candidate } from './fitness.ts'
 import { candidate, serverBlocker } from './fitness.ts'
+import type { Together } from './together.ts'
+import { togetherUnder } from './together.ts'
 import { canWitness } from './witness.ts'
 
 /** What all planning steps share: the input, and what was derived from it once. */
@@ -35,6 +37,8 @@ export interface PlanningContext extends NextInput {
   /** It can be a server with an API. */
   readonly canServe: (id: NodeId) => boolean
   readonly canWitness: (id: NodeId) => boolean
+  /** Its place and its paths let it become a server or a voter. */
+  readonly together: Together
   /** The highest level that it supports; undefined if there is no record of it. */
   readonly levelFor: (id: NodeId) => number | undefined
   readonly candidateOf: (id: NodeId) => Candidate
@@ -58,6 +62,7 @@ export function prepare(input: NextInput): PlanningContext {
     }),
   )
   const factsOf = (id: NodeId) => members.get(id)?.record.facts
+  let together: Together | undefined
   const candidates = new Map<NodeId, Candidate>()
   const candidateOf = (id: NodeId): Candidate => {
     const known = candidates.get(id)
@@ -95,6 +100,7 @@ export function prepare(input: NextInput): PlanningContext {
       const member = members.get(id)
       return member !== undefined && !hasHalted(member) && canWitness(member.record, plan.header)
     },
+    together: (id) => (together ??= togetherUnder(input.view, plan))(id),
     levelFor: (id) => {
       const facts = factsOf(id)
       return facts && announced(facts.version).level

@@ -186,12 +186,13 @@ function replaceVoters(context: PlanningContext, draft: Draft): Draft {
   const acknowledged = context.view.members
     .filter(({ record }) => record.plan.clusterId === history && record.plan.generation >= generation)
     .map(({ record }) => record.nodeId)
-  const spares = acknowledged
+  const anywhere = acknowledged
     .filter((id) => assigned.has(id) && !current.includes(id) && context.stable(id))
     .map(candidateOf)
+  const spares = anywhere.filter(({ id }) => context.together(id))
   // No voter can be added, and none must go: an odd number of voters stays as it is.
   const isSettled = retired.size + banned.size === 0 && dead.size < 2 && current.length % 2 === 1
-  if (spares.length === 0 && isSettled) return draft
+  if ((canInitialise ? spares : anywhere).length === 0 && isSettled) return draft
   const servers = new Set(serversOf(draft.assignments).map((one) => one.nodeId))
   const isServer = (id: NodeId): boolean => servers.has(id)
   let voters = nextVoters({
@@ -206,11 +207,10 @@ function replaceVoters(context: PlanningContext, draft: Draft): Draft {
   })
   let forInitialiser = false
   if (!isMaking && !voters.some(canMake)) {
-    const swapped = voterForInitialiser(
-      voters,
-      candidateOf,
-      spares.filter((one) => canMake(one.id) && !voters.includes(one.id)),
-    )
+    const able = anywhere.filter((one) => canMake(one.id) && !voters.includes(one.id))
+    const near = able.filter((one) => spares.includes(one))
+    // A first server in another place is better than none.
+    const swapped = voterForInitialiser(voters, candidateOf, near.length > 0 ? near : able)
     if (swapped !== undefined) {
       voters = swapped
       forInitialiser = true

@@ -7,6 +7,7 @@ import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { hasHalted, isPresent, isReady } from './context.ts'
 import { serverBlocker } from './fitness.ts'
+import { togetherUnder } from './together.ts'
 import { canWitness, sparesBeside } from './witness.ts'
 
 /** Whether a machine is a worker of this plan that could take the place of a server. */
@@ -23,16 +24,17 @@ function isSpare(member: MemberView, { header, body }: ClusterPlan): boolean {
 
 /** The workers that could all become servers once the outgoing servers are removed. */
 export function sparesIn(
-  { members }: MembershipView,
+  view: MembershipView,
   plan: ClusterPlan,
   outgoing: readonly NodeId[] = [],
 ): readonly MemberView[] {
-  const marked = members.map((member) => ({ member, isWitness: isWitness(member.record) }))
+  const together = togetherUnder(view, plan)
+  const marked = view.members.map((member) => ({ member, isWitness: isWitness(member.record) }))
   const witnesses = marked.filter(({ member: { record }, ...mark }) => {
     const stays = mark.isWitness && !outgoing.includes(record.nodeId)
     return stays && assignmentOf(plan.body, record.nodeId)?.role === 'control-plane'
   })
-  const spares = marked.filter(({ member }) => isSpare(member, plan))
+  const spares = marked.filter(({ member }) => isSpare(member, plan) && together(member.record.nodeId))
   return sparesBeside(witnesses, spares).map(({ member }) => member)
 }
 

@@ -20,6 +20,15 @@ import {
 import { type ConditionDraft, draft, relayed } from './condition-log.ts'
 import { etcdQuorum, etcdRedundant } from './etcd.ts'
 import { isAboutSelf, lockoutOf } from './lockout.ts'
+import {
+  addressText,
+  natRemedy,
+  peersReachable,
+  serversTogether,
+  silentWithoutLink,
+  unreachedPeers,
+} from './paths.ts'
+import { podNetworkFree } from './pod-network.ts'
 import { rolledOut } from './rollout.ts'
 import { membersHeard } from './silence.ts'
 import { etcdWritable, k3sDiskSpace } from './storage.ts'
@@ -71,6 +80,7 @@ function judgeAll(input: StatusInput): readonly ConditionDraft[] {
     ...(lockout === undefined ? [] : [lockout]),
     ...departed(input),
     peersFound(input),
+    ...peersReachable(input),
     membersHeard(input),
     peersTrusted(input),
     admission(input),
@@ -83,7 +93,9 @@ function judgeAll(input: StatusInput): readonly ConditionDraft[] {
     chartered(input),
     noFork(input),
     addressFree(input),
+    ...podNetworkFree(input),
     votersQuorum(input),
+    ...serversTogether(input),
     clusterActive(input),
     overlayReady(input),
     k3sInstalled(input),
@@ -145,16 +157,26 @@ function peersFound(input: StatusInput): ConditionDraft {
       "Check this machine's cable, switch port and IP address.",
     )
   }
+  return foundNobody(input, known)
+}
+
+/** @param known how many peers this node knows of */
+function foundNobody({ plan, namedPeers = [] }: StatusInput, known: number): ConditionDraft {
+  const tried =
+    namedPeers.length === 0 ? '' : ` No node answers at ${listed(namedPeers.map(addressText), 3)}.`
+  const hint =
+    plan === undefined
+      ? "Check that all nodes have the same token and that the firewall allows muster's port."
+      : "Check this machine's cable, switch port and IP address, and that the firewall allows muster's port."
+  const more = plan === undefined ? ' Without multicast, list one of them under `muster.peers`.' : ''
   return draft(
     'PeersFound',
     'false',
     known === 0 ? 'Alone' : 'Disconnected',
     known === 0
-      ? 'No other node with this network token has been found yet.'
-      : `${known === 1 ? 'The only known peer is unreachable' : `None of the ${known} known peers is reachable`}.`,
-    input.plan === undefined
-      ? "Check that all nodes have the same token and that the firewall allows muster's port. Without multicast, list one of them under `muster.peers`."
-      : "Check this machine's cable, switch port and IP address, and that the firewall allows muster's port.",
+      ? `No other node with this network token has been found yet.${tried}`
+      : `${known === 1 ? 'The only known peer is unreachable' : `None of the ${known} known peers is reachable`}.${tried}`,
+    namedPeers.length === 0 ? `${hint}${more}` : `${hint} ${natRemedy}`,
   )
 }
 
@@ -359,13 +381,24 @@ function overlayReady(input: StatusInput): ConditionDraft {
     return draft('OverlayReady', 'unknown', 'NoAddress', 'The overlay starts when this node has an address.')
   const silent = overlay.peers.filter(({ id, isSilent }) => isSilent && connected.includes(id))
   const port = input.view.members.find(({ record }) => record.nodeId === self)?.record.overlayPort
+  const firewall = `In the firewall, allow UDP port ${port} in both directions, and all incoming traffic on ${overlay.device}.`
+  const isRemote = silent.some(({ id }) => (input.links?.get(id)?.path ?? 'lan') !== 'lan')
   if (overlay.up && silent.length > 0)
     return draft(
       'OverlayReady',
       'false',
       'Silent',
       `No overlay traffic arrives from ${listed(silent.map(({ id }) => namesOf(input)(id)))}, although the peer connection is up.`,
-      `UDP is being dropped between the nodes. In the firewall, allow UDP port ${port} in both directions, and all incoming traffic on ${overlay.device}.`,
+      `UDP is being dropped between the nodes. ${firewall}${isRemote ? ` ${natRemedy}` : ''}`,
+    )
+  const apart = silentWithoutLink(input)
+  if (overlay.up && apart.length > 0)
+    return draft(
+      'OverlayReady',
+      'false',
+      'NoPath',
+      `No overlay traffic arrives from ${listed(apart.map(namesOf(input)))}, although other nodes see ${apart.length === 1 ? 'it' : 'them'} running.`,
+      unreachedPeers(input).length > 0 ? firewall : `${firewall} ${natRemedy}`,
     )
   return overlay.up
     ? draft(

@@ -4,7 +4,8 @@ import type { Admission } from '../model/access.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { CertifiedPlan, NodeAssignment, PlanPhase } from '../model/plan.ts'
-import type { BootstrapSetting } from '../model/spec.ts'
+import type { Link } from '../model/peer.ts'
+import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { TicketFault, Wait } from '../planner/notes.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
@@ -75,6 +76,16 @@ export interface StatusInput {
   readonly identitiesSeen: number
   readonly linkUp: boolean
   readonly connected: readonly NodeId[]
+  /** The path of each connection. */
+  readonly links?: ReadonlyMap<NodeId, Link>
+  /** Wanted peers that seem alive and have no link, and since when. */
+  readonly missingLinks?: ReadonlyMap<NodeId, Instant>
+  /** What the network last tried with each peer. */
+  readonly dials?: readonly { readonly id: NodeId; readonly endpoint: string; readonly lastError: string }[]
+  /** The addresses that the token or the configuration says to contact first. */
+  readonly namedPeers?: readonly string[]
+  /** The spec of the plan or, before there is one, of this machine's configuration. */
+  readonly spec?: ClusterSpec
   readonly refused: readonly RefusedPeer[]
   /** Undefined: trusted. Otherwise why this identity is in quarantine. */
   readonly quarantine:

@@ -14,6 +14,7 @@ const blockers: readonly string[] = [
   'K3sDiskSpace',
   'ClockAgreed',
   'CertificatesValid',
+  'PeersReachable',
   'Chartered',
   'BootstrapAgreed',
   // The cause comes before what follows from it.
