@@ -33,6 +33,7 @@ const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 const long = [
   'rollout',
   'installation',
+  'network-id',
   'access',
   'crash-points',
   'changing',

@@ -159,7 +159,7 @@ export const afterwardsMutants: readonly Mutant[] = [
     name: 'only-voters-are-told',
     bug: 'once the cluster is active, new plans are announced to voters only, and nobody reads of them in records',
     file: 'src/core/node/history.ts',
-    find: '(peer) => (this.#holds.get(peer) ?? -1) < header.generation,',
+    find: '(peer) => isLeaver(peer) || (this.#holds.get(peer) ?? -1) < header.generation,',
     replace: `(peer) =>
     (this.#holds.get(peer) ?? -1) < header.generation &&
     (parent?.phase !== 'active' || header.voters.includes(peer)),`,

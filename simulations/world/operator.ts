@@ -190,7 +190,7 @@ export class Operator {
     this.#staying.delete(machine)
   }
 
-  /** Waits until the plan no longer has the machine, and switches it off for good. */
+  /** Waits until the machine reports that it has left, and switches it off for good. */
   #seeOff(machine: Machine): void {
     const look = (): void => {
       if (!this.leaving.has(machine.index)) return
@@ -198,6 +198,7 @@ export class Operator {
       const id = machine.identity?.id
       if (plan === undefined || id === undefined || assignmentOf(plan.body, id) !== undefined)
         return this.#timeline.after(pollMs, look)
+      if (machine.core?.view().isOnlyHolder === true) return this.#timeline.after(pollMs, look)
       this.#power.off(machine)
     }
     this.#timeline.after(pollMs, look)

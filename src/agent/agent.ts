@@ -14,6 +14,7 @@ import type {
 import type { ErrorCode } from '../errors/index.ts'
 import { errorText, MusterError } from '../errors/index.ts'
 import type { Logger } from '../components/index.ts'
+import type { Subnetwork } from '../components/subnetwork.ts'
 import { LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
 import { unreachedIn } from './status.ts'
@@ -36,6 +37,7 @@ export interface AgentComponents {
   readonly store: Pick<Store, 'persist'>
   readonly identity: IdentityStore
   readonly network: Network
+  readonly subnetwork?: Pick<Subnetwork, 'isOfScout'>
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly system: MachineSystem
@@ -102,6 +104,7 @@ export class Agent {
       this.#fail(error)
     })
     await this.#components.network.start((event) => {
+      if (this.#components.subnetwork?.isOfScout(event) === true) return
       // The queue is not drained while the disk is unwritable, so drop messages. Peers resend them.
       if (event.kind === 'message' && this.#storeFailure !== undefined) return
       if (event.kind === 'machine-changed') this.#components.overlay.linksChanged()

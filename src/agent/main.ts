@@ -26,6 +26,8 @@ import { BackupController } from './backups/controller.ts'
 import type { ClockController } from './clock/controller.ts'
 import { createTimekeeping } from './clock/index.ts'
 import { FailedStarts } from './failed-starts.ts'
+import { createNameService } from '../components/names.ts'
+import { NameController } from './names.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
 import type { OwnConfig } from './own-config.ts'
@@ -120,7 +122,8 @@ async function run(
       operatorKey: token.operatorKey,
       bootstrap: bootstrapOf(config, token),
       isBootstrapInToken: token.bootstrap !== undefined,
-      bootstrapDelayMs: config.bootstrapDelayMs,
+      bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork.listenMs),
+      ignoredNetworkId: components.subnetwork.ignored,
       admission: config.admission,
       ...(config.voucher === undefined
         ? {}
@@ -191,6 +194,14 @@ async function run(
     const poller: ChannelPoller = channelPollerOf({ agent, glance: view, open, logger })
     if (components.installations !== undefined) void poller.run(ended.signal)
     if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, signal)
+    const isEnabled = config.hasNames !== false
+    void new NameController({ service: createNameService(options.root), isEnabled, view, logger }).run(
+      ended.signal,
+    )
+    components.subnetwork.watch(
+      { hasPlan: () => node.generation >= 0, restart: () => restart.abort() },
+      ended.signal,
+    )
     const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
       components.apiAddress &&

@@ -128,6 +128,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
     refused: view.refusals.map(({ peer, address, code, detail }) => ({ peer, address, code, detail })),
     quarantine: identityDoubt(view),
     plan: view.chain.newest,
+    isOnlyHolder: view.isOnlyHolder,
     ordered: view.statements.flatMap(({ statement }) =>
       statement.kind === 'remove' ? [statement.subject] : [],
     ),

@@ -12,6 +12,7 @@ import { createK3s } from '../adapters/k3s/k3s.ts'
 import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
 import { createNetwork } from '../adapters/libp2p/index.ts'
+import type { NetworkInit } from '../adapters/libp2p/index.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
 import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
 import { processServices } from '../adapters/service/processes.ts'
@@ -28,6 +29,8 @@ import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
+import type { Subnetwork } from './subnetwork.ts'
+import { openSubnetwork } from './subnetwork.ts'
 import { k3sWhereAllowed } from './without-k3s.ts'
 import { judgeK3sFiles } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
@@ -104,6 +107,7 @@ export interface Components {
   /** The two ways out of quarantine: keep the identity, or move it aside. */
   readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
   readonly network: Network
+  readonly subnetwork: Subnetwork
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
@@ -217,20 +221,30 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     )
     closers.push(() => overlay.stop())
     const { port: overlayPort, publicKey: overlayKey } = await overlay.start()
+    const networkInit: NetworkInit = {
+      identitySeed: opened.seed,
+      secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
+      keysOf: (secret) => linkKeys(secret, keys.networkId),
+      listenPort: config.listen.port,
+      staticPeers: [...config.discovery.staticPeers, ...splitRelays(init.tokenPeers).peers],
+      remembered,
+      discovery: config.discovery,
+      protocolVersion,
+      excludeDevices: [overlayDeviceName],
+      sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
+    }
+    const subnetwork = await openSubnetwork({
+      configured: config.subnetwork,
+      networkId: keys.networkId,
+      stateDirectory,
+      hasPlan: stored.values.plan !== undefined,
+      createScout: (identitySeed) =>
+        createNetwork({ logger }, { ...networkInit, identitySeed, listenPort: 0, remembered: [] }),
+      logger,
+    })
     const network = await createNetwork(
       { logger },
-      {
-        identitySeed: opened.seed,
-        secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
-        keysOf: (secret) => linkKeys(secret, keys.networkId),
-        listenPort: config.listen.port,
-        staticPeers: [...config.discovery.staticPeers, ...splitRelays(init.tokenPeers).peers],
-        remembered,
-        discovery: config.discovery,
-        protocolVersion,
-        excludeDevices: [overlayDeviceName],
-        sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
-      },
+      { ...networkInit, keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)) },
     )
     const dateRepair = new K3sDateRepair(root, () => Date.now())
     const beforeStart = (): Promise<void> => dateRepair.beforeStart()
@@ -278,6 +292,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         abandon: () => opened.store.abandon(),
       },
       network,
+      subnetwork,
       overlay,
       distribution,
       kubeNodes: createKubeNodes(root),

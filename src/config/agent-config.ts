@@ -29,6 +29,10 @@ export interface AgentConfig {
   readonly isWitness?: boolean
   /** It may be a server or a voter although it is on another network than the others. */
   readonly mayStretch?: boolean
+  /** Whether `NODE.muster.internal` resolves. Left out: it does. */
+  readonly hasNames?: boolean
+  /** Kairos' name for one of several clusters that share a token. Left out: the default one. */
+  readonly subnetwork?: string
   /** The spec that this node proposes if it bootstraps a cluster. */
   readonly spec: ClusterSpec
   /** Undefined: the token's setting, or else `auto`. */

@@ -73,6 +73,10 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     zone: own.zone ?? '',
     ...readRoles(own, kairos, statements),
     ...(own.stretch === true ? { mayStretch: true } : {}),
+    ...(agreed(statements, stated('muster.dns', own.dns), kairos.dns)?.value === false
+      ? { hasNames: false }
+      : {}),
+    ...(kairos.networkId === undefined ? {} : { subnetwork: kairos.networkId }),
     spec,
     bootstrap: bootstrap?.value,
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),

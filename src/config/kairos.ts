@@ -16,9 +16,13 @@ export interface KairosKey {
 /** Every documented Kairos key for clusters and what becomes of it. A test compares it with the schema. */
 export const kairosKeys: readonly KairosKey[] = [
   { key: 'p2p.network_token', becomes: '`muster.token`' },
-  { key: 'p2p.network_id', becomes: 'ignored: all nodes with the same token form one cluster' },
+  {
+    key: 'p2p.network_id',
+    becomes:
+      'nodes with the same token and different ids form separate clusters; a node keeps the id with which it joined. A cluster from before 0.3.0 goes on ignoring it',
+  },
   { key: 'p2p.role', becomes: '`muster.roles` with only this role; `master` means `control-plane`' },
-  { key: 'p2p.dns', becomes: 'ignored' },
+  { key: 'p2p.dns', becomes: '`muster.dns`' },
   { key: 'p2p.loglevel', becomes: '`muster.log_level`' },
   {
     key: 'p2p.minimum_nodes',
@@ -104,6 +108,9 @@ export interface KairosReading {
   readonly controlPlane: Stated<number> | undefined
   readonly expect: Stated<number> | undefined
   readonly dht: Stated<boolean> | undefined
+  readonly dns: Stated<boolean> | undefined
+  /** Undefined: the default of Kairos. */
+  readonly networkId: string | undefined
   readonly logLevel: Stated<LogLevel> | undefined
   readonly k3sEnabled: Stated<boolean> | undefined
   readonly apiAddress: ApiAddressKeys
@@ -140,6 +147,8 @@ export function readKairos(root: RootBlock, statements: Statements): KairosReadi
     controlPlane: controlPlaneOf(p2p, statements),
     expect: expectOf(p2p, statements),
     dht: stated('p2p.disable_dht', p2p?.disable_dht === undefined ? undefined : !p2p.disable_dht),
+    dns: stated('p2p.dns', p2p?.dns),
+    networkId: ['kairos', ''].includes(p2p?.network_id ?? '') ? undefined : p2p?.network_id,
     logLevel: stated('p2p.loglevel', logLevelOf(p2p?.loglevel)),
     k3sEnabled: k3sEnabledOf(root, statements),
     apiAddress: apiAddressOf(root.kubevip, statements),
@@ -211,16 +220,7 @@ function logLevelOf(level: string | undefined): LogLevel | undefined {
   }
 }
 
-function warnOfP2p({ network_id, dns, dynamic_roles, vpn, auto }: P2pBlock, statements: Statements): void {
-  // `kairos` is the default of Kairos, and does not separate networks.
-  if (network_id !== undefined && network_id !== 'kairos') {
-    notYet(
-      statements,
-      'p2p.network_id',
-      'all nodes with the same token form one cluster, whatever their network id',
-    )
-  }
-  if (dns === true) notYet(statements, 'p2p.dns')
+function warnOfP2p({ dynamic_roles, vpn, auto }: P2pBlock, statements: Statements): void {
   if (dynamic_roles === true)
     notYet(statements, 'p2p.dynamic_roles', 'lost servers are always replaced automatically')
   if (vpn?.create === false) notYet(statements, 'p2p.vpn.create', 'the overlay is always created')

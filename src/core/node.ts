@@ -14,6 +14,7 @@ import { Random } from './model/random.ts'
 import { isHeaderRequest } from './planner/epoch.ts'
 import type { NetworkEvent } from './ports.ts'
 import { Decisions } from './node/decisions.ts'
+import { isOnlyHolder } from './node/departure.ts'
 import { AdmissionControl } from './node/admission-control.ts'
 import { PeerGate } from './node/peer-gate.ts'
 import { Epochs } from './node/epochs.ts'
@@ -186,6 +187,7 @@ export class ClusterNode {
       clusterObstacle: this.#decisions.charterRefused ?? this.#connectivity.overlayRefused,
       planning: this.#decisions.planning,
       following: this.#history.following,
+      isOnlyHolder: !this.#history.isAnnounced && isOnlyHolder(this.#history.chain, this.#membership.view()),
       forks: this.#history.forks,
       rivals: this.#history.rivals,
       refusedPlan: this.#history.refused,

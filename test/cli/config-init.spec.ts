@@ -50,6 +50,16 @@ it('leaves users and disks alone where a package brings muster', async () => {
   expect(readConfig([{ path: site, text: readFileSync(site, 'utf8') }], 'agent').diagnostics).toEqual([])
 })
 
+it('sizes the pod network for a large site, and `config validate` warns of one that is too small', async () => {
+  await init('--machines', '300', '--with', 'package')
+  const text = readFileSync(site, 'utf8')
+  expect(text).toContain('cluster_cidr: 10.64.0.0/14')
+  expect((await muster(['config', 'validate', site])).stderr).not.toContain('room for')
+  writeFileSync(site, text.replace(/cluster_cidr: .*/, 'cluster_cidr: 10.42.0.0/16'))
+  const { stdout, stderr } = await muster(['config', 'validate', site])
+  expect(stdout + stderr).toMatch(/is for 3\d\d nodes, but the pod network 10.42.0.0\/16 has room for 256/)
+})
+
 it('asks at the terminal for what no flag says', async () => {
   const stdin = Object.assign(new PassThrough(), { isTTY: true })
   let asked = ''

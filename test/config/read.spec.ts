@@ -464,12 +464,12 @@ reset: {reboot: true, reset-oem: false}
   })
 
   it.each([
-    ['p2p: {dns: true}', ['p2p.dns']],
+    ['p2p: {dns: true}', []],
     [
       'p2p: {dns: false, dynamic_roles: false, network_id: kairos, vpn: {create: true, use: true}, auto: {enable: true}}',
       [],
     ],
-    ['p2p: {network_id: other}', ['p2p.network_id']],
+    ['p2p: {network_id: other}', []],
     ['p2p: {auto: {enable: false}}', ['p2p.auto.enable']],
     ['p2p: {minimum_nodes: 2}', ['p2p.minimum_nodes']],
     ['k3s: {env: {K3S_URL: x, K3S_LOG: y}}', ['k3s.env.K3S_URL', 'k3s.env.K3S_LOG']],

@@ -90,6 +90,7 @@ export interface MusterBlock {
   peers?: string[] | undefined
   zone?: string | undefined
   stretch?: boolean | undefined
+  dns?: boolean | undefined
   roles?: ('control-plane' | 'worker' | 'master' | 'witness')[] | undefined
   listen?:
     | { port?: number | undefined; overlay_port?: number | undefined; announce?: string[] | undefined }
@@ -359,6 +360,9 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
     k3s,
     backup: backupSchema,
     timers,
+    dns: flag(
+      "Let `NODE.muster.internal` resolve to each node's overlay address: on nodes through `/etc/hosts`, and in pods through two keys of the ConfigMap `coredns-custom`. Default: `true`.",
+    ),
     set_clock: flag(
       'Let muster set the clock to the time that the nodes agree on. A clock that NTP has synchronised is never set. Default: `true` on a muster image, `false` on other distributions.',
     ),

@@ -29,7 +29,7 @@ export const p2pSchema: z.ZodType<P2pBlock | undefined> = z
     network_token: text('The network token, as in `muster.token`.'),
     network_id: text('Name of one of several clusters that share a token.'),
     role: oneOf(['master', 'control-plane', 'worker'], 'The only role that this node may have.'),
-    dns: flag('Run a DNS server for overlay names.'),
+    dns: flag('Resolve the names of nodes, as in `muster.dns`.'),
     loglevel: oneOf(['debug', 'info', 'warn', 'warning', 'error', 'fatal', 'panic'], 'Log level.'),
     minimum_nodes: whole(1, 4_096, 'Number of nodes to wait for before assigning roles.'),
     disable_dht: flag('Discover nodes only on the local network.'),

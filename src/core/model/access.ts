@@ -137,6 +137,7 @@ export const shownKeys: readonly string[] = [
   'paths',
   'stretch',
   'unreached',
+  'network',
 ]
 
 const ticketForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/

@@ -2,7 +2,7 @@
  * Every bound of the protocol, with its reason. Printed in docs/limits.md.
  */
 
-/** Node identities in one network. Further ones are refused. muster is designed for 1000 nodes. */
+/** Node identities in one network. Further ones are refused. muster is designed for 1000 nodes. The default pod network has room for 256. */
 export const membersMax = 4_096
 
 /** Size of one protocol message. A plan for 1000 nodes with its evidence is about 300 KiB. */

@@ -1,3 +1,4 @@
+import type { Chain } from '../consensus/chain.ts'
 import type { LocalAnswer } from '../effect.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
@@ -89,4 +90,14 @@ export function refuseRemoval(
   return member !== undefined && member.record.incarnation > request.incarnation
     ? { reason: 'CameBack', message: `${name} came back after this request was signed: check it again` }
     : undefined
+}
+
+/**
+ * Whether this node has voted for its newest plan, and no record shows another holder. If it were switched off now, the
+ * voters that are left might be too few to certify that plan again.
+ */
+export function isOnlyHolder({ newest }: Chain, { self, members }: MembershipView): boolean {
+  if (newest?.certificate.votes.some(({ voter }) => voter === self) !== true) return false
+  const { generation } = newest.plan.header
+  return !members.some(({ record }) => record.nodeId !== self && record.plan.generation >= generation)
 }

@@ -129,9 +129,14 @@ export class History {
     return this.#rivals.chains
   }
 
-  /** Whether a chain descends from this node's. */
+  /** Whether a chain descends from this node's, and is longer. Moving to the same one would empty the register. */
   continues(chain: Chain): boolean {
-    return hashAt(chain, generationOf(this.#chain)) === this.#chain.hash
+    return chain.hash !== this.#chain.hash && hashAt(chain, generationOf(this.#chain)) === this.#chain.hash
+  }
+
+  /** Whether a connected peer has announced the newest plan, or a later one. */
+  get isAnnounced(): boolean {
+    return [...this.#holds.values()].some((generation) => generation >= generationOf(this.#chain))
   }
 
   /** Moves to one of the `rivals`. This is the only way in which a node leaves a plan that it has adopted. */
@@ -139,7 +144,7 @@ export class History {
     this.#forks.clear()
     this.#holds.clear()
     this.#ahead.clear()
-    for (const peer of this.#connected) this.#rivals.forget(peer)
+    this.#rivals.clear()
     return this.#adopt(rival)
   }
 
@@ -321,6 +326,7 @@ export class History {
     this.#chain = chain
     this.#refused = undefined
     this.#follow.forget()
+    this.#rivals.forgetWithin(chain)
     for (const [peer, generation] of this.#ahead) {
       if (generation <= generationOf(chain)) this.#ahead.delete(peer)
     }
@@ -335,12 +341,15 @@ export class History {
   }
 
   /** Announces a new plan to peers that lack it: to all of them if this node is a voter, else to a few. */
-  #spread({ header }: ClusterPlan): void {
+  #spread({ header, body }: ClusterPlan): void {
     const { self } = this.#context.init
     const parent = this.#chain.headers.at(-2)?.header
     const decides = header.voters.includes(self) || parent?.voters.includes(self) === true
+    // A voter that has left waits to hear that it is not the only node with this plan.
+    const isLeaver = (peer: NodeId): boolean =>
+      parent?.voters.includes(peer) === true && body.retired.some(({ nodeId }) => nodeId === peer)
     const lacking = sortedIds(this.#connected).filter(
-      (peer) => (this.#holds.get(peer) ?? -1) < header.generation,
+      (peer) => isLeaver(peer) || (this.#holds.get(peer) ?? -1) < header.generation,
     )
     if (decides || lacking.length <= announceFanout) {
       for (const peer of lacking) this.#announceTo(peer)

@@ -49,6 +49,8 @@ export interface NodeInit {
   readonly isWitness?: boolean
   /** This node may be a server or a voter although it stands in another place than the others. */
   readonly mayStretch?: boolean
+  /** Digest of a `p2p.network_id` that this node's cluster ignores. Its record shows it to new machines with that id. */
+  readonly ignoredNetworkId?: string | undefined
   /** Digest of the birth record. */
   readonly birth: Hash
   /** This start of the agent, with the counter already raised. */
@@ -103,6 +105,8 @@ export interface NodeView {
     | undefined
   readonly planning: readonly Wait[]
   readonly following: readonly FollowWaiting[]
+  /** This node has voted for its newest plan, and knows of no other node that holds the certificate. */
+  readonly isOnlyHolder: boolean
   readonly forks: readonly ForkReport[]
   /** The chains of other clusters or epochs that connected peers follow. */
   readonly rivals: readonly Chain[]

@@ -80,6 +80,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...firstTicket(stored.values.pass, init.pass),
       ...(system === undefined ? {} : { image: system }),
       ...(isWitness ? { role: 'witness' } : {}),
+      ...(init.ignoredNetworkId === undefined ? {} : { network: init.ignoredNetworkId }),
       ...(init.mayStretch === true ? { stretch: 'true' } : {}),
     },
     plan: {

@@ -1,5 +1,5 @@
 import type { Chain } from '../consensus/chain.ts'
-import { extendChain } from '../consensus/chain.ts'
+import { commonLength, extendChain } from '../consensus/chain.ts'
 import { historyOf } from '../model/epoch.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
@@ -58,6 +58,16 @@ export class Rivals {
 
   forget(peer: NodeId): void {
     this.#byPeer.delete(peer)
+  }
+
+  clear(): void {
+    this.#byPeer.clear()
+  }
+
+  /** Forgets the chains that are part of this one. */
+  forgetWithin(chain: Chain): void {
+    for (const [peer, { whole }] of this.#byPeer)
+      if (whole !== undefined && commonLength(whole, chain) === whole.headers.length) this.forget(peer)
   }
 
   /** Notes the plan that a peer names. Returns whether the peer is tracked. */

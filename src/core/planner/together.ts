@@ -17,6 +17,9 @@ import { placesOf } from './places.ts'
 /** From this level on, every node shows its paths. */
 const placesLevel = 3
 
+/** Within a place, a node is compared with the first so many: servers and voters come first, and records list few others. */
+const comparedMax = 32
+
 /** Says whether a node may become a server or a voter. */
 export type Together = (id: NodeId) => boolean
 
@@ -69,7 +72,8 @@ export function togetherUnder(view: PlannedView, { header, body }: ClusterPlan):
   const anchors = (servers.some(isUp) ? servers : header.voters).filter(isUp)
   const weight = (id: NodeId): number => {
     const facts = members.get(id)?.record.facts
-    return header.voters.includes(id) ? 2 : Number(facts !== undefined && serverBlocker(facts) === undefined)
+    if (header.voters.includes(id)) return 3
+    return facts !== undefined && serverBlocker(facts) === undefined ? 2 : Number(places.mayStretch(id))
   }
   const others = body.assignments
     .map(({ nodeId }) => nodeId)
@@ -87,13 +91,20 @@ function gather(places: Places, anchors: readonly NodeId[], others: readonly Nod
   const isStretched = fixed.some((a) =>
     fixed.some((b) => places.of(a) !== places.of(b) && places.shows('direct', a, b)),
   )
-  const group = [...anchors]
+  const group = Map.groupBy(anchors, (id) => places.of(id))
+  const reachesAll = (id: NodeId): boolean =>
+    [...group].every(([place, ids]) =>
+      (place === places.of(id) ? ids.slice(0, comparedMax) : ids).every((other) =>
+        places.areDirect(id, other),
+      ),
+    )
   for (const id of others) {
-    const mayStand = homes.has(places.of(id)) || places.mayStretch(id) || isStretched
-    if (mayStand && !anchors.includes(id) && group.every((other) => places.areDirect(id, other)))
-      group.push(id)
+    const place = places.of(id)
+    const mayStand = homes.has(place) || places.mayStretch(id) || isStretched
+    if (mayStand && !anchors.includes(id) && reachesAll(id))
+      group.set(place, [...(group.get(place) ?? []), id])
   }
-  return group
+  return [...group.values()].flat()
 }
 
 /** Why a worker is not promoted for its network path; undefined if that is no reason. */

@@ -142,6 +142,10 @@ export function departed(input: StatusInput): readonly ConditionDraft[] {
     const message = 'This node has left the cluster. It is stopping k3s and deleting its cluster credentials.'
     return [draft('Departed', 'false', 'Ending', message, 'Keep the agent running until this is done.')]
   }
+  if (assignment === undefined && input.isOnlyHolder === true) {
+    const message = 'This node is leaving: waiting for another node to confirm the plan that removes it.'
+    return [draft('Departed', 'false', 'Leaving', message, 'Keep the agent running until this is done.')]
+  }
   if (assignment === undefined) {
     const message = 'This node has left the cluster. Its name and address are released.'
     const hint = 'Stop the agent. To rejoin, run `muster leave --cancel`.'

@@ -92,6 +92,8 @@ export interface StatusInput {
     | { readonly reason: ReasonOf<'IdentityTrusted'>; readonly message: string; readonly hint: string }
     | undefined
   readonly plan: CertifiedPlan | undefined
+  /** This node has voted for that plan, and knows of no other node that holds it. */
+  readonly isOnlyHolder?: boolean
   /** Nodes whose removal the operator has requested. */
   readonly ordered: readonly NodeId[]
   /** Why there is no next plan to propose; empty while there is one. */

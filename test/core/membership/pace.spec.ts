@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { BroadcastQueue } from '../../../src/core/membership/dissemination.ts'
 import { RecordThrottle, ViewThrottle, paceMs } from '../../../src/core/membership/throttle.ts'
 import { RecordTable } from '../../../src/core/membership/record-table.ts'
-import { FakeCrypto, nodeName, recordOf, seeded, signed } from './virtual-network.ts'
+import { FakeCrypto, machine, nodeName, recordOf, seeded, signed } from './virtual-network.ts'
 
 function tableOf(members: number): RecordTable {
   const self = nodeName(0)
@@ -92,4 +92,33 @@ describe('news that others told as well', () => {
   it('are passed on once less for each time', () => {
     expect([0, 1, 4, 6, 9].map(sends)).toEqual([6, 5, 2, 0, 0])
   })
+})
+
+it('a node of a large network starts exchanges only with the peers that it wants, so that other links fall idle', () => {
+  const membership = machine(nodeName(0), { seed: 1, now: 0, own: {} })
+  const meet = (index: number): void => {
+    membership.peerUp(nodeName(index), 0)
+    membership.handle(nodeName(index), { kind: 'hello', record: progress(index, 0) }, 0)
+  }
+  for (let index = 1; index < 60; index++) meet(index)
+  const wanted = membership.contacts([], 250).map(({ id }) => id)
+  membership.drain()
+  membership.peerDown(
+    nodeName(
+      Array.from({ length: 59 }, (_, index) => index + 1).find((index) => !wanted.includes(nodeName(index)))!,
+    ),
+    0,
+  )
+  const addressed = new Set<string>()
+  for (let now = 0; now < 60_000; now = membership.nextDeadline()) {
+    membership.handleDeadline(now)
+    for (const output of membership.drain()) {
+      if (output.kind !== 'send') continue
+      addressed.add(output.to)
+      if (output.message.kind === 'ping')
+        membership.handle(output.to, { kind: 'ack', nonce: output.message.nonce, claims: [] }, now)
+    }
+  }
+  expect(wanted).toHaveLength(16)
+  expect([...addressed].toSorted()).toEqual(wanted)
 })
