@@ -56,6 +56,9 @@ export async function buildDebianPackage(
   for (const entry of nativeModule(parts.platform)) write(entry.path, entry.content ?? '')
   write('usr/lib/systemd/system/muster.service', agentUnit())
   write('usr/lib/systemd/system/muster-device.service', deviceUnit(overlayDeviceName, configuredLines))
+  write('usr/lib/systemd/system/muster-relay.service', {
+    from: new URL('debian/muster-relay.service', import.meta.url).pathname,
+  })
   write('etc/default/muster', environment)
   // Its files have the token.
   mkdirSync(join(tree, 'etc/muster'), { mode: 0o700 })
@@ -90,8 +93,8 @@ Description: peer-to-peer k3s cluster bootstrapper
  Machines that share one token discover each other, agree on their roles and
  overlay addresses by consensus, and start k3s.
  .
- This package contains the agent, its service and the CLI. It does not include
- k3s.
+ This package contains the agent, the relay, their services and the CLI. It
+ does not include k3s.
 `
 }
 

@@ -19,6 +19,11 @@ export function loadToken(config: AgentConfig, root: string): NetworkToken {
   const { tokenFile } = config
   const written = config.token ?? (tokenFile && readSavedText(join(root, tokenFile)))
   if (written === undefined) throw new MusterError('ERR_TOKEN_MISSING')
+  return readToken(written)
+}
+
+/** Throws ERR_TOKEN_*. */
+export function readToken(written: string): NetworkToken {
   const parsed = parseToken(written, tokenPrimitives)
   if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
   return parsed.token

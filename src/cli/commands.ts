@@ -17,6 +17,7 @@ import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { recoveryCommands } from './commands/recovery.ts'
+import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
@@ -61,6 +62,7 @@ export const sections: readonly Section[] = [
     ...keyCommands,
     ...configCommands,
     ...imageCommands,
+    ...relayCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
   section('Run a lab on this computer', ...labCommands, ...labHostCommands, ...labImageCommands),

@@ -21,6 +21,9 @@ import type {
   Statement,
   WithoutStatement,
 } from '../core/model/statement.ts'
+import { keysOf } from '../core/token/key-schedule.ts'
+import { hex } from '../core/token/primitives.ts'
+import { relayKeyOf } from '../core/token/relay-key.ts'
 import { formatToken, parseToken } from '../core/token/text.ts'
 import type { TokenFormat } from '../core/token/text.ts'
 import type { NetworkToken, TokenSummary } from '../core/token/token.ts'
@@ -78,6 +81,11 @@ export function inspectToken(text: string): TokenSummary & { readonly format: To
   const parsed = parseToken(text, tokenPrimitives)
   if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
   return { ...summarize(parsed.token, tokenPrimitives), format: parsed.format }
+}
+
+/** The key with which a `muster relay` serves a token's network, in hex. */
+export function relayKeyText(token: NetworkToken): string {
+  return hex(relayKeyOf(keysOf(token, tokenPrimitives), tokenPrimitives))
 }
 
 /** Serial of the latest spec request that the node knows of, applied or not. The next one needs a higher serial. */

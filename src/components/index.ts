@@ -20,7 +20,8 @@ import { systemdServices } from '../adapters/service/systemd.ts'
 import { openState } from '../adapters/store/open-state.ts'
 import { createServiceNotifier } from '../adapters/systemd/notify.ts'
 import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
-import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
+import { createOverlayDevice, kernelEnds } from '../adapters/tun/overlay-device.ts'
+import { kernelDialer } from '../adapters/tun/relay-dialer.ts'
 import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
 import { sharedApiAddress } from './api-address.ts'
@@ -38,6 +39,7 @@ import { birthDigest } from '../core/identity/birth.ts'
 import { bootCodec, nextBoot } from '../core/identity/boot.ts'
 import type { BootRecord } from '../core/identity/boot.ts'
 import { machineMarks } from '../system/machine-marks.ts'
+import type { Environment } from '../system/proxy.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import type { Crypto } from '../core/model/crypto.ts'
 import { decodeTree, list, struct, text } from '../core/model/codec.ts'
@@ -204,7 +206,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
     const links = createLinks({ run: runProgram })
     const overlay = createOverlayDevice(
-      { links, clock },
+      { links, clock, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
       {
         psk: keys.overlayKey,
         relayKey: relayKeyOf(keys, tokenPrimitives),
@@ -244,8 +246,19 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     })
     const network = await createNetwork(
       { logger },
-      { ...networkInit, keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)) },
+      {
+        ...networkInit,
+        keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)),
+        announce: config.listen.announce,
+        relaying: {
+          relayKey: relayKeyOf(keys, tokenPrimitives),
+          relays: [...config.discovery.relays, ...splitRelays(init.tokenPeers).relays],
+          environment: proxyEnvironment(config),
+          bytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : 0,
+        },
+      },
     )
+    network.watchRelays((relays) => overlay.setRelays(relays))
     const dateRepair = new K3sDateRepair(root, () => Date.now())
     const beforeStart = (): Promise<void> => dateRepair.beforeStart()
     const k3s = createK3s(
@@ -317,6 +330,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       close,
     }
   }
+}
+
+/** The proxy variables for reaching relays: the agent's own, or else those that the configuration gives to k3s. */
+function proxyEnvironment({ k3s }: AgentConfig): Environment {
+  return { ...k3s.agentEnvironment, ...k3s.serverEnvironment, ...process.env }
 }
 
 /** The images and configurations of this node; undefined unless it runs an installed muster image. */

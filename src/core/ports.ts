@@ -23,6 +23,7 @@ export type NetworkEvent =
       /** On a relayed path: the node id of the relaying member, or the name of the relay. */
       readonly relay?: string
     }
+  /** Also for a link that neither end keeps or uses, which is closed. A message opens a new one. */
   | { readonly kind: 'peer-down'; readonly peer: NodeId; readonly reason: string }
   /** An identity was heard of, admitted or not. One that only mDNS named, which can be faked, must connect first. */
   | { readonly kind: 'peer-found'; readonly peer: NodeId; readonly via: DiscoveredVia }
@@ -56,6 +57,37 @@ export interface PeerStatus {
   /** While connected, as in `peer-up`. */
   readonly path?: LinkPath
   readonly relay?: string
+  /** What the last dials tried in vain. While a link is relayed: why there is no direct one. */
+  readonly tried?: readonly FailedDial[]
+}
+
+export interface FailedDial {
+  /** `host:port`, or `relay NAME`. */
+  readonly address: string
+  readonly error: string
+}
+
+/** A relay that this node uses for its links. */
+export interface RelayStatus {
+  /** The name of a `muster relay`, or the node id of a member. */
+  readonly name: string
+  readonly kind: 'relay' | 'member'
+  readonly state: 'connecting' | 'connected' | 'failed'
+  /** Empty unless it has failed. */
+  readonly error: string
+  readonly rttMs: number | undefined
+}
+
+/** How machines in other places reach this node. */
+export interface Reach {
+  /** Multiaddrs at which another machine has connected to it. */
+  readonly proved: readonly string[]
+  /** Multiaddrs of `muster.listen.announce`, and those that a router has mapped. */
+  readonly configured: readonly string[]
+  readonly mapped: readonly string[]
+  /** IP addresses that its connections come from, as peers and relays see them. */
+  readonly observed: readonly string[]
+  readonly relays: readonly RelayStatus[]
 }
 
 /** Who may connect, besides peers that prove the current secret. Both lists are sorted. */
@@ -88,6 +120,7 @@ export interface Network {
   /** Sets how often discovery searches: often while the cluster forms, seldom afterwards. */
   setPace(pace: 'forming' | 'settled'): void
   peers(): readonly PeerStatus[]
+  reach(): Reach
   /** Milliseconds until discovery next searches for unknown machines; undefined: no means of discovery is in use. */
   nextCallInMs(): number | undefined
 }

@@ -165,6 +165,16 @@ const catalogue = {
     hint: 'Run the command as root, for example with `sudo`.',
     exitCode: 1,
   },
+  ERR_RELAY_KEYS: {
+    message: 'The relay cannot use the key file {path}: {detail}.',
+    hint: 'Run `muster relay key --config site.yaml` where the token is, and put the line that it prints into this file.',
+    exitCode: 4,
+  },
+  ERR_RELAY_PORT: {
+    message: 'This user may not listen on port {port}.',
+    hint: 'Use muster-relay.service, which has the capability CAP_NET_BIND_SERVICE, or choose a port from 1024 on with --port.',
+    exitCode: 1,
+  },
   ERR_SSH: {
     message: 'Cannot reach {host} over ssh: {detail}.',
     hint: '`--host` uses your local `ssh` and its configuration. Check that plain `ssh` can log in to that machine.',

@@ -6,7 +6,7 @@ import type { RefusalCode } from '../../core/ports.ts'
 // that ends with different versions can still report the difference.
 //
 //   opener                               answerer
-//     ── HELLO  magic, version, session, nonce ──▶
+//     ── HELLO  magic, version, session, nonce, extension ──▶
 //     ◀── HELLO ──────────────────────────────────
 //     ── PROOF  hmac(key, role, both hellos, both ids) ──▶
 //     ◀── PROOF ──────────────────────────────────
@@ -48,6 +48,8 @@ export interface Hello {
   /** Random for each start of an agent, hexadecimal. Distinguishes a peer that restarted from one that dials twice. */
   readonly session: string
   readonly nonce: Uint8Array
+  /** Any further bytes. The proof covers them, and muster 0.2.0 ignores them. */
+  readonly extension?: Uint8Array | undefined
 }
 
 /** Writes and reads whole frames; `read` rejects when the stream ends. */
@@ -64,13 +66,14 @@ export interface AdmissionTerms {
   readonly key: Uint8Array
   readonly version: number
   readonly session: string
+  readonly extension?: Uint8Array
   /** Set if the peer was cut off recently: it is refused, however good its proof. */
   readonly barred?: { readonly code: RefusalCode; readonly detail: string } | undefined
 }
 
 /** The result: the peer's session, or who refused and why. */
 export type AdmissionResult =
-  | { readonly kind: 'admitted'; readonly session: string }
+  | { readonly kind: 'admitted'; readonly session: string; readonly extension: Uint8Array }
   | {
       readonly kind: 'refused'
       readonly by: 'us' | 'them'
@@ -89,6 +92,7 @@ export async function admit(stream: FrameStream, terms: AdmissionTerms): Promise
     version: terms.version,
     session: terms.session,
     nonce: randomBytes(nonceBytes),
+    extension: terms.extension,
   })
   await stream.write(ownHello)
   const theirHello = await stream.read()
@@ -111,7 +115,8 @@ export async function admit(stream: FrameStream, terms: AdmissionTerms): Promise
   await stream.write(encodeVerdict())
   const answer = decodeVerdict(await stream.read())
   if (answer === undefined) return { kind: 'refused', by: 'us', code: 'Garbage', detail: 'no verdict' }
-  return answer === 'welcome' ? { kind: 'admitted', session: hello?.session ?? '' } : answer
+  if (answer !== 'welcome') return answer
+  return { kind: 'admitted', session: hello?.session ?? '', extension: theirHello.subarray(helloBytes) }
 }
 
 function judgeHello(
@@ -144,10 +149,10 @@ export function encodeHello(hello: Hello): Uint8Array {
   out.writeUInt32BE(hello.version, magic.length)
   out.write(hello.session, magic.length + 4, 'hex')
   out.set(hello.nonce, magic.length + 4 + sessionBytes)
-  return out
+  return Buffer.concat([out, hello.extension ?? new Uint8Array()])
 }
 
-/** Undefined for anything that is not a hello. Additional bytes at the end are ignored. */
+/** Undefined for anything that is not a hello. The extension is left out. */
 export function decodeHello(frame: Uint8Array): Hello | undefined {
   const view = Buffer.from(frame.buffer, frame.byteOffset, frame.byteLength)
   if (view.length < helloBytes || !view.subarray(0, magic.length).equals(magic)) return undefined

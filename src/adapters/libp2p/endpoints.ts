@@ -32,3 +32,28 @@ export function peerOf(endpoint: string): NodeId | undefined {
 export function withoutPeer(endpoint: string): string {
   return endpoint.replace(/\/p2p\/[^/]+$/, '')
 }
+
+export function isCircuit(endpoint: string): boolean {
+  return endpoint.includes('/p2p-circuit')
+}
+
+/** The member that relays in a circuit address. */
+export function relayOf(endpoint: string): NodeId | undefined {
+  return /\/p2p\/([^/]+)\/p2p-circuit/.exec(endpoint)?.[1]
+}
+
+export function portOf(endpoint: string): number | undefined {
+  const port = /\/tcp\/(\d+)/.exec(endpoint)?.[1]
+  return port === undefined ? undefined : Number(port)
+}
+
+export function tcpEndpoint(host: string, port: number): string {
+  return `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}`
+}
+
+/** `host:port`, for messages. */
+export function endpointName(endpoint: string): string {
+  const [, kind, host, port] = /\/(ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(endpoint) ?? []
+  if (host === undefined) return endpoint
+  return kind === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`
+}

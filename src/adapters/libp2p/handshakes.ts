@@ -8,6 +8,7 @@ import type {
   SecuredConnection,
 } from '@libp2p/interface'
 import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isCircuit } from './endpoints.ts'
 import { isLinkLocal } from './interfaces.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { PeerBook } from './peer-book.ts'
@@ -141,6 +142,8 @@ export function reportForeignTokens(
   report: (address: string, detail: string) => void,
 ): HandshakeFailure {
   return (address, direction, error) => {
+    // Only nodes of this network get through a relay, and a circuit may break at any moment.
+    if (isCircuit(address)) return
     const detail = `the ${direction} handshake failed: the peer has a different network token (${describe(error)})`
     if (direction === 'outbound') return report(address, detail)
     // Peers learn a link-local address from the beacon, which only those with the token can read.

@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import { createServer } from 'node:net'
 import { identify } from '@libp2p/identify'
-import type { Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, Upgrader } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { ping } from '@libp2p/ping'
 import { yamux } from '@libp2p/yamux'
@@ -28,6 +28,7 @@ export interface HostHooks {
   readonly usable: (address: Multiaddr) => boolean
   /** False for a peer that libp2p must not dial now. */
   readonly mayDial: (peer: string) => boolean
+  readonly onDialBack: (nonce: string) => void
 }
 
 /** The libp2p host and what it listens on. */
@@ -35,6 +36,26 @@ export interface Host {
   readonly libp2p: Libp2p
   readonly port: number
   readonly handshakes: Handshakes
+  readonly upgrader: Upgrader
+  /** Dials one address immediately, past libp2p's queue and its gater. */
+  readonly dialNow: (address: Multiaddr, signal: AbortSignal) => Promise<Connection>
+}
+
+/** The parts of libp2p that only its services are given. */
+interface Parts {
+  readonly upgrader: Upgrader
+  readonly transportManager: {
+    dial(address: Multiaddr, options: { signal: AbortSignal }): Promise<Connection>
+  }
+}
+
+/** Yamux, with room for a peer's circuits beside its other streams. */
+export function muxer({ circuitsPerPeerMax }: NetworkLimits): ReturnType<typeof yamux> {
+  return yamux({
+    enableKeepAlive: false,
+    maxInboundStreams: circuitsPerPeerMax + 128,
+    streamOptions: { inactivityTimeout: inactivityMs },
+  })
 }
 
 /**
@@ -62,19 +83,17 @@ export async function startHost(
     nodeInfo: { name: 'muster', version: String(init.protocolVersion), userAgent: 'muster' },
     addresses: { listen: [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`], announceFilter },
     transports: [
-      linkLocalTcp(limits, {
-        inboundSocketInactivityTimeout: inactivityMs,
-        outboundSocketInactivityTimeout: inactivityMs,
-      }),
+      linkLocalTcp(
+        limits,
+        {
+          inboundSocketInactivityTimeout: inactivityMs,
+          outboundSocketInactivityTimeout: inactivityMs,
+        },
+        hooks.onDialBack,
+      ),
     ],
     connectionEncrypters: handshakes.initial(keys),
-    streamMuxers: [
-      yamux({
-        enableKeepAlive: false,
-        maxInboundStreams: 128,
-        streamOptions: { inactivityTimeout: inactivityMs },
-      }),
-    ],
+    streamMuxers: [muxer(limits)],
     connectionManager: {
       maxConnections: limits.connectionsMax,
       inboundConnectionThreshold: limits.inboundPerSecondMax,
@@ -99,6 +118,7 @@ export async function startHost(
     services: {
       identify: identify({ runOnConnectionOpen: true, timeout: limits.handshakeTimeoutMs }),
       ping: ping(),
+      parts: ({ upgrader, transportManager }: Parts) => ({ upgrader, transportManager }),
       ...(await dhtService(init, keys)),
     },
   })
@@ -108,7 +128,14 @@ export async function startHost(
     await libp2p.stop()
     throw startFailure(error, port)
   }
-  return { libp2p, port, handshakes }
+  const { upgrader, transportManager } = libp2p.services.parts
+  return {
+    libp2p,
+    port,
+    handshakes,
+    upgrader,
+    dialNow: (address, signal) => transportManager.dial(address, { signal }),
+  }
 }
 
 /** Whether the DHT is used. Without a known address it cannot find any peer, and it costs memory and traffic. */

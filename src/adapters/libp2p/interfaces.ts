@@ -140,11 +140,19 @@ export class OwnLinks {
     return !sameLinks(before, this.#scan)
   }
 
-  /** The event that reports them to the core. */
-  event(): NetworkEvent {
+  /** The machine's addresses as `address/prefix`, including those that move between machines. */
+  get networks(): readonly string[] {
+    const shared = (this.#init.sharedAddresses ?? []).map((each) => `${each}/${isIPv4(each) ? 32 : 128}`)
+    return [...localNetworks(this.#scan, Number.POSITIVE_INFINITY), ...shared]
+  }
+
+  /** The event that reports them to the core. `further` are endpoints beyond the machine's interfaces. */
+  event(further: readonly string[] = []): NetworkEvent {
+    const added = further.slice(0, endpointsMax / 2)
+    const own = ownEndpoints(this.#scan, this.port, endpointsMax - added.length)
     return {
       kind: 'machine-changed',
-      endpoints: ownEndpoints(this.#scan, this.port, endpointsMax),
+      endpoints: [...new Set([...own, ...added])],
       localNetworks: localNetworks(this.#scan, localNetworksMax),
       linkUp: this.#scan.linkUp,
     }

@@ -11,6 +11,7 @@ import type {
 } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Server, Socket } from 'node:net'
+import { nonceIn } from './dial-back.ts'
 import type { NetworkLimits } from './settings.ts'
 
 /**
@@ -20,13 +21,14 @@ import type { NetworkLimits } from './settings.ts'
  *
  * A dial that gets no reply is abandoned after `connectTimeoutMs`. This can be short, since the remote kernel replies
  * however busy its machine is, while the handshake that follows may take long. A peer that connects and sends nothing
- * is dropped after `firstBytesTimeoutMs`.
+ * is dropped after `firstBytesTimeoutMs`. A connection that is a dial-back never reaches the handshake.
  */
 export function linkLocalTcp(
   limits: TcpLimits,
   options: TCPOptions = {},
+  onDialBack: (nonce: string) => void = () => undefined,
 ): (components: TCPComponents) => Transport {
-  return (components) => new LinkLocalTcp(tcp(options)(components), limits)
+  return (components) => new LinkLocalTcp(tcp(options)(components), limits, onDialBack)
 }
 
 type TcpLimits = Pick<NetworkLimits, 'connectTimeoutMs' | 'firstBytesTimeoutMs'>
@@ -39,8 +41,10 @@ class LinkLocalTcp implements Transport {
   readonly [Symbol.toStringTag] = 'muster-tcp'
   readonly #inner: Transport
   readonly #limits: TcpLimits
+  readonly #onDialBack: (nonce: string) => void
 
-  constructor(inner: Transport, limits: TcpLimits) {
+  constructor(inner: Transport, limits: TcpLimits, onDialBack: (nonce: string) => void) {
+    this.#onDialBack = onDialBack
     this.#inner = inner
     this.#limits = limits
   }
@@ -72,6 +76,12 @@ class LinkLocalTcp implements Transport {
     server?.prependListener('connection', hideZone)
     server?.on('connection', (socket) => {
       setTimeout(() => socket.bytesRead === 0 && socket.destroy(), this.#limits.firstBytesTimeoutMs).unref()
+      socket.prependOnceListener('data', (firstBytes: Buffer) => {
+        const nonce = nonceIn(firstBytes)
+        if (nonce === undefined) return
+        socket.destroy()
+        this.#onDialBack(nonce)
+      })
     })
     return listener
   }

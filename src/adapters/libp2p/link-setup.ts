@@ -1,10 +1,14 @@
 import { TimeoutError } from '@libp2p/interface'
 import type { Connection, Stream } from '@libp2p/interface'
+import { encodeCanonical } from '../../core/model/codec.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { TokenBuckets } from '../../core/model/token-bucket.ts'
 import type { RefusalCode } from '../../core/ports.ts'
 import { admissionFrameBytesMax, admit, linkProtocol } from './admission.ts'
 import type { AdmissionTerms } from './admission.ts'
+import { relayOf } from './endpoints.ts'
+import type { AddressReport } from './link-path.ts'
+import { decodeReport, pathOf, reportFor } from './link-path.ts'
 import { admissionStream, closeQuietly, describe, framesOf, isGarbage, PeerLink } from './peer-link.ts'
 import type { LinkCallbacks } from './peer-link.ts'
 import type { SendQueue } from './send-queue.ts'
@@ -24,6 +28,9 @@ export interface LinkSetupInit {
   readonly barred: (peer: NodeId, connection: Connection) => AdmissionTerms['barred']
   /** Whether a connection proves this node's current secret. */
   readonly isCurrent: (connection: Connection) => boolean
+  readonly own: () => Pick<AddressReport, 'networks' | 'port' | 'relays'>
+  /** The name for the peer id of a relay. */
+  readonly relayName: (relay: NodeId) => string
   readonly queueOf: (peer: NodeId, opener: NodeId) => SendQueue
   readonly linkCount: () => number
   readonly refused: (peer: NodeId, address: string, code: RefusalCode, detail: string) => void
@@ -60,8 +67,7 @@ export class LinkSetup {
 
   /** Answers on a stream that a peer opened. Never rejects. */
   async answer(connection: Connection, stream: Stream): Promise<void> {
-    clearTimeout(this.#awaited.get(connection))
-    this.#awaited.delete(connection)
+    this.expectNoLink(connection)
     const signal = AbortSignal.timeout(this.#init.limits.admissionTimeoutMs)
     try {
       await this.#admit(connection, stream, 'answerer', signal)
@@ -84,6 +90,12 @@ export class LinkSetup {
     })
   }
 
+  /** Stops waiting for the stream of a link on this connection. */
+  expectNoLink(connection: Connection): void {
+    clearTimeout(this.#awaited.get(connection))
+    this.#awaited.delete(connection)
+  }
+
   async #admit(
     connection: Connection,
     stream: Stream,
@@ -93,6 +105,7 @@ export class LinkSetup {
     const { self, session, version, limits } = this.#init
     const peer = connection.remotePeer.toString()
     const frames = framesOf(stream)
+    const ownReport = reportFor(connection, this.#init.own())
     const admission = await admit(admissionStream(frames, admissionFrameBytesMax, signal), {
       self,
       peer,
@@ -100,6 +113,7 @@ export class LinkSetup {
       key: this.#init.key(connection),
       version,
       session,
+      extension: encodeCanonical(ownReport),
       barred: this.#init.barred(peer, connection),
     })
     if (admission.kind === 'refused') {
@@ -115,11 +129,16 @@ export class LinkSetup {
     // Barred in the meantime.
     if (this.#init.barred(peer, connection) !== undefined) return await closeQuietly(connection)
     const opener = role === 'opener' ? self : peer
+    const endpoint = connection.remoteAddr.toString()
+    const [report, relay] = [decodeReport(admission.extension), relayOf(endpoint)]
     this.#init.admitted(
       new PeerLink({
         peer,
         opener,
         session: admission.session,
+        path: pathOf(endpoint, ownReport, report),
+        relay: relay && this.#init.relayName(relay),
+        report,
         connection,
         stream,
         frames,

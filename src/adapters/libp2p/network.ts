@@ -1,12 +1,13 @@
+import { isIP } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../core/model/ids.ts'
 import { messageBytesMax } from '../../core/model/limits.ts'
 import type { Message } from '../../core/model/message.ts'
+import type { RelayAddress } from '../../core/model/relay.ts'
 import type { ClockExchange } from '../../core/model/time-ports.ts'
 import { encodeMessage } from '../../core/model/wire.ts'
-import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
 import type {
   AccessList,
   ChunkExchange,
@@ -15,14 +16,17 @@ import type {
   NetworkEvent,
   PeerAddress,
   PeerStatus,
+  Reach,
   RefusalCode,
 } from '../../core/ports.ts'
 import { drawSession, linkProtocol } from './admission.ts'
 import { Libp2pChunks } from './chunk-exchange.ts'
+import { CircuitRelay } from './circuit-relay.ts'
+import { acceptCircuits } from './circuits.ts'
 import { Libp2pClocks } from './clock-exchange.ts'
 import { ConnectionGater } from './connection-gater.ts'
 import { DenyList } from './deny-list.ts'
-import { dialPeer } from './dial-peer.ts'
+import { Dialler } from './dialler.ts'
 import { Discovery } from './discovery.ts'
 import { EventQueue } from './event-queue.ts'
 import { reportForeignTokens } from './handshakes.ts'
@@ -32,14 +36,15 @@ import { startHost } from './host.ts'
 import { OwnLinks } from './interfaces.ts'
 import { LinkSetup } from './link-setup.ts'
 import type { PeerRecord } from './peer-book.ts'
-import { activeLink, isUnverified, PeerBook, peerStatus } from './peer-book.ts'
+import { activeLink, directLink, PeerBook, peerStatus, shownPath } from './peer-book.ts'
 import type { LinkEnd, PeerLink } from './peer-link.ts'
 import { closeQuietly, describe } from './peer-link.ts'
-import { peerOf, resolveEndpoint, withoutPeer } from './endpoints.ts'
-import { backoffMs, Reconnector } from './reconnect.ts'
+import { peerOf, tcpEndpoint, withoutPeer } from './endpoints.ts'
+import { Reachability } from './reachability.ts'
 import { isUrgent } from './send-queue.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import { defaultLimits } from './settings.ts'
+import { isIdle, noteUse } from './spare-links.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
 const swapGraceMs = 2_000
@@ -47,26 +52,41 @@ const swapGraceMs = 2_000
 /** A link that ends sooner counts as short-lived. */
 const steadyLinkMs = 10_000
 
-/** With this many links, a node waits twice as long for the other side to dial. */
-const linksPerDialDelay = 8
+/** Changes of links update the announced endpoints at once. This is for what only time or a record changes. */
+const scansPerUpdate = 5
 
 /** Limit for the links of one pair. Only a peer that dials without need has more. */
 const linksPerPeerMax = 3
+
+/** For further means of discovery and of port mapping. All of it may be called before `start`. */
+export interface NetworkHooks {
+  /** Replaces the multiaddrs that a router forwards to this node. They are announced. */
+  setMappedAddresses(endpoints: readonly string[]): void
+  /** Dials a multiaddr that ends in `/p2p/ID` for a while. It counts for nothing until the handshake proves the token. */
+  addFoundPeer(address: string): void
+  /** Stays connected to this `muster relay` too, up to `relaysMax` in all. */
+  addRelay(address: RelayAddress): void
+  /** Calls back now, and whenever the list of every `muster relay` grows. */
+  watchRelays(listener: (relays: readonly RelayAddress[]) => void): void
+  /** True while there is no plan, or a peer that the core keeps has no link. */
+  isAnybodyMissing(): boolean
+}
 
 /** Makes the ports `Network`, `ChunkExchange` and `ClockExchange` over libp2p. Nothing is opened before `start`. */
 export async function createNetwork(
   components: NetworkComponents,
   init: NetworkInit,
-): Promise<Network & { readonly pieces: ChunkExchange; readonly clocks: ClockExchange }> {
+): Promise<Network & NetworkHooks & { readonly pieces: ChunkExchange; readonly clocks: ClockExchange }> {
   const key = hostKey(init.identitySeed)
   return new Libp2pNetwork(peerIdFromPrivateKey(key).toString(), components.logger, init)
 }
 
 /**
- * The port: known peers (PeerBook), dialling (Reconnector), admission (ConnectionGater, LinkSetup, DenyList) and the
- * links themselves. libp2p carries bytes; every decision about peers is made here.
+ * The port: known peers (PeerBook), dialling (Dialler), admission (ConnectionGater, LinkSetup, DenyList), public
+ * addresses and relays (Reachability), and the links themselves.
+ * libp2p carries bytes; every decision about peers is made here.
  */
-class Libp2pNetwork implements Network {
+class Libp2pNetwork implements Network, NetworkHooks {
   readonly self: NodeId
   readonly pieces: Libp2pChunks
   readonly clocks: Libp2pClocks
@@ -78,21 +98,17 @@ class Libp2pNetwork implements Network {
   readonly #events: EventQueue
   readonly #gater: ConnectionGater
   readonly #denyList: DenyList
-  readonly #reconnector: Reconnector
+  readonly #dialler: Dialler
   readonly #setup: LinkSetup
-  /** Static addresses that name no peer, with the peers found there by resolved address: one name may have several. */
-  readonly #anonymous = new Map<string, Map<string, NodeId>>()
-  /** Remembered peers, and static ones whose address includes a peer id. They are retried forever. */
-  readonly #named: ReadonlySet<NodeId>
   readonly #own: OwnLinks
-  /** Peers that the `Reconnector` is dialling. It has a backoff of its own. */
-  readonly #dialling = new Set<string>()
+  readonly #reach: Reachability
   #host: Host | undefined
   #discovery: Discovery | undefined
   /** Stored, because the core sets it only once, possibly before `#discovery` exists. */
   #phase: 'forming' | 'settled' = 'forming'
-  #unverifiedDials = 0
+  #spareTimer: NodeJS.Timeout | undefined
   #scanTimer: NodeJS.Timeout | undefined
+  #scans = 0
   #stopping = false
 
   constructor(self: NodeId, logger: NetworkLogger, init: NetworkInit) {
@@ -100,10 +116,6 @@ class Libp2pNetwork implements Network {
     this.#logger = logger
     this.#init = init
     this.#limits = { ...defaultLimits, ...init.limits }
-    this.#named = new Set([
-      ...init.remembered.map(({ id }) => id),
-      ...init.staticPeers.flatMap((address) => peerOf(address) ?? []),
-    ])
     this.#own = new OwnLinks(init)
     this.#gater = new ConnectionGater(init)
     this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
@@ -113,10 +125,28 @@ class Libp2pNetwork implements Network {
     )
     const { refusalMinMs, refusalMaxMs, refusalReportMs } = this.#limits
     this.#denyList = new DenyList(refusalMinMs, refusalMaxMs, refusalReportMs)
-    this.#reconnector = new Reconnector({
-      limits: this.#limits,
-      attempt: (key) => this.#dial(key),
-      wanted: (key) => this.#isWanted(key),
+    const shared = { init, limits: this.#limits, logger, book: this.#book, own: this.#own }
+    this.#reach = new Reachability({
+      ...shared,
+      found: (peers) => {
+        for (const peer of peers) this.#onFound(peer, [], 'relay')
+      },
+      relayAdded: () => this.#dialler.retryRelayed(),
+      report: (event) => this.#events.push(event),
+    })
+    this.#dialler = new Dialler({
+      ...shared,
+      self,
+      gater: this.#gater,
+      denyList: this.#denyList,
+      relays: this.#reach.relays,
+      host: () => this.#host,
+      identified: (peer, endpoint) => this.#notePeer(peer, [endpoint], 'static'),
+      relayNeeded: (relay, endpoint) => {
+        if (relay === self || endpoint === '') return
+        this.#book.note(relay, [endpoint], 'relay', performance.now()).isSpare = false
+        this.#dialler.schedule(relay)
+      },
     })
     this.#setup = new LinkSetup({
       self,
@@ -127,6 +157,12 @@ class Libp2pNetwork implements Network {
       barred: (peer, { encryption }) =>
         this.#gater.refusalOfNewLink(peer, encryption) ?? this.#denyList.barred(peer, performance.now()),
       isCurrent: ({ encryption }) => this.#gater.isCurrent(encryption),
+      own: () => ({
+        networks: this.#own.networks,
+        port: this.#own.port,
+        relays: (init.relaying?.bytesPerSecond ?? 0) > 0,
+      }),
+      relayName: (relay) => this.#reach.relays.nameOf(relay),
       queueOf: (peer, opener) => this.#notePeer(peer, [], this.#implicitSource(opener)).queue,
       linkCount: () => this.#book.connectedCount,
       refused: (peer, address, code, detail) => this.#onRefused(peer, address, code, detail),
@@ -137,15 +173,26 @@ class Libp2pNetwork implements Network {
       },
       admitted: (link) => this.#onAdmitted(link),
       callbacks: {
-        message: (link, message) => this.#events.push({ kind: 'message', from: link.peer, message }),
+        message: (link, message) => {
+          noteUse(this.#book.get(link.peer), message)
+          this.#events.push({ kind: 'message', from: link.peer, message })
+        },
         retired: (link) => this.#flush(link.peer),
+        confirmed: ({ peer }) => {
+          const record = this.#book.get(peer)
+          if (record !== undefined) this.#settleLinks(record)
+        },
+        dialBack: (link, request) => this.#reach.dialBack(link, request),
+        unneeded: (link) => {
+          if (this.#isUnneeded(link)) link.release()
+        },
         ended: (link, end) => this.#onEnded(link, end),
       },
     })
   }
 
   async start(onEvent: (event: NetworkEvent) => void): Promise<void> {
-    const { libp2p, port, handshakes } = (this.#host = await startHost(
+    const { libp2p, port, handshakes, upgrader } = (this.#host = await startHost(
       this.#init,
       this.#gater.keys,
       this.#limits,
@@ -156,7 +203,9 @@ class Libp2pNetwork implements Network {
         announced: (address) => this.#own.isOwn(address),
         usable: (address) => this.#own.isUsable(address),
         mayDial: (peer) =>
-          this.#dialling.has(peer) || !this.#denyList.failedRecently(peer, performance.now()),
+          this.#dialler.isDialling(peer) ||
+          !(this.#denyList.failedRecently(peer, performance.now()) || this.#book.get(peer)?.isSpare === true),
+        onDialBack: (nonce) => this.#reach.noteNonce(nonce),
       },
       this.#logger,
     ))
@@ -169,6 +218,16 @@ class Libp2pNetwork implements Network {
     })
     await this.pieces.start(libp2p)
     await this.clocks.start(libp2p)
+    const end = { upgrader, limits: this.#limits }
+    await acceptCircuits(libp2p, (carrier) => this.#isDirectLink(carrier), end)
+    const { bytesPerSecond = 0 } = this.#init.relaying ?? {}
+    if (bytesPerSecond > 0)
+      await new CircuitRelay({
+        maySend: (connection) => this.#isDirectLink(connection),
+        connectionTo: (peer) => directLink(this.#book.get(peer))?.connection,
+        bytesPerSecond,
+        limits: this.#limits,
+      }).start(libp2p)
     libp2p.addEventListener('connection:open', (event) => this.#onConnection(event.detail))
     this.#discovery = new Discovery({
       init: this.#init,
@@ -181,23 +240,26 @@ class Libp2pNetwork implements Network {
       onFound: (peer, endpoints, via) => this.#onFound(peer, endpoints, via),
     })
     this.setPace(this.#phase)
-    this.#events.push(this.#own.event())
+    this.#reach.start(end)
     await this.#discovery.start(this.#own.scan)
     for (const { id, endpoints } of this.#init.remembered) this.#onFound(id, endpoints, 'remembered')
     for (const address of this.#init.staticPeers) this.#addStatic(address)
     this.#scanTimer = setInterval(() => this.#rescan(), this.#limits.linkScanMs)
+    this.#spareTimer = setInterval(() => this.#offerSpareLinks(), this.#limits.spareAfterMs / 2)
   }
 
   async stop(): Promise<void> {
     this.#stopping = true
     this.#events.close()
     clearInterval(this.#scanTimer)
-    this.#reconnector.stop()
+    clearInterval(this.#spareTimer)
+    this.#dialler.stop()
     await this.#discovery?.stop()
     for (const { links } of this.#book.all()) {
       for (const link of [...links]) link.end({ reason: 'stopping', replaced: false })
     }
     await this.#host?.libp2p.stop()
+    await this.#reach.stop()
   }
 
   send(to: NodeId, message: Message): void {
@@ -214,7 +276,11 @@ class Libp2pNetwork implements Network {
     }
     record.queue.push(encoded, isUrgent(message))
     this.#flush(to)
-    if (record.links.length === 0) this.#reconnector.schedule(to, this.#flapBackoffMs(to))
+    noteUse(record, message)
+    if (record.links.length > 0) return
+    if (record.isSpare) record.foundAtMs = performance.now()
+    record.isSpare = false
+    this.#dialler.scheduleNow(to)
   }
 
   keepPeers(peers: readonly PeerAddress[]): void {
@@ -222,9 +288,12 @@ class Libp2pNetwork implements Network {
     for (const record of this.#book.all()) record.kept = wanted.has(record.id)
     for (const { id, endpoints } of peers) {
       if (id === this.self) continue
+      const known = this.#book.get(id)?.endpoints
       const record = this.#book.note(id, endpoints, 'membership', performance.now())
       record.kept = true
-      if (record.links.length === 0) this.#reconnector.schedule(id, this.#dialDelayMs(id))
+      record.isSpare = false
+      if (record.links.length === 0) this.#dialler.schedule(id)
+      else if (hasNew(endpoints, known)) this.#dialler.upgradeSoon(id)
     }
   }
 
@@ -255,7 +324,33 @@ class Libp2pNetwork implements Network {
 
   peers(): readonly PeerStatus[] {
     const now = performance.now()
-    return this.#book.all().map((record) => peerStatus(record, now, this.#reconnector.retryInMs(record.id)))
+    return this.#book.all().map((record) => peerStatus(record, now, this.#dialler.retryInMs(record.id)))
+  }
+
+  reach(): Reach {
+    return this.#reach.status
+  }
+
+  setMappedAddresses(endpoints: readonly string[]): void {
+    this.#reach.setMapped(endpoints)
+  }
+
+  addFoundPeer(address: string): void {
+    const peer = peerOf(address)
+    // As with mDNS, anybody may have made it up.
+    if (peer !== undefined) this.#onFound(peer, [address], 'dht', false)
+  }
+
+  addRelay(address: RelayAddress): void {
+    this.#reach.addRelay(address)
+  }
+
+  watchRelays(listener: (relays: readonly RelayAddress[]) => void): void {
+    this.#reach.watchRelays(listener)
+  }
+
+  isAnybodyMissing(): boolean {
+    return this.#phase === 'forming' || this.#book.all().some(({ kept, links }) => kept && links.length === 0)
   }
 
   nextCallInMs(): number | undefined {
@@ -264,20 +359,32 @@ class Libp2pNetwork implements Network {
 
   // -- finding and dialling
 
-  #onFound(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia): void {
+  #onFound(
+    peer: NodeId,
+    endpoints: readonly string[],
+    via: DiscoveredVia,
+    isVerified = isProtected(via),
+  ): void {
     if (peer === this.self || this.#stopping) return
-    const record = this.#notePeer(peer, endpoints.map(withoutPeer), via)
-    if (record.links.length > 0) return
-    if (record.kept || via === 'static' || this.#book.connectedCount < this.#limits.discoveredLinksMax) {
-      this.#reconnector.schedule(peer, this.#dialDelayMs(peer))
+    const known = this.#book.get(peer)
+    const isNew = hasNew(endpoints.map(withoutPeer), known && [...known.endpoints, ...known.unverified])
+    const record = this.#notePeer(peer, endpoints.map(withoutPeer), via, isVerified)
+    if (record.links.length > 0) {
+      if (isNew) this.#dialler.upgradeSoon(peer)
+    } else if (
+      record.kept ||
+      via === 'static' ||
+      this.#book.connectedCount < this.#limits.discoveredLinksMax
+    ) {
+      this.#dialler.schedule(peer)
     }
   }
 
-  #notePeer(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia): PeerRecord {
-    const record = this.#book.note(peer, endpoints, via, performance.now())
-    // Any host on the link can announce any peer by mDNS, and bootstrap counts the known identities. All other methods
-    // are protected by the token. For mDNS we wait for the connection, which proves identity and token.
-    if (via !== 'mdns') this.#reportFound(record, via)
+  #notePeer(peer: NodeId, endpoints: readonly string[], via: DiscoveredVia, isVerified = true): PeerRecord {
+    const record = this.#book.note(peer, endpoints, via, performance.now(), isVerified)
+    // Bootstrap counts the known identities. For one that may be made up we wait for the connection, which proves
+    // identity and token.
+    if (isVerified) this.#reportFound(record, via)
     return record
   }
 
@@ -298,93 +405,7 @@ class Libp2pNetwork implements Network {
       this.#onFound(peer, [address], 'static')
       return
     }
-    this.#anonymous.set(address, new Map())
-    this.#reconnector.schedule(address)
-  }
-
-  /**
-   * The delay before a dial. Both ends discover each other simultaneously, so one waits to avoid a duplicate
-   * connection.
-   */
-  #dialDelayMs(peer: NodeId): number {
-    const flapMs = this.#flapBackoffMs(peer)
-    if (this.self < peer) return flapMs
-    return flapMs + this.#limits.dialDelayMs * (1 + this.#book.connectedCount / linksPerDialDelay)
-  }
-
-  /**
-   * The backoff after short-lived links. Two machines with one identity (a cloned disk) displace each other with every
-   * connection, and would otherwise do so as fast as the network allows.
-   */
-  #flapBackoffMs(peer: NodeId): number {
-    const shortLivedLinks = this.#book.get(peer)?.shortLivedLinks ?? 0
-    return shortLivedLinks < 2 ? 0 : backoffMs(shortLivedLinks - 2, this.#limits, Math.random())
-  }
-
-  #isWanted(key: string): boolean {
-    if (this.#anonymous.has(key)) return true
-    if (this.#gater.isBanned(key)) return false
-    const record = this.#book.get(key)
-    if (record === undefined || record.links.length > 0) return false
-    const isNamed = this.#named.has(record.id) || this.#staticAddressesOf(record.id).length > 0
-    return record.kept || isNamed || performance.now() - record.foundAtMs < this.#limits.foundLastsMs
-  }
-
-  /**
-   * Dials a peer or an anonymous address once. Resolves with false if too many unverified peers are being dialled
-   * already. Never rejects.
-   */
-  async #dial(key: string): Promise<boolean> {
-    if (this.#denyList.barred(key, performance.now()) !== undefined) return true
-    const record = this.#book.get(key)
-    const unverified = record !== undefined && isUnverified(record)
-    if (unverified && this.#unverifiedDials >= this.#limits.unverifiedDialsMax) return false
-    if (unverified) this.#unverifiedDials++
-    const { dialTimeoutMs } = this.#limits
-    this.#dialling.add(key)
-    try {
-      if (record === undefined) await this.#dialAnonymous(key, AbortSignal.timeout(dialTimeoutMs))
-      else if (this.#host !== undefined) await dialPeer(this.#host.libp2p, record, dialTimeoutMs)
-    } catch (error) {
-      if (record !== undefined) {
-        record.lastError = describe(error)
-        // The core resends what it still needs, so stale messages need not wait for the next attempt.
-        record.queue.clear()
-      }
-      this.#logger.debug({ to: key, error: describe(error) }, 'dial failed')
-    } finally {
-      this.#dialling.delete(key)
-      if (unverified) this.#unverifiedDials--
-    }
-    return true
-  }
-
-  /** Dials all peers behind an address that are not connected. Throws the first failure, after all were tried. */
-  async #dialAnonymous(address: string, signal: AbortSignal): Promise<void> {
-    const endpoints = (await resolveEndpoint(address)).filter(
-      (endpoint) => !this.#own.isHere(multiaddr(endpoint)),
-    )
-    const found = this.#anonymous.get(address) ?? new Map<string, NodeId>()
-    for (const endpoint of found.keys()) if (!endpoints.includes(endpoint)) found.delete(endpoint)
-    const dials = endpoints.map(async (endpoint) => {
-      const known = found.get(endpoint)
-      if (known !== undefined && this.#gater.isBanned(known)) return
-      if (known !== undefined && (this.#book.get(known)?.links.length ?? 0) > 0) return
-      const connection = await this.#host?.libp2p.dial(multiaddr(endpoint), { signal })
-      if (connection === undefined) return
-      const peer = connection.remotePeer.toString()
-      found.set(endpoint, peer)
-      this.#notePeer(peer, [endpoint], 'static')
-    })
-    const failed = (await Promise.allSettled(dials)).find((dial) => dial.status === 'rejected')
-    if (failed !== undefined) throw failed.reason
-  }
-
-  /** The static addresses without a peer id that led to this peer. */
-  #staticAddressesOf(peer: NodeId): readonly string[] {
-    return [...this.#anonymous].flatMap(([address, found]) =>
-      [...found.values()].includes(peer) ? [address] : [],
-    )
+    this.#dialler.addAnonymous(address)
   }
 
   #onConnection(connection: Connection): void {
@@ -400,25 +421,48 @@ class Libp2pNetwork implements Network {
   // -- links
 
   #onAdmitted(link: PeerLink): void {
-    const endpoints = link.opener === this.self ? [withoutPeer(link.endpoint)] : []
-    const record = this.#notePeer(link.peer, endpoints, this.#implicitSource(link.opener))
+    const record = this.#notePeer(link.peer, dialableAt(link, this.self), this.#implicitSource(link.opener))
     for (const old of record.links.filter((other) => other.session !== link.session)) {
       old.end({ reason: 'the peer restarted', replaced: false })
     }
-    const first = record.links.length === 0
+    if (record.links.length === 0) {
+      record.sinceMs = performance.now()
+      record.reported = undefined
+    }
+    // A peer dials only when it has no link that works, or when a direct dial and a relayed one cross.
+    const direct = link.path === 'relayed' ? directLink(record) : undefined
+    if (direct !== undefined) direct.isInDoubt = true
+    direct?.probe()
     record.links.push(link)
     record.lastError = ''
-    this.#reconnector.cancel(link.peer)
-    if (first) {
-      record.sinceMs = performance.now()
-      this.#events.push({ kind: 'peer-up', peer: link.peer, endpoint: link.endpoint, via: record.via })
-    }
-    // Two links of one pair: only the smaller id decides, so that both ends keep the same one. The newest stays,
-    // because a peer dials only when it has no link that works.
-    if (this.self < link.peer) for (const old of record.links.slice(0, -1)) old.retire()
+    record.isSpare = false
+    this.#settleLinks(record)
     if (record.links.length > linksPerPeerMax)
       record.links[0]?.end({ reason: 'too many links', replaced: true })
     link.start()
+    if (link.path !== 'lan') this.#reach.update()
+    if (link.path === 'direct' && link.report?.relays === true) this.#dialler.retryRelayed()
+  }
+
+  /** Retires all but the best link of a pair, and reports that one to the core if it is news. */
+  #settleLinks(record: PeerRecord): void {
+    const best = activeLink(record)
+    if (best === undefined) return
+    // Only the smaller id decides, so that both ends keep the same one.
+    if (this.self < record.id)
+      for (const other of record.links) if (other !== best && !other.isInDoubt) other.retire()
+    this.#dialler.linked(record)
+    best.flush()
+    // A direct link that is in doubt usually answers a moment later.
+    const [before, shown] = [record.reported, directLink(record) ?? best]
+    record.reported = shown
+    const isSame =
+      before?.path === shown.path &&
+      before.relay === shown.relay &&
+      multiaddrHost(before.endpoint) === multiaddrHost(shown.endpoint)
+    if (isSame) return
+    const { id: peer, via } = record
+    this.#events.push({ kind: 'peer-up', peer, endpoint: shown.endpoint, via, ...shownPath(shown) })
   }
 
   #onEnded(link: PeerLink, end: LinkEnd): void {
@@ -430,14 +474,11 @@ class Libp2pNetwork implements Network {
       this.#onRefused(link.peer, link.endpoint, code, detail)
       this.cutOff(link.peer, code, detail)
     }
-    const other = activeLink(record)
-    if (other !== undefined && multiaddrHost(other.endpoint) !== multiaddrHost(link.endpoint)) {
-      // The peer has moved: it is still connected, but at another address.
-      this.#events.push({ kind: 'peer-up', peer: link.peer, endpoint: other.endpoint, via: record.via })
-    }
-    if (record.links.length > 0) this.#flush(link.peer)
+    if (record.links.length > 0) this.#settleLinks(record)
+    else if (link.isReleased) this.#reportSpare(record)
     else if (end.replaced) setTimeout(() => this.#reportDown(record, end.reason), swapGraceMs).unref()
     else this.#reportDown(record, end.reason)
+    if (this.#reach.relays.isReserved(link)) this.#reach.update()
   }
 
   #reportDown(record: PeerRecord, reason: string): void {
@@ -448,13 +489,37 @@ class Libp2pNetwork implements Network {
     record.sinceMs = now
     record.foundAtMs = now
     this.#events.push({ kind: 'peer-down', peer: record.id, reason })
-    this.#reconnector.schedule(record.id, this.#dialDelayMs(record.id))
-    for (const address of this.#staticAddressesOf(record.id)) {
-      // After short-lived links, the address keeps its backoff.
-      const flapMs = this.#flapBackoffMs(record.id)
-      if (flapMs === 0) this.#reconnector.resetAndSchedule(address)
-      else this.#reconnector.schedule(address, flapMs)
-    }
+    this.#dialler.lost(record.id)
+  }
+
+  #reportSpare(record: PeerRecord): void {
+    record.lastError = 'the link was not needed'
+    record.sinceMs = record.foundAtMs = performance.now()
+    record.isSpare = !record.kept && record.queue.length === 0
+    this.#events.push({ kind: 'peer-down', peer: record.id, reason: record.lastError })
+    if (!record.isSpare) this.#dialler.schedule(record.id)
+  }
+
+  /** Whether this end would close a link. Only links to nodes of the plan: others may be the only way to them. */
+  #isUnneeded(link: PeerLink): boolean {
+    const record = this.#book.get(link.peer)
+    if (record === undefined || !isIdle(record, link, this.#limits.spareAfterMs)) return false
+    return (
+      this.#gater.isMember(link.peer) &&
+      !this.#dialler.isStatic(link.peer) &&
+      !this.#reach.relays.isReserved(link)
+    )
+  }
+
+  #offerSpareLinks(): void {
+    for (const { id, links } of this.#book.linked())
+      for (const link of links) if (this.self < id && this.#isUnneeded(link)) link.offerToClose()
+  }
+
+  /** Whether a connection carries an admitted link without a relay. Only those may carry circuits. */
+  #isDirectLink(connection: Connection): boolean {
+    const { links = [] } = this.#book.get(connection.remotePeer.toString()) ?? {}
+    return links.some((link) => link.connection === connection && link.path !== 'relayed')
   }
 
   /** Disconnects every peer that the gater now refuses. */
@@ -497,9 +562,27 @@ class Libp2pNetwork implements Network {
   #rescan(): void {
     const changed = this.#own.rescan()
     this.#discovery?.update(this.#own.scan, changed, this.#book.connectedCount)
+    if (changed || ++this.#scans % scansPerUpdate === 0) this.#reach.update()
     if (!changed) return
-    this.#events.push(this.#own.event())
     for (const { links } of this.#book.all()) for (const link of links) link.probe()
-    this.#reconnector.retryAll(this.#limits.dialDelayMs)
+    this.#dialler.retryAll()
   }
+}
+
+/** Whether a means of discovery proves the token. Any host on the link can use mDNS, and a relay has no token. */
+function isProtected(via: DiscoveredVia): boolean {
+  return via !== 'mdns' && via !== 'relay'
+}
+
+function hasNew(endpoints: readonly string[], known: readonly string[] = []): boolean {
+  return endpoints.some((endpoint) => !known.includes(endpoint))
+}
+
+/** The addresses that a new link reveals. A relayed peer may be a neighbour, which is found out by dialling it. */
+function dialableAt({ path, report, opener, endpoint }: PeerLink, self: NodeId): readonly string[] {
+  if (path !== 'relayed') return opener === self ? [withoutPeer(endpoint)] : []
+  const hosts = (report?.networks ?? []).map((network) => network.split('/')[0] ?? '')
+  return hosts
+    .filter((host) => isIP(host) !== 0 && isRoutable(host))
+    .map((host) => tcpEndpoint(host, report?.port ?? 0))
 }

@@ -2,7 +2,7 @@ import { compareIds } from '../../core/model/ids.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { endpointsMax, membersMax } from '../../core/model/limits.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
-import type { DiscoveredVia, PeerStatus } from '../../core/ports.ts'
+import type { DiscoveredVia, FailedDial, PeerStatus } from '../../core/ports.ts'
 import type { PeerLink } from './peer-link.ts'
 import { SendQueue } from './send-queue.ts'
 
@@ -32,7 +32,19 @@ export interface PeerRecord {
   /** Number of consecutive short-lived links. */
   shortLivedLinks: number
   lastEndpoint: string
+  /** Why the last link ended or was refused; empty once a dial has failed since. */
   lastError: string
+  /** Of the last direct dial, and of the last one through relays. */
+  failedDials: readonly FailedDial[]
+  failedCircuits: readonly FailedDial[]
+  /** A direct dial has reached a machine, and will probably succeed. */
+  isHandshaking: boolean
+  /** When a message that needs this peer in particular was last sent or received. */
+  usedAtMs: number
+  /** Its link was closed because neither end needed it. Discovery does not open it again. */
+  isSpare: boolean
+  /** The link that the core was last told of. */
+  reported: PeerLink | undefined
   /** When it was last connected or disconnected. */
   sinceMs: number
 }
@@ -49,7 +61,13 @@ export class PeerBook {
     return [...this.#records.values()].toSorted((a, b) => compareIds(a.id, b.id))
   }
 
-  /** Peers with an admitted link. */
+  /** Peers with an admitted link, sorted. */
+  linked(): readonly PeerRecord[] {
+    const linked = [...this.#records.values()].filter(({ links }) => links.length > 0)
+    return linked.toSorted((a, b) => compareIds(a.id, b.id))
+  }
+
+  /** Number of peers with an admitted link. */
   get connectedCount(): number {
     let count = 0
     for (const record of this.#records.values()) if (record.links.length > 0) count++
@@ -68,9 +86,15 @@ export class PeerBook {
   }
 
   /** Notes a peer and where it is. */
-  note(id: NodeId, endpoints: readonly string[], via: DiscoveredVia, nowMs: number): PeerRecord {
+  note(
+    id: NodeId,
+    endpoints: readonly string[],
+    via: DiscoveredVia,
+    nowMs: number,
+    isVerified = via !== 'mdns',
+  ): PeerRecord {
     const record = this.#records.get(id) ?? this.#add(id, via, nowMs)
-    if (via === 'mdns')
+    if (!isVerified)
       record.unverified = [...new Set([...record.unverified, ...endpoints])].slice(-unverifiedMax)
     else {
       // A record without addresses comes from a machine that has just started or lost its link.
@@ -100,6 +124,12 @@ export class PeerBook {
       shortLivedLinks: 0,
       lastEndpoint: '',
       lastError: '',
+      failedDials: [],
+      failedCircuits: [],
+      isHandshaking: false,
+      usedAtMs: nowMs,
+      isSpare: false,
+      reported: undefined,
       sinceMs: nowMs,
     }
     this.#records.set(id, record)
@@ -113,7 +143,7 @@ export class PeerBook {
   }
 }
 
-/** A peer that only mDNS has reported: it may not exist. */
+/** A peer that only mDNS or a relay has reported: it may not exist. */
 export function isUnverified(record: PeerRecord): boolean {
   return !record.isReported && !record.kept
 }
@@ -128,23 +158,43 @@ export function takeUnverified(record: PeerRecord): string | undefined {
   return next
 }
 
-/** The link for outgoing messages: the newest one that still accepts them. */
+/** The link for outgoing messages: of those that still accept them, the newest direct one, or else the newest. */
 export function activeLink(record: PeerRecord): PeerLink | undefined {
-  return record.links.findLast((link) => link.sending)
+  const direct = directLink(record)
+  return direct?.isInDoubt === false ? direct : record.links.findLast((link) => link.sending)
+}
+
+/** The newest link without a relay that still accepts messages. */
+export function directLink(record: PeerRecord | undefined): PeerLink | undefined {
+  return record?.links.findLast((link) => link.sending && link.path !== 'relayed')
+}
+
+/** The path of a link, as events and `get peers` show it. */
+export function shownPath({ path, relay }: PeerLink): Pick<PeerStatus, 'path' | 'relay'> {
+  return relay === undefined ? { path } : { path, relay }
 }
 
 /** One line of `get peers`. */
 export function peerStatus(record: PeerRecord, nowMs: number, retryInMs: number | undefined): PeerStatus {
-  const link = record.links.at(-1)
+  const link = directLink(record) ?? record.links.at(-1)
+  const tried =
+    link === undefined
+      ? [...record.failedDials, ...record.failedCircuits]
+      : link.path === 'relayed'
+        ? record.failedDials
+        : []
+  const failures = tried.map(({ address, error }) => `${address}: ${error}`).join('; ')
   return {
     id: record.id,
     connected: link !== undefined,
     via: record.via,
     endpoint: link?.endpoint ?? (record.lastEndpoint || (record.endpoints[0] ?? record.unverified[0] ?? '')),
     rttMs: link?.rttMs,
-    lastError: record.lastError,
+    lastError: link === undefined ? record.lastError || failures : '',
     sinceMs: nowMs - record.sinceMs,
     retryInMs: link === undefined ? retryInMs : undefined,
+    ...(link === undefined ? {} : shownPath(link)),
+    tried,
   }
 }
 

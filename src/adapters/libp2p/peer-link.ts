@@ -7,8 +7,9 @@ import { messageBytesMax } from '../../core/model/limits.ts'
 import type { Message } from '../../core/model/message.ts'
 import type { TokenBuckets } from '../../core/model/token-bucket.ts'
 import { decodeMessage } from '../../core/model/wire.ts'
-import type { RefusalCode } from '../../core/ports.ts'
+import type { LinkPath, RefusalCode } from '../../core/ports.ts'
 import type { FrameStream } from './admission.ts'
+import type { AddressReport } from './link-path.ts'
 import type { SendQueue } from './send-queue.ts'
 import type { NetworkLimits } from './settings.ts'
 
@@ -18,8 +19,8 @@ const batchBytes = 64 * 1_024
 /** How long a replaced link may take to finish. */
 const retireTimeoutMs = 5_000
 
-/** First byte of each frame. */
-const frameKind = { message: 0, ping: 1, pong: 2, retire: 3 } as const
+/** First byte of each frame. Those after `retire` go only to a peer that sent an address report: others would hang up. */
+const frameKind = { message: 0, ping: 1, pong: 2, retire: 3, dialBack: 4, unneeded: 5, release: 6 } as const
 
 /** A stream of frames with a fixed 4-byte length: a varint decoder would wait forever on a row of 0xff. */
 export type Frames = ReturnType<typeof lpStream>
@@ -67,6 +68,11 @@ export interface LinkCallbacks {
   readonly message: (link: PeerLink, message: Message) => void
   /** The peer continues on another link. Waiting messages have to go there. */
   readonly retired: (link: PeerLink) => void
+  /** A link that was in doubt has answered. */
+  readonly confirmed: (link: PeerLink) => void
+  readonly dialBack: (link: PeerLink, request: Uint8Array) => void
+  /** The peer has no use for this link, and would let this end close it. */
+  readonly unneeded: (link: PeerLink) => void
   readonly ended: (link: PeerLink, end: LinkEnd) => void
 }
 
@@ -74,6 +80,11 @@ export interface LinkInit {
   readonly peer: NodeId
   readonly opener: NodeId
   readonly session: string
+  readonly path: LinkPath
+  /** On a relayed path: the id of the member, or the name of the relay. */
+  readonly relay: string | undefined
+  /** What the peer said of addresses; undefined if it runs muster 0.2.0. */
+  readonly report: AddressReport | undefined
   readonly connection: Connection
   readonly stream: Stream
   readonly frames: Frames
@@ -99,6 +110,14 @@ export class PeerLink {
   readonly opener: NodeId
   readonly session: string
   readonly endpoint: string
+  readonly path: LinkPath
+  readonly relay: string | undefined
+  readonly report: AddressReport | undefined
+  readonly connection: Connection
+  /** Both ends have agreed to close it, and no other link continues. */
+  isReleased = false
+  /** The peer has dialled through a relay since this link last answered. */
+  isInDoubt = false
   /** Protocol of its handshake. */
   readonly encryption: string | undefined
   /** The last measured round trip; undefined in the first seconds. */
@@ -123,6 +142,10 @@ export class PeerLink {
     this.opener = init.opener
     this.session = init.session
     this.endpoint = init.connection.remoteAddr.toString()
+    this.path = init.path
+    this.relay = init.relay
+    this.report = init.report
+    this.connection = init.connection
     this.encryption = init.connection.encryption
   }
 
@@ -154,9 +177,28 @@ export class PeerLink {
   retire(): void {
     if (this.#phase !== 'open') return
     this.#phase = 'retired-by-us'
-    this.#control.push(Uint8Array.of(frameKind.retire))
-    this.flush()
+    this.#sendControl(this.isReleased ? frameKind.release : frameKind.retire)
     this.#endSoon()
+  }
+
+  /** Like `retire`, for a link that neither end needs. */
+  release(): void {
+    this.isReleased ||= this.sending
+    this.retire()
+  }
+
+  /** Tells the peer that this end has no use for the link. */
+  offerToClose(): void {
+    this.#sendControl(frameKind.unneeded)
+  }
+
+  requestDialBack(request: Uint8Array): void {
+    this.#sendControl(frameKind.dialBack, request)
+  }
+
+  #sendControl(kind: number, body: Uint8Array = new Uint8Array()): void {
+    this.#control.push(Uint8Array.of(kind, ...body))
+    this.flush()
   }
 
   /** Ends it now. The peer sees a reset. */
@@ -184,6 +226,10 @@ export class PeerLink {
           this.#endWithFault('Flood', 'the peer exceeded the rate limit for messages or bytes')
           return
         }
+        if (this.isInDoubt) {
+          this.isInDoubt = false
+          this.#init.callbacks.confirmed(this)
+        }
         this.#receive(frame)
       }
     } catch (error) {
@@ -206,7 +252,13 @@ export class PeerLink {
       case frameKind.pong:
         this.#takePong(frame)
         return
+      case frameKind.dialBack:
+        return this.#init.callbacks.dialBack(this, frame.subarray(1))
+      case frameKind.unneeded:
+        return this.#init.callbacks.unneeded(this)
+      case frameKind.release:
       case frameKind.retire:
+        this.isReleased ||= frame[0] === frameKind.release
         if (this.#phase === 'open') this.#phase = 'retired-by-peer'
         this.flush()
         this.#init.callbacks.retired(this)

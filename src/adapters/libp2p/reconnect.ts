@@ -70,6 +70,11 @@ export class Reconnector {
     for (const key of this.#targets.keys()) this.resetAndSchedule(key, Math.random() * spreadMs)
   }
 
+  /** The targets that are being dialled. */
+  keys(): readonly string[] {
+    return [...this.#targets.keys()]
+  }
+
   /** Time to the next try, or undefined if none is planned. */
   retryInMs(key: string): number | undefined {
     const target = this.#targets.get(key)

@@ -1,6 +1,8 @@
 import type { ComponentLogger } from '@libp2p/interface'
 import { membersMax } from '../../core/model/limits.ts'
+import type { RelayAddress } from '../../core/model/relay.ts'
 import type { PeerAddress } from '../../core/ports.ts'
+import type { Environment } from '../../system/proxy.ts'
 
 /** The keys for joining the network, all derived from one secret under different labels. */
 export interface HandshakeKeys {
@@ -100,6 +102,24 @@ export interface NetworkLimits {
   readonly linkScanMs: number
   /** How long a peer is tried that was only found, and that the core does not want. */
   readonly foundLastsMs: number
+  /** How long a dial may hang before the peer's public addresses and relays are tried too. */
+  readonly headStartMs: number
+  /** Backoff between direct dials to a peer that has a relayed link. */
+  readonly upgradeMinMs: number
+  readonly upgradeMaxMs: number
+  /** Circuits of one peer at a relay, in each direction, and how many it may request a second. */
+  readonly circuitsPerPeerMax: number
+  readonly circuitsPerSecondMax: number
+  /** Longest wait between attempts to reach a relay. Short, since a node may have no other way to its peers. */
+  readonly relayBackoffMaxMs: number
+  readonly relayPingMs: number
+  /** A `muster relay` drops a client that is silent for this long. */
+  readonly relaySilenceMs: number
+  /** How long a dial-back may take, and how often an address is checked. */
+  readonly dialBackMs: number
+  readonly dialBackIntervalMs: number
+  /** A link that neither end has needed for this long is closed. */
+  readonly spareAfterMs: number
   readonly pieces: ChunkLimits
 }
 
@@ -131,6 +151,17 @@ export const defaultLimits: NetworkLimits = {
   bytesBurstMax: 64 * 1_024 * 1_024,
   linkScanMs: 1_000,
   foundLastsMs: 600_000,
+  headStartMs: 250,
+  upgradeMinMs: 2_000,
+  upgradeMaxMs: 300_000,
+  circuitsPerPeerMax: 512,
+  circuitsPerSecondMax: 100,
+  relayBackoffMaxMs: 5_000,
+  relayPingMs: 5_000,
+  relaySilenceMs: 60_000,
+  dialBackMs: 3_000,
+  dialBackIntervalMs: 300_000,
+  spareAfterMs: 60_000,
   pieces: {
     bytesPerSecond: 8 * 1_024 * 1_024,
     clientsMax: 4,
@@ -142,6 +173,17 @@ export const defaultLimits: NetworkLimits = {
 
 /** UDP port of the beacon. Not configurable: machines that differ in it would never hear of each other. */
 export const beaconPort = 4_710
+
+/** How a node uses relays, and relays for others. */
+export interface RelayingInit {
+  readonly relayKey: Uint8Array
+  /** Servers that run `muster relay`. */
+  readonly relays: readonly RelayAddress[]
+  /** Has the proxy variables for reaching them. */
+  readonly environment: Environment
+  /** What this node relays for each sender; 0: it does not relay. */
+  readonly bytesPerSecond: number
+}
 
 export interface NetworkInit {
   /** 32-byte Ed25519 seed of the node's identity. */
@@ -162,6 +204,10 @@ export interface NetworkInit {
   readonly excludeDevices?: readonly string[]
   /** Addresses that move between machines. They are never announced. */
   readonly sharedAddresses?: readonly string[]
+  /** Configured multiaddrs at which others reach this node, besides those of its interfaces. */
+  readonly announce?: readonly string[]
+  /** Left out: this node relays for nobody, and uses only members as relays. */
+  readonly relaying?: RelayingInit
   readonly limits?: Partial<NetworkLimits>
 }
 

@@ -35,7 +35,7 @@ export interface OverlayEnds {
 export const kernelEnds: OverlayEnds = {
   bind: (port, events) => UdpSocket.bind(port, events),
   attach: (device, events) => new TunFile(device, events),
-  dialer: kernelDialer,
+  dialer: kernelDialer(process.env),
   listen: listenForStreams,
 }
 

@@ -4,10 +4,11 @@ import type { Socket } from 'node:net'
 import { connect, createServer } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
+import type { Environment } from '../../system/proxy.ts'
 import type { RelayDialer } from './relay-pool.ts'
 
-/** Reaches relays over this machine's network. A member takes TCP on the number of its UDP port. */
-export const kernelDialer: RelayDialer = {
+/** Reaches relays over this machine's network. A member takes TCP on the number of its UDP port. `environment` has the proxy variables. */
+export const kernelDialer = (environment: Environment): RelayDialer => ({
   lookUp: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
 
   async connect(endpoints, signal) {
@@ -28,9 +29,9 @@ export const kernelDialer: RelayDialer = {
 
   async open(relay, signal) {
     const { openWebSocket } = await import('../../system/web-socket.ts')
-    return openWebSocket(relay, '/frames', { signal })
+    return openWebSocket(relay, '/frames', { signal, environment })
   },
-}
+})
 
 /** Takes the TCP connections of nodes that cannot use UDP. Returns a function that stops it. */
 export function listenForStreams(

@@ -1,7 +1,15 @@
 import type { NodeId } from './ids.ts'
 
 /** How a peer was found. */
-export type DiscoveredVia = 'mdns' | 'beacon' | 'dht' | 'static' | 'remembered' | 'membership' | 'inbound'
+export type DiscoveredVia =
+  | 'mdns'
+  | 'beacon'
+  | 'dht'
+  | 'static'
+  | 'remembered'
+  | 'membership'
+  | 'inbound'
+  | 'relay'
 
 /** A peer to stay connected to, and the addresses to dial. */
 export interface PeerAddress {

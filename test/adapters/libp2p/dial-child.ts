@@ -10,7 +10,7 @@ import { secretNamed } from '../../../src/testing/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }
-const { libp2p } = await startHost(
+const { libp2p, dialNow } = await startHost(
   {
     identitySeed: new Uint8Array(32).fill(1),
     secrets: [],
@@ -23,7 +23,13 @@ const { libp2p } = await startHost(
   },
   [keysOf(secretNamed('one'))],
   defaultLimits,
-  { onHandshakeFailure: () => undefined, announced: () => true, usable: () => true, mayDial: () => true },
+  {
+    onHandshakeFailure: () => undefined,
+    announced: () => true,
+    usable: () => true,
+    mayDial: () => true,
+    onDialBack: () => undefined,
+  },
   quiet,
 )
 const book = new PeerBook()
@@ -32,7 +38,10 @@ const before = (await libp2p.peerStore.all()).length
 for (let i = 0; i < 5; i++) {
   const id = peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString()
   const record = book.note(id, ['/ip4/127.0.0.1/tcp/1'], 'mdns', 0)
-  await dialPeer(libp2p, record, 20_000).catch(() => failed++)
+  await dialPeer(
+    { libp2p, dialNow, isUsable: () => true, networks: [], timeoutMs: 20_000, headStartMs: 1 },
+    record,
+  ).catch(() => failed++)
 }
 console.log(JSON.stringify({ failed, remembered: (await libp2p.peerStore.all()).length - before }))
 process.exit(0)

@@ -122,7 +122,10 @@ describe
           linkUp: false,
         })
         a.tell({ do: 'keep', peers: [{ id: b.id, endpoints: ['/ip4/10.9.0.2/tcp/4710'] }] })
-        await a.status('a denied dial', (peers) => peers[0]?.lastError.includes('denied') === true)
+        await a.status(
+          'a denied dial',
+          (peers) => peers[0]?.lastError.includes('its overlay has the same address') === true,
+        )
         expect(b.seen('peer-up')).toEqual([])
       } finally {
         await lab.close()

@@ -1,6 +1,6 @@
 // What the specs of this folder share: starting a real host in a namespace and waiting for its events.
 import { fileURLToPath } from 'node:url'
-import type { NetworkEvent, PeerStatus } from '../../../src/core/ports.ts'
+import type { NetworkEvent, PeerStatus, Reach } from '../../../src/core/ports.ts'
 import type { NetHost, NetProcess } from '../../support/netns.ts'
 import type { ChildInit, Command } from './network-child.ts'
 
@@ -18,8 +18,11 @@ export interface TestHost {
     timeoutMs?: number,
     from?: number,
   ): Promise<Extract<NetworkEvent, { kind: K }> & { readonly atMs: number }>
-  /** Asks for `peers()` until it is as it should be. */
-  status(what: string, match: (peers: readonly PeerStatus[]) => boolean): Promise<readonly PeerStatus[]>
+  /** Asks for `peers()` and `reach()` until they are as they should be. */
+  status(
+    what: string,
+    match: (peers: readonly PeerStatus[], reach: Reach) => boolean,
+  ): Promise<readonly PeerStatus[]>
   /** All events of a kind so far. */
   seen<K extends NetworkEvent['kind']>(kind: K): readonly Extract<NetworkEvent, { kind: K }>[]
 }
@@ -61,8 +64,8 @@ export async function startHost(
       const ask = setInterval(() => child.tell({ do: 'peers' }), 200)
       try {
         const matching = (line: unknown): readonly PeerStatus[] | undefined => {
-          const peers = (line as { readonly peers?: readonly PeerStatus[] }).peers
-          return peers !== undefined && match(peers) ? peers : undefined
+          const { peers, reach } = line as { readonly peers?: readonly PeerStatus[]; readonly reach: Reach }
+          return peers !== undefined && match(peers, reach) ? peers : undefined
         }
         return await child.until(what, matching, undefined, child.lines.length)
       } finally {

@@ -13,3 +13,8 @@ export function keysOf(secret: Uint8Array, admission?: string): HandshakeKeys {
     admissionKey: Buffer.from(`admission ${admission ?? name}`),
   }
 }
+
+/** The relay key of a secret that has a name. */
+export function relayKeyNamed(name: string): Buffer {
+  return Buffer.alloc(32, `relay ${name} `)
+}

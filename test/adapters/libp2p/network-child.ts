@@ -4,9 +4,10 @@ import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
 import { isStreamFault } from '../../../src/adapters/libp2p/index.ts'
 import type { NetworkInit } from '../../../src/adapters/libp2p/index.ts'
 import type { Message } from '../../../src/core/model/message.ts'
+import type { RelayAddress } from '../../../src/core/model/relay.ts'
 import type { AccessList, PeerAddress, RefusalCode } from '../../../src/core/ports.ts'
 import { secretNamed } from '../../../src/testing/network-suite.ts'
-import { keysOf } from './keys.ts'
+import { keysOf, relayKeyNamed } from './keys.ts'
 
 /** What a test says to a host. */
 export type Command =
@@ -18,11 +19,14 @@ export type Command =
   | { readonly do: 'secrets'; readonly secrets: readonly string[] }
   | { readonly do: 'pace'; readonly pace: 'forming' | 'settled' }
   | { readonly do: 'peers' }
+  | { readonly do: 'map'; readonly endpoints: readonly string[] }
+  | { readonly do: 'found'; readonly address: string }
+  | { readonly do: 'add-relay'; readonly relay: RelayAddress }
   | { readonly do: 'memory' }
   | { readonly do: 'stop' }
 
 /** Keys and the like, as text that fits a command line. */
-export interface ChildInit extends Omit<NetworkInit, 'identitySeed' | 'secrets' | 'keysOf'> {
+export interface ChildInit extends Omit<NetworkInit, 'identitySeed' | 'secrets' | 'keysOf' | 'relaying'> {
   readonly node: number
   /** Name of the present secret. */
   readonly token: string
@@ -30,6 +34,9 @@ export interface ChildInit extends Omit<NetworkInit, 'identitySeed' | 'secrets' 
   readonly former?: readonly string[]
   /** Another admission key under the same Noise prologue. */
   readonly admission?: string
+  readonly relays?: readonly RelayAddress[]
+  /** What it relays for each sender. Default: plenty. */
+  readonly relayBytesPerSecond?: number
   /** What the core says before the start. */
   readonly pace?: 'forming' | 'settled'
 }
@@ -51,6 +58,8 @@ const {
   former = [],
   admission,
   pace,
+  relays = [],
+  relayBytesPerSecond = 100e6,
   ...rest
 } = JSON.parse(process.argv[2] ?? '{}') as ChildInit
 const network = await createNetwork(
@@ -59,6 +68,12 @@ const network = await createNetwork(
     ...rest,
     identitySeed: new Uint8Array(32).fill(node + 1),
     secrets: [token, ...former].map(secretNamed),
+    relaying: {
+      relayKey: relayKeyNamed(token),
+      relays,
+      environment: {},
+      bytesPerSecond: relayBytesPerSecond,
+    },
     keysOf: (secret) => keysOf(secret, admission),
   },
 )
@@ -106,7 +121,16 @@ function obey(line: string): void {
       network.setPace(command.pace)
       break
     case 'peers':
-      say({ peers: network.peers(), nextCallInMs: network.nextCallInMs() })
+      say({ peers: network.peers(), nextCallInMs: network.nextCallInMs(), reach: network.reach() })
+      break
+    case 'map':
+      network.setMappedAddresses(command.endpoints)
+      break
+    case 'found':
+      network.addFoundPeer(command.address)
+      break
+    case 'add-relay':
+      network.addRelay(command.relay)
       break
     case 'memory':
       say({ rssMiB: process.memoryUsage().rss / 1_048_576 })

@@ -67,7 +67,7 @@ describe('admission', () => {
   it('admits two that know the key, and tells each the session of the other', async () => {
     const [a, b] = wire()
     const results = await Promise.all([admit(a, opener), admit(b, { ...answerer, session: 'ff'.repeat(8) })])
-    expect(results).toEqual([
+    expect(results).toMatchObject([
       { kind: 'admitted', session: 'ff'.repeat(8) },
       { kind: 'admitted', session: base.session },
     ])

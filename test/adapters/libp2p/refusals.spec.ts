@@ -55,7 +55,9 @@ describe.skipIf(!canNetns).concurrent('turning away (skipped without root and ne
       const b = await startHost(lab.host(1), 1, { discovery })
       a.tell({ do: 'keep', peers: remembered })
       await a.status('the former machine is not there', (peers) =>
-        peers.some(({ id, lastError }) => id === former && lastError.includes('identity')),
+        peers.some(
+          ({ id, lastError }) => id === former && lastError.includes('another node has this address'),
+        ),
       )
       expect(b.seen('peer-up')).toEqual([])
       b.tell({ do: 'keep', peers: [{ id: a.id, endpoints: [victim] }] })

@@ -1,0 +1,107 @@
+// The messages of libp2p's circuit relay v2, as far as muster uses them (docs/decisions/ says why not through libp2p's
+// package). They are Protocol Buffers with a varint length.
+import type { Stream } from '@libp2p/interface'
+import { lpStream } from '@libp2p/utils'
+import { base58 } from '@scure/base'
+import type { NodeId } from '../../core/model/ids.ts'
+
+/** From a node to a relay. */
+export const hopProtocol = '/libp2p/circuit/relay/0.2.0/hop'
+
+/** From a relay to the destination of a circuit. */
+export const stopProtocol = '/libp2p/circuit/relay/0.2.0/stop'
+
+export const statuses = {
+  ok: 100,
+  limitExceeded: 201,
+  denied: 202,
+  connectionFailed: 203,
+  noReservation: 204,
+  unexpected: 401,
+} as const
+
+export type CircuitMessage =
+  | { readonly type: 'reserve' }
+  | { readonly type: 'connect'; readonly peer: NodeId }
+  | { readonly type: 'status'; readonly status: number }
+
+const layouts = {
+  hop: { types: ['reserve', 'connect', 'status'], statusField: 5 },
+  stop: { types: ['connect', 'status'], statusField: 4 },
+} as const satisfies Record<string, { types: readonly CircuitMessage['type'][]; statusField: number }>
+
+const [typeField, peerField, peerIdField] = [1, 2, 1]
+const messageBytesMax = 4_096
+
+/** The exchange of messages at the start of a stream. */
+export interface CircuitExchange {
+  read(): Promise<CircuitMessage>
+  write(message: CircuitMessage): Promise<void>
+  /** The stream, for the bytes that follow. */
+  unwrap(): Stream
+}
+
+export function exchangeOn(stream: Stream, kind: keyof typeof layouts, signal: AbortSignal): CircuitExchange {
+  const frames = lpStream(stream, { maxDataLength: messageBytesMax, maxLengthLength: 2 })
+  return {
+    read: async () => decodeCircuitMessage(kind, (await frames.read({ signal })).subarray()),
+    write: (message) => frames.write(encodeCircuitMessage(kind, message), { signal }),
+    unwrap: () => frames.unwrap(),
+  }
+}
+
+export function encodeCircuitMessage(kind: keyof typeof layouts, message: CircuitMessage): Uint8Array {
+  const { types, statusField } = layouts[kind]
+  return Uint8Array.from([
+    ...field(typeField, (types as readonly string[]).indexOf(message.type)),
+    ...(message.type === 'connect'
+      ? field(peerField, field(peerIdField, [...base58.decode(message.peer)]))
+      : []),
+    ...(message.type === 'status' ? field(statusField, message.status) : []),
+  ])
+}
+
+/** Skips fields that it does not know. Throws for anything that is not a message. */
+export function decodeCircuitMessage(kind: keyof typeof layouts, bytes: Uint8Array): CircuitMessage {
+  const { types, statusField } = layouts[kind]
+  const fields = fieldsOf(bytes)
+  const type = types[Number(fields.get(typeField) ?? 0)]
+  const [peer, status] = [fields.get(peerField), fields.get(statusField)]
+  const id = peer instanceof Uint8Array ? fieldsOf(peer).get(peerIdField) : undefined
+  if (type === 'reserve') return { type }
+  if (type === 'status' && typeof status === 'number') return { type, status }
+  if (type === 'connect' && id instanceof Uint8Array && id.length <= 64)
+    return { type, peer: base58.encode(id) }
+  throw new Error('not a message of a circuit relay')
+}
+
+function field(number: number, value: number | readonly number[]): number[] {
+  return typeof value === 'number'
+    ? [number << 3, ...varint(value)]
+    : [(number << 3) | 2, ...varint(value.length), ...value]
+}
+
+function varint(value: number): number[] {
+  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)]
+}
+
+function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
+  const fields = new Map<number, number | Uint8Array>()
+  let at = 0
+  const readVarint = (): number => {
+    for (let value = 0, shift = 0; at < bytes.length && shift < 70; shift += 7) {
+      const byte = bytes[at++] ?? 0
+      value += (byte & 0x7f) * 2 ** shift
+      if (byte < 0x80) return value
+    }
+    throw new Error('not a message of a circuit relay')
+  }
+  while (at < bytes.length) {
+    const [tag, value] = [readVarint(), readVarint()]
+    if (tag % 8 === 0) fields.set(tag >>> 3, value)
+    else if (tag % 8 === 2 && at + value <= bytes.length)
+      fields.set(tag >>> 3, bytes.subarray(at, (at += value)))
+    else throw new Error('not a message of a circuit relay')
+  }
+  return fields
+}
