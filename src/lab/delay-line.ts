@@ -34,7 +34,7 @@ function openTap(device: string): number {
 function copyLater(from: number, to: number): void {
   const buffer = Buffer.alloc(2_048)
   let waiting = 0
-  koffi.node.poll(from, { readable: true }, () => {
+  const poll = koffi.node.poll(from, { readable: true }, () => {
     const frames: Buffer[] = []
     for (
       let size = attempt(() => readSync(from, buffer));
@@ -49,6 +49,8 @@ function copyLater(from: number, to: number): void {
       waiting -= frames.length
     }, delayMs)
   })
+  // The poll would end when its handle is collected.
+  process.once('exit', () => poll.close())
 }
 
 /** The bytes moved; none if there was nothing to read, or the device is still down. */

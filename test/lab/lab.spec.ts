@@ -232,6 +232,7 @@ describe('a lab', () => {
         pinged: true,
         cut: true,
         tun: true,
+        routed: true,
         agents: ['running', 'running'],
         left: [],
         alive: [],
