@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|registry|image|machines]
-//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH]
-// Measured only on request, as root: `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|registry|image|machines|large]
+//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
+// Measured only on request, as root: `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
@@ -18,6 +18,7 @@ import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures } from './bench/figures.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
+import { measureLargeSite } from './bench/large-site.ts'
 import { measureMachines } from './bench/machines.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
@@ -38,6 +39,7 @@ const measurements = [
   'registry',
   'image',
   'machines',
+  'large',
 ] as const
 
 const { values: flags } = parseArgs({
@@ -46,6 +48,7 @@ const { values: flags } = parseArgs({
     runs: { type: 'string', default: '5' },
     idle: { type: 'string', default: '300' },
     k3s: { type: 'string' },
+    nodes: { type: 'string', default: '60' },
     etcd: { type: 'string', default: '100' },
     'wireguard-go': { type: 'string', multiple: true, default: [] },
   },
@@ -77,6 +80,8 @@ if (isWanted('backups'))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
+if (isWanted('large'))
+  figures.push(...(await measureLargeSite(bundle, wholeNumber('nodes', flags.nodes), idleSeconds)))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
 process.stdout.write(`\n${formatFigures(figures)}\n`)
 process.stdout.write(`took ${((performance.now() - begin) / 60_000).toFixed(1)} min, ${load()}\n`)

@@ -167,7 +167,7 @@ async function until(
 }
 
 /** `VmRSS`, in units of 10^6 bytes. */
-function residentMegabytes(pid: number | undefined): number {
+export function residentMegabytes(pid: number | undefined): number {
   const found = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))
   return (Number(found?.[1]) * 1_024) / 1_000_000
 }

@@ -1,0 +1,116 @@
+import { readFileSync } from 'node:fs'
+import { loadavg } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { agentPid } from '../../src/lab/hosts.ts'
+import { createLab, type Lab } from '../../src/lab/lab.ts'
+import { judgeGoal, type LabGoal, observeHosts } from '../../src/lab/observe.ts'
+import { labHome } from '../../src/lab/state.ts'
+import { reapAfterThisProcess } from '../../test/support/reaper.ts'
+import { lastStart, uptime } from './clock.ts'
+import { residentMegabytes } from './cluster.ts'
+import type { Figure } from './figures.ts'
+import { controlBytes, countControl } from './traffic.ts'
+
+/** Asking so many agents takes time from them, so this is also the resolution of the times. */
+const lookIntervalMs = 2_000
+const giveUpMs = 900_000
+
+/**
+ * Starts this many real agents on one LAN, all of which must take part in the bootstrap. Three become servers with a real
+ * etcd. Links, memory and traffic are measured once the cluster has been active for `idleSeconds`.
+ */
+export async function measureLargeSite(
+  program: string,
+  nodes: number,
+  idleSeconds: number,
+): Promise<Figure[]> {
+  requireNeighbours(2 * nodes * nodes)
+  const name = 'bench-large'
+  // Also after ^C.
+  const dismiss = reapAfterThisProcess(labHome.directoryOf(name))
+  const lab = await createLab({ name, nodes, program: [process.execPath, program], startAgents: false })
+  try {
+    await countControl(lab)
+    await Promise.all(lab.hosts.map((host) => lab.start(host.name)))
+    const start = lastStart(lab)
+    const figures: Figure[] = []
+    const add = (what: string, unit: string, values: readonly number[]): void => {
+      figures.push({ what: `${nodes} agents: ${what}`, unit, values })
+      process.stdout.write(`${what}; load ${loadavg()[0]?.toFixed(1)}\n`)
+    }
+    await reach(lab, 'chartered')
+    add('initial plan held by all, from the last start', 's', [uptime() - start])
+    await reach(lab, 'active')
+    add('active on all, from the last start', 's', [uptime() - start])
+    add('processor time of each until then', 's', pidsOf(lab).map(processorSeconds))
+    add('links of each at that time', 'links', await linksOf(lab))
+    await sleep(idleSeconds * 1_000)
+    const before = {
+      bytes: await controlBytes(lab),
+      seconds: pidsOf(lab).map(processorSeconds),
+      at: uptime(),
+    }
+    await sleep(60_000)
+    const [bytes, elapsed] = [await controlBytes(lab), uptime() - before.at]
+    const share = (pid: number | undefined, at: number): number =>
+      ((processorSeconds(pid) - before.seconds[at]!) * 100) / elapsed
+    add(
+      `control traffic sent by each, after ${idleSeconds} idle s`,
+      'kbit/s',
+      bytes.map((sum, at) => ((sum - before.bytes[at]!) * 8) / elapsed / 1_000),
+    )
+    add('processor use of each in that minute', '% of a core', pidsOf(lab).map(share))
+    add('links of each after that', 'links', await linksOf(lab))
+    add('resident memory of each after that', 'MB', pidsOf(lab).map(residentMegabytes))
+    await reach(lab, 'active')
+    return figures
+  } finally {
+    await lab.down()
+    dismiss()
+  }
+}
+
+/** The kernel's tables of neighbours are shared by all namespaces, and usually have room for 1024. */
+function requireNeighbours(count: number): void {
+  for (const family of ['ipv4', 'ipv6']) {
+    const setting = `net/${family}/neigh/default/gc_thresh3`
+    if (Number(readFileSync(`/proc/sys/${setting}`, 'utf8')) < count)
+      throw new Error(`so many hosts need \`sysctl ${setting}=${count}\``)
+  }
+}
+
+/** Throws unless all agents get there, in one cluster. */
+async function reach(lab: Lab, goal: LabGoal): Promise<void> {
+  const end = performance.now() + giveUpMs
+  for (;;) {
+    const { reached, failure, lacking } = judgeGoal(goal, await observeHosts(lab.state, 30_000))
+    if (reached) return
+    if (failure !== '' || performance.now() > end)
+      throw new Error(`not ${goal}: ${failure}\n${lacking.join('\n')}`)
+    await sleep(lookIntervalMs)
+  }
+}
+
+/** TCP connections of the agent's port, as each host's kernel counts them. */
+function linksOf(lab: Lab): Promise<number[]> {
+  const command = ['ss', '-Htn', 'state', 'established', '( sport = :4710 or dport = :4710 )']
+  return Promise.all(
+    lab.hosts.map(async ({ name }) => {
+      const { code, stdout, stderr } = await lab.exec(name, command)
+      if (code !== 0) throw new Error(`${name}: ss: ${stderr}`)
+      return stdout.split('\n').filter(Boolean).length
+    }),
+  )
+}
+
+function pidsOf({ state }: Lab): (number | undefined)[] {
+  return state.hosts.map((host) => agentPid(state, host))
+}
+
+/** User and system time. The kernel counts it in hundredths of a second. */
+function processorSeconds(pid: number | undefined): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    .replace(/^.*\) /, '')
+    .split(' ')
+  return (Number(fields[11]) + Number(fields[12])) / 100
+}
