@@ -1,9 +1,9 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|registry|image|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|nat|pieces|roll-out|backups|recovery|registry|image|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools; `registry`, which needs docker-registry and skopeo.
+// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `nat`, which needs iperf3 and nebula; `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
@@ -20,6 +20,7 @@ import { formatFigures } from './bench/figures.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
 import { measureLargeSite } from './bench/large-site.ts'
 import { measureMachines } from './bench/machines.ts'
+import { measureNat } from './bench/nat.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
@@ -32,6 +33,7 @@ const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as 
 const measurements = [
   ...always,
   'overlay',
+  'nat',
   'pieces',
   'roll-out',
   'backups',
@@ -73,6 +75,7 @@ if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
+if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))

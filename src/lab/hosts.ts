@@ -207,7 +207,10 @@ export async function applyFaults(state: LabState, host: LabHost): Promise<void>
 }
 
 /** Switches a host on if it is off: with new namespaces, a new link, and the lab's current faults. */
-async function switchOn(labName: string, hostName: string): Promise<{ state: LabState; host: LabHost }> {
+export async function switchOn(
+  labName: string,
+  hostName: string,
+): Promise<{ state: LabState; host: LabHost }> {
   const before = updateLabState(labName, (state) => state)
   const found = hostOf(before, hostName)
   if (isAlive(found.init)) return { state: before, host: found }
