@@ -175,6 +175,44 @@ export interface PeerList extends ResourceList<'PeerList', PeerItem> {
   readonly overlayDrops: Readonly<Record<string, number>>
 }
 
+/** An address at which other places see a machine. */
+export interface PublicAddress {
+  readonly address: string
+  readonly source: 'configured' | 'mapped' | 'interface' | 'observed'
+  /** Another machine has connected to it. */
+  readonly isProved: boolean
+}
+
+/** A relay that a node uses or tries. */
+export interface NetcheckRelay {
+  readonly name: string
+  /** `relay`: a `muster relay`. `node`: a reachable node. */
+  readonly kind: 'relay' | 'node'
+  readonly connected: boolean
+  /** How overlay packets get there. Omitted if it carries none. */
+  readonly transport?: 'udp' | 'tcp'
+  readonly rttMs?: number
+  readonly error: string
+}
+
+/** What a machine's network allows, as far as the site's relays and peers can tell. */
+export interface NetcheckResource extends Resource<'Netcheck'> {
+  /** To other places. */
+  readonly udp: 'works' | 'blocked' | 'unknown'
+  /** `easy`: one port for all destinations. `unclear`: it changes the port, and only one observer has answered. */
+  readonly nat: 'none' | 'easy' | 'symmetric' | 'unclear' | 'unknown'
+  readonly publicAddresses: readonly PublicAddress[]
+  /** A machine in another place has connected to it. */
+  readonly isReachable: boolean
+  /** Its global IPv6 addresses. */
+  readonly ipv6: readonly string[]
+  /** What the router offers: `UPnP`, `NAT-PMP`. `isBehindNat`: its own external address is private. */
+  readonly portMapping: { readonly protocols: readonly string[]; readonly isBehindNat: boolean }
+  readonly relays: readonly NetcheckRelay[]
+  /** What follows from all this, and what to do. */
+  readonly notes: readonly string[]
+}
+
 /** The conditions of a node. */
 export type ConditionList = ResourceList<'ConditionList', Condition & Dated>
 

@@ -18,6 +18,7 @@ import type {
   KubeconfigResource,
   LeaveRequest,
   MemberList,
+  NetcheckResource,
   PeerList,
   PlanResource,
   RecoveryResource,
@@ -70,6 +71,8 @@ export interface Routes {
   'GET /v1/members': Call<MemberList>
   /** This node's connections to its peers. */
   'GET /v1/peers': Call<PeerList>
+  /** What this machine's network allows. It asks the router, which takes about 3 seconds. */
+  'GET /v1/netcheck': Call<NetcheckResource>
   /** This node's conditions. */
   'GET /v1/conditions': Call<ConditionList>
   /** The overlay addresses and their nodes. */

@@ -15,6 +15,7 @@ import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
+import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { recoveryCommands } from './commands/recovery.ts'
 import { relayCommands } from './commands/relay.ts'
@@ -50,7 +51,7 @@ function section(title: string, ...members: readonly Command[]): Section {
 
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
-  section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
+  section('Inspect the cluster', ...statusCommands, ...getCommands, netcheckCommand, waitCommand, kubeconfigCommand),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),

@@ -7,6 +7,7 @@ import type {
   ConditionList,
   ExplainResource,
   MemberList,
+  NetcheckResource,
   PeerList,
   PlanResource,
   RolloutResource,
@@ -104,6 +105,11 @@ export class MusterClient {
   /** The node's connections to its peers. */
   peers(options?: RequestOptions): Promise<PeerList> {
     return this.#session(options).call('GET /v1/peers')
+  }
+
+  /** What the node's network allows: UDP, the kind of NAT, public addresses, port mapping, relays. */
+  netcheck(options?: RequestOptions): Promise<NetcheckResource> {
+    return this.#session(options).call('GET /v1/netcheck')
   }
 
   /** The node's conditions. */
