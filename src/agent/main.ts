@@ -210,6 +210,7 @@ async function run(
       {
         agent,
         network,
+        inspectNetwork: () => components.inspectNetwork(),
         distribution,
         keeper: nodeController,
         apiAddress,

@@ -1,19 +1,21 @@
+import { networkInterfaces } from 'node:os'
 import type { NetcheckRelay, NetcheckResource, PublicAddress } from '../api/resources.ts'
 import { apiVersion } from '../api/resources.ts'
+import type { NetworkInspection } from '../components/index.ts'
 import type { NodeId } from '../core/model/ids.ts'
-import type { OverlayState } from '../core/overlay/intent.ts'
 import { isPrivate, multiaddrHost } from '../core/overlay/path.ts'
-import type { Reach } from '../core/ports.ts'
 
 /** What the agent has learnt of its network. */
-export interface NetworkFindings {
+export interface NetworkFindings extends NetworkInspection {
   /** The addresses of this machine's own interfaces. */
   readonly ownHosts: readonly string[]
-  readonly links: Reach
-  readonly overlay: Pick<OverlayState, 'peers' | 'reach'>
-  readonly portMapping: NetcheckResource['portMapping']
   /** Host names by node id. */
   readonly names: ReadonlyMap<NodeId, string>
+}
+
+/** The addresses of this machine's interfaces. */
+export function interfaceAddresses(): readonly string[] {
+  return Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address))
 }
 
 /** Says what this machine's network allows. It rests on the site's own relays and peers: nobody else is asked. */
@@ -33,10 +35,15 @@ export function netcheckOf(findings: NetworkFindings): NetcheckResource {
 }
 
 function udpOf({ overlay: { peers, reach }, links }: NetworkFindings): NetcheckResource['udp'] {
-  const beyondLan = [...(reach?.relays ?? []), ...peers.flatMap(({ path }) => (path?.kind === 'lan' ? [] : (path ?? [])))]
+  const beyondLan = [
+    ...(reach?.relays ?? []),
+    ...peers.flatMap(({ path }) => (path?.kind === 'lan' ? [] : (path ?? []))),
+  ]
   if (reach?.observed.some(({ by }) => !isPrivate(by)) === true) return 'works'
   // A reachable node takes TCP from peers that have no UDP.
-  return beyondLan.some(({ transport }) => transport === 'tcp') && links.proved.length === 0 ? 'blocked' : 'unknown'
+  return beyondLan.some(({ transport }) => transport === 'tcp') && links.proved.length === 0
+    ? 'blocked'
+    : 'unknown'
 }
 
 function natOf({ ownHosts, overlay: { reach } }: NetworkFindings): NetcheckResource['nat'] {
@@ -90,7 +97,9 @@ function relaysOf({ links, overlay, names }: NetworkFindings): readonly Netcheck
   })
 }
 
-function notesOf(report: Pick<NetcheckResource, 'udp' | 'nat' | 'isReachable' | 'relays' | 'portMapping'>): string[] {
+function notesOf(
+  report: Pick<NetcheckResource, 'udp' | 'nat' | 'isReachable' | 'relays' | 'portMapping'>,
+): string[] {
   const { udp, nat, isReachable, relays, portMapping } = report
   const hasRelay = relays.some(({ connected }) => connected)
   const notes: readonly (readonly [boolean, string])[] = [
@@ -98,7 +107,10 @@ function notesOf(report: Pick<NetcheckResource, 'udp' | 'nat' | 'isReachable' | 
       !isReachable && !hasRelay,
       'No relay is connected, and no other place has connected to this machine. On one LAN, neither is needed. Across NAT, forward TCP 4710 and UDP 4711 to one machine and name it as a peer, or run `muster relay` on a public server.',
     ],
-    [udp === 'blocked', 'Overlay traffic to other places uses TCP, which is slower. Allow outgoing UDP to avoid that.'],
+    [
+      udp === 'blocked',
+      'Overlay traffic to other places uses TCP, which is slower. Allow outgoing UDP to avoid that.',
+    ],
     [
       nat === 'symmetric',
       'This NAT uses another port for each destination, so traffic to other machines behind NAT stays relayed.',

@@ -51,7 +51,14 @@ function section(title: string, ...members: readonly Command[]): Section {
 
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
-  section('Inspect the cluster', ...statusCommands, ...getCommands, netcheckCommand, waitCommand, kubeconfigCommand),
+  section(
+    'Inspect the cluster',
+    ...statusCommands,
+    ...getCommands,
+    netcheckCommand,
+    waitCommand,
+    kubeconfigCommand,
+  ),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),

@@ -13,7 +13,7 @@ Usage: muster COMMAND [FLAGS]
 
 Inspect the cluster:
   status, why   Show this node's state; explain what blocks it, and what to do
-  get           List nodes, peers, conditions or addresses, or show the plan
+  get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
   wait          Wait until this node reaches a state
   kubeconfig    Print the admin kubeconfig

@@ -47,6 +47,7 @@ import type { Hash, NodeId } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelOf } from '../core/model/level.ts'
+import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 import { splitRelays } from '../core/model/relay.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
@@ -61,6 +62,7 @@ import type {
   Network,
   OverlayDevice,
   PeerAddress,
+  Reach,
   RunProgram,
   Store,
   StoredState,
@@ -98,6 +100,12 @@ export interface ComponentsInit {
   readonly logger: Logger
 }
 
+export interface NetworkInspection {
+  readonly links: Reach
+  readonly overlay: OverlayState
+  readonly portMapping: { readonly protocols: readonly string[]; readonly isBehindNat: boolean }
+}
+
 /** The ports that the agent runs with, and what was read at its start. */
 export interface Components {
   readonly clock: Clock
@@ -110,6 +118,8 @@ export interface Components {
   readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
   readonly network: Network
   readonly subnetwork: Subnetwork
+  /** What is known of this machine's network. It asks the router, which takes a few seconds. */
+  inspectNetwork(): Promise<NetworkInspection>
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
@@ -141,6 +151,8 @@ export { tokenPrimitives } from '../adapters/crypto.ts'
 export { isStreamFault } from '../adapters/libp2p/index.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat, Logger } from '../adapters/log.ts'
+
+const portMappingProbeMs = 4_000
 
 const rememberedCodec = struct({
   peers: list(struct({ id: text(64), endpoints: list(text(256), 16) }), 64),
@@ -306,6 +318,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       },
       network,
       subnetwork,
+      inspectNetwork: async () => {
+        const { probePortMapping } = await import('../adapters/port-mapping/index.ts')
+        const { protocols, isBehindNat } = await probePortMapping(AbortSignal.timeout(portMappingProbeMs))
+        return { links: network.reach(), overlay: overlay.state(), portMapping: { protocols, isBehindNat } }
+      },
       overlay,
       distribution,
       kubeNodes: createKubeNodes(root),

@@ -120,7 +120,6 @@ export interface Network {
   /** Sets how often discovery searches: often while the cluster forms, seldom afterwards. */
   setPace(pace: 'forming' | 'settled'): void
   peers(): readonly PeerStatus[]
-  reach(): Reach
   /** Milliseconds until discovery next searches for unknown machines; undefined: no means of discovery is in use. */
   nextCallInMs(): number | undefined
 }

@@ -180,10 +180,6 @@ class MemoryNetwork implements Network {
     }))
   }
 
-  reach(): ReturnType<Network['reach']> {
-    return { proved: [], configured: [], mapped: [], observed: [], relays: [] }
-  }
-
   nextCallInMs(): undefined {
     // Nodes that can reach each other are connected at once, so no call is ever due.
   }

@@ -70,7 +70,9 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
     const moreConfig = '  relay:\n    enabled: false\n'
     await withLab({ name: 'nat-no-relay', places, moreConfig, k3s: '' }, async (lab) => {
       await until(lab, 'h2 misses its path', 120, (said) =>
-        (said.get('h2')?.conditions ?? []).some(({ type, status }) => type === 'PeersReachable' && status === 'false'),
+        (said.get('h2')?.conditions ?? []).some(
+          ({ type, status }) => type === 'PeersReachable' && status === 'false',
+        ),
       )
       const { stdout } = await lab.exec('h2', ['muster', 'why'])
       expect(stdout).toContain('h2 cannot connect to h3')

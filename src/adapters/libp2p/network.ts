@@ -70,6 +70,7 @@ export interface NetworkHooks {
   watchRelays(listener: (relays: readonly RelayAddress[]) => void): void
   /** True while there is no plan, or a peer that the core keeps has no link. */
   isAnybodyMissing(): boolean
+  reach(): Reach
 }
 
 /** Makes the ports `Network`, `ChunkExchange` and `ClockExchange` over libp2p. Nothing is opened before `start`. */

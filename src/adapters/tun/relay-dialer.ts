@@ -7,7 +7,11 @@ import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import type { Environment } from '../../system/proxy.ts'
 import type { RelayDialer } from './relay-pool.ts'
 
-/** Reaches relays over this machine's network. A member takes TCP on the number of its UDP port. `environment` has the proxy variables. */
+/**
+ * Reaches relays over this machine's network. A member takes TCP on the number of its UDP port.
+ *
+ * @param environment has the proxy variables
+ */
 export const kernelDialer = (environment: Environment): RelayDialer => ({
   lookUp: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
 

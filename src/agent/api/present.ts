@@ -40,7 +40,7 @@ function summaryOf(view: NodeView): PlanSummary | null {
   return { clusterId, generation, hash: view.chain.hash, phase, epoch, level: levelOf(header) }
 }
 
-function hostnames(view: NodeView): ReadonlyMap<NodeId, string> {
+export function hostnames(view: NodeView): ReadonlyMap<NodeId, string> {
   return new Map([
     ...view.membership.members.map(({ record }) => [record.nodeId, record.facts.hostname] as const),
     [view.self, view.own.facts.hostname] as const,

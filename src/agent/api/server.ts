@@ -20,6 +20,8 @@ import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
+import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
+import type { NetworkInspection } from '../../components/index.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
 import { receiveBackup, streamBackup, streamTaking } from './backups.ts'
@@ -30,6 +32,7 @@ import { presentAccess, presentToken } from './present-access.ts'
 import { presentRecovery } from './present-recovery.ts'
 import { presentRollout } from './present-rollout.ts'
 import {
+  hostnames,
   presentAddresses,
   presentConditions,
   presentExplanation,
@@ -69,6 +72,7 @@ type Handlers = {
 export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
+  readonly inspectNetwork: () => Promise<NetworkInspection>
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
@@ -181,6 +185,10 @@ export class ApiServer {
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
       'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
+      'GET /v1/netcheck': async () => {
+        const inspection = await this.#components.inspectNetwork()
+        return netcheckOf({ ...inspection, ownHosts: interfaceAddresses(), names: hostnames(agent.view()) })
+      },
       'GET /v1/conditions': () => dated(presentConditions(agent.view(), this.status())),
       'GET /v1/addresses': () => presentAddresses(agent.view()),
       'GET /v1/plan': () => {

@@ -14,7 +14,9 @@ ports. No third party is contacted, so a site on one LAN learns little. Takes ab
   examples: ['muster netcheck', 'muster netcheck -o json'],
   run: async (invocation) => {
     const report = await (await clientOf(invocation)).netcheck(optionsOf(invocation))
-    await printResource(invocation.terminal, formatOf(invocation), report, (view) => netcheckText(report, view))
+    await printResource(invocation.terminal, formatOf(invocation), report, (view) =>
+      netcheckText(report, view),
+    )
   },
 }
 

@@ -14,7 +14,11 @@ export function inOverlay(lab: Lab): Promise<Said> {
     const all = [...said.values()]
     const isUp = ({ conditions }: (typeof all)[number]): boolean =>
       conditions.some(({ type, status }) => type === 'OverlayReady' && status === 'true')
-    return all.length === lab.hosts.length && all.every(isUp) && new Set(all.map(({ plan }) => plan?.hash)).size === 1
+    return (
+      all.length === lab.hosts.length &&
+      all.every(isUp) &&
+      new Set(all.map(({ plan }) => plan?.hash)).size === 1
+    )
   })
 }
 
@@ -44,7 +48,13 @@ export async function pathOf(lab: Lab, from: string, to: string): Promise<string
 }
 
 /** Sends packets until the path is this one. */
-export async function pathBecomes(lab: Lab, said: Said, from: string, to: string, path: RegExp): Promise<void> {
+export async function pathBecomes(
+  lab: Lab,
+  said: Said,
+  from: string,
+  to: string,
+  path: RegExp,
+): Promise<void> {
   let found = ''
   await eventually(
     lab,
