@@ -211,6 +211,7 @@ async function run(
         agent,
         network,
         inspectNetwork: () => components.inspectNetwork(),
+        publicDht: components.publicDht,
         distribution,
         keeper: nodeController,
         apiAddress,

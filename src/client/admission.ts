@@ -111,7 +111,8 @@ export async function voucherFor(
   return newVoucher({ networkId, machines, until, operator })
 }
 
-function tokenOf(text: string): NetworkToken {
+/** Parses a token. Throws the code of what is wrong with it. */
+export function tokenOf(text: string): NetworkToken {
   const parsed = parseToken(text, tokenPrimitives)
   if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
   return parsed.token

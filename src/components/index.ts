@@ -29,6 +29,7 @@ import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
+import { createOutreach, type Outreach } from './outreach.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
 import type { Subnetwork } from './subnetwork.ts'
 import { openSubnetwork } from './subnetwork.ts'
@@ -120,6 +121,7 @@ export interface Components {
   readonly subnetwork: Subnetwork
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
+  readonly publicDht: Outreach['publicDht']
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
@@ -215,13 +217,14 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         ? processServices({ directory: join(root, 'var/lib/muster-services'), host })
         : { ...systemdServices({ exec: runProgram }), close: () => undefined }
     closers.push(async () => services.close())
+    const relayKey = relayKeyOf(keys, tokenPrimitives)
     // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
     const links = createLinks({ run: runProgram })
     const overlay = createOverlayDevice(
       { links, clock, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
       {
         psk: keys.overlayKey,
-        relayKey: relayKeyOf(keys, tokenPrimitives),
+        relayKey,
         relayBytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : undefined,
         self,
         port: config.listen.overlayPort,
@@ -263,7 +266,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)),
         announce: config.listen.announce,
         relaying: {
-          relayKey: relayKeyOf(keys, tokenPrimitives),
+          relayKey,
           relays: [...config.discovery.relays, ...splitRelays(init.tokenPeers).relays],
           environment: proxyEnvironment(config),
           bytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : 0,
@@ -271,6 +274,17 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       },
     )
     network.watchRelays((relays) => overlay.setRelays(relays))
+    const outreach = await createOutreach({
+      config,
+      network,
+      overlay,
+      overlayPort,
+      relayKey,
+      identitySeed: opened.seed,
+      self,
+      logger,
+    })
+    closers.push(() => outreach.stop())
     const dateRepair = new K3sDateRepair(root, () => Date.now())
     const beforeStart = (): Promise<void> => dateRepair.beforeStart()
     const k3s = createK3s(
@@ -325,6 +339,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       },
       overlay,
       distribution,
+      publicDht: outreach.publicDht,
       kubeNodes: createKubeNodes(root),
       installations: await installationsOf(init),
       pieces: network.pieces,

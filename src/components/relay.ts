@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import { selfSigned } from '../adapters/k3s/self-signed.ts'
 import { linkPath } from '../adapters/libp2p/relay-protocol.ts'
@@ -26,6 +27,8 @@ export interface RelayInit {
   readonly bytesPerSecond: number
   /** In PEM. Undefined: a self-signed certificate. */
   readonly tls: { readonly cert: string; readonly key: string } | undefined
+  /** Servers of the public DHT, in which the relay advertises itself. Undefined: it does not. */
+  readonly dhtBootstrap?: readonly string[] | undefined
   readonly logger: Logger
 }
 
@@ -51,6 +54,18 @@ export async function startRelay(init: RelayInit): Promise<{ stop(): Promise<voi
       handshakeTimeoutMs,
     })
     running.defer(() => server.stop())
+    if (init.dhtBootstrap !== undefined) {
+      const { PublicDht } = await import('../adapters/libp2p/public-dht.ts')
+      const dht = new PublicDht({
+        relayKeys,
+        bootstrap: init.dhtBootstrap,
+        secret: randomBytes(32),
+        owner: 'relay',
+        addresses: () => ({ known: [], guessedPort: port }),
+        logger,
+      })
+      running.defer(() => dht.stop())
+    }
   } catch (error) {
     await running.disposeAsync()
     throw startFailure(error, port)

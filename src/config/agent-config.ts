@@ -45,6 +45,8 @@ export interface AgentConfig {
     readonly port: number
     readonly overlayPort: number
     readonly announce: readonly string[]
+    /** Whether the router is asked to forward the ports. */
+    readonly portMapping: boolean
   }
   /** Whether this node relays for others, and how much for each sender. */
   readonly relay: { readonly enabled: boolean; readonly bytesPerSecond: number }
@@ -76,6 +78,8 @@ export interface DiscoveryConfig {
   readonly mdns: boolean
   readonly beacon: boolean
   readonly dht: boolean
+  /** Undefined: the public DHT is not used. `bootstrap`: multiaddrs of its servers. */
+  readonly publicDht: { readonly bootstrap: readonly string[] } | undefined
   /** Multiaddrs to dial first, in the order of the configuration. */
   readonly staticPeers: readonly string[]
   /** In addition to those of the token. */

@@ -16,6 +16,7 @@ import { readKairos } from './kairos.ts'
 import type { KairosReading } from './kairos.ts'
 import { checkNetworks } from './networks.ts'
 import { peerMultiaddr } from './peers.ts'
+import { readPublicDht } from './public-dht.ts'
 import { readAnnounced, readRelaying, readRelays } from './relays.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Variables } from './schema/fields.ts'
@@ -63,6 +64,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     port: own.listen?.port ?? defaults.port,
     overlayPort: own.listen?.overlay_port ?? defaults.overlayPort,
     announce: readAnnounced(own, statements),
+    portMapping: own.listen?.port_mapping ?? false,
   }
   return {
     token: own.token ?? kairos.token?.value,
@@ -230,10 +232,17 @@ function readDiscovery(
       )
     }
   }
+  const dht = own.discovery?.dht
   return {
     mdns: own.discovery?.mdns ?? true,
     beacon: own.discovery?.beacon ?? true,
-    dht: agreed(statements, stated('muster.discovery.dht', own.discovery?.dht), kairos.dht)?.value ?? true,
+    dht:
+      agreed(
+        statements,
+        stated('muster.discovery.dht', dht === undefined ? undefined : dht !== false),
+        kairos.dht,
+      )?.value ?? true,
+    publicDht: readPublicDht(own.discovery, statements),
     staticPeers: [...new Set(staticPeers)],
     relays: readRelays(own, statements),
   }

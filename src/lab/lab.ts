@@ -23,6 +23,7 @@ import { faultsBetween, mergeFaults, type Partition } from './network-faults.ts'
 import { type GoalReport, type HostObservation, judgeGoal, type LabGoal, observeHosts } from './observe.ts'
 import { environmentIn, freeAddress, type Location, locationIn, placeOf } from './places.ts'
 import { descendantsOf, isAlive, signal } from './processes.ts'
+import { isRelay, relayLogOf, relayOf, startRelay } from './relay.ts'
 import { configureRouter, flushMappings, withdrawAddress } from './routers.ts'
 import { type Finished, run, type RunOptions } from './run.ts'
 import {
@@ -111,7 +112,11 @@ export class Lab {
   /** The last lines of a host's agent log; empty if there is none. */
   log(host: string, lines: number = Number.POSITIVE_INFINITY): string {
     try {
-      const text = readFileSync(logOf(hostOf(this.state, host)), 'utf8').trimEnd()
+      const state = this.state
+      const text = readFileSync(
+        isRelay(state, host) ? relayLogOf(state) : logOf(hostOf(state, host)),
+        'utf8',
+      ).trimEnd()
       return text.split('\n').slice(-lines).join('\n')
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
@@ -179,8 +184,7 @@ export class Lab {
 
   /** Kills only the agent, with SIGKILL; k3s keeps running. */
   async kill(host: string): Promise<void> {
-    const state = this.state
-    await endAgent(state, hostOf(state, host), 'SIGKILL')
+    await this.#end(host, 'SIGKILL')
   }
 
   /** Cuts the power of a whole host; its disk stays. */
@@ -190,19 +194,17 @@ export class Lab {
 
   /** Stops the agent gracefully. */
   async stop(host: string): Promise<void> {
-    const state = this.state
-    await endAgent(state, hostOf(state, host), 'SIGTERM')
+    await this.#end(host, 'SIGTERM')
   }
 
   /** Starts the agent, and the host if it is off. */
   async start(host: string): Promise<void> {
-    return startAgent(this.name, host)
+    await (isRelay(this.state, host) ? startRelay(this.state) : startAgent(this.name, host))
   }
 
   /** Stops (`SIGTERM`) or kills (`SIGKILL`) the agent and starts it again. */
   async restart(host: string, how: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
-    const state = this.state
-    await endAgent(state, hostOf(state, host), how)
+    await this.#end(host, how)
     await this.start(host)
   }
 
@@ -276,6 +278,12 @@ export class Lab {
   /** Ends the lab and leaves nothing behind. */
   async down(): Promise<void> {
     return endLab(this.name)
+  }
+
+  /** Ends a host's agent, or the relay. */
+  async #end(host: string, how: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const state = this.state
+    await (isRelay(state, host) ? relayOf(state).stop(how) : endAgent(state, hostOf(state, host), how))
   }
 
   async #setFaults(change: (state: LabState) => LabState): Promise<void> {

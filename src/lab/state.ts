@@ -57,6 +57,8 @@ export interface LabState {
   readonly places?: readonly LabPlace[]
   /** Machines that run no agent. */
   readonly extras?: readonly LabHost[]
+  /** Left out: the lab has no relay. */
+  readonly relay?: { readonly process?: ProcessReference | undefined }
   readonly faults: readonly Fault[]
   /** Wall-clock time, for display. */
   readonly startedAt: string

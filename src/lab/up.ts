@@ -1,7 +1,9 @@
 import { accessSync, chmodSync, constants, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { newNetwork } from '../client/operator.ts'
+import { tokenOf } from '../client/admission.ts'
+import { newNetwork, relayKeyText } from '../client/operator.ts'
 import type { Admission } from '../core/model/access.ts'
+import { relayPortDefault } from '../core/model/relay.ts'
 import { MusterError } from '../errors/index.ts'
 import { address4Of, address6Of, isPlacesMode, labHostsMax, type NetworkMode } from './addresses.ts'
 import { createLabGroups } from './cgroups.ts'
@@ -15,6 +17,7 @@ import { namespaceBlocker, startSwitch } from './namespaces.ts'
 import { isHost, isReachable, layoutOf, newPlace, type PlaceLayout, planPlaces } from './places.ts'
 import { isAlive } from './processes.ts'
 import { contractDouble } from './programs.ts'
+import { relayKeysOf, relayMachine, relayOf, relayPlace, startRelay } from './relay.ts'
 import { configureRouter, startInternet, startPlace } from './routers.ts'
 import {
   labAbsent,
@@ -50,6 +53,8 @@ export interface LabOptions {
   readonly network?: NetworkMode
   /** Places behind routers, in place of `network` and `nodes`. By default, the hosts of the first one are the servers. */
   readonly places?: readonly PlaceLayout[]
+  /** In a lab with places: adds a public machine `relay` that runs `muster relay`. The token names it, and no peer is named. */
+  readonly relay?: boolean
   /** In a lab with places: the hosts whose public addresses the cloud-config names; default: the first reachable one. */
   readonly peers?: readonly string[]
   /** More lines below `muster:` in the cloud-config that the lab makes, with their indentation. */
@@ -78,7 +83,13 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const name = options.name ?? labDefaults.name
   const network = options.places === undefined ? (options.network ?? 'default-route') : 'nat'
   const asked = options.nodes ?? labDefaults.nodes
-  const places = planPlaces(options.places ?? (isPlacesMode(network) ? layoutOf(network, asked) : []))
+  const { relay = false } = options
+  if (relay && (!isPlacesMode(network) || options.config !== undefined)) {
+    const detail = '--relay needs --network nat, symmetric-nat, cloud or no-udp, and no --config'
+    throw new MusterError('ERR_USAGE', { detail })
+  }
+  const layout = options.places ?? (isPlacesMode(network) ? layoutOf(network, asked, relay) : [])
+  const places = planPlaces(relay ? [...layout, relayPlace] : layout)
   const sizes = places.map(({ residents }) => residents.filter(isHost).length)
   const nodes = isPlacesMode(network) ? sizes.reduce((sum, size) => sum + size, 0) : asked
   const expect = options.expect ?? nodes
@@ -131,6 +142,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
       toolRoot,
       init: switchPart.init,
       hosts: [],
+      ...(relay ? { relay: {} } : {}),
       ...(places.length > 0 ? { places: routed } : {}),
       faults: [],
       startedAt: new Date().toISOString(),
@@ -148,6 +160,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     const extras = await Promise.all(others.map((extra) => makeExtra(base, extra)))
     const state = { ...base, hosts, ...(extras.length > 0 ? { extras } : {}) }
     labHome.save(state)
+    if (relay) await relayOf(await startRelay(state)).printed('relaying for')
     if (options.startAgents ?? true) {
       await Promise.all(hosts.map((host) => startAgent(name, host.name)))
       if (options.admission === 'approve') await Promise.all(hosts.map((host) => admitHost(state, host)))
@@ -240,7 +253,11 @@ async function checkRights(rootless: boolean): Promise<void> {
 
 async function newCloudConfig(state: LabState, options: LabOptions): Promise<string> {
   const { mdns = true, admission, moreConfig = '' } = options
-  const { token, operatorKey } = newNetwork({ name: tokenName(state.name) })
+  const host = state.relay && locationOf(state, relayMachine)?.publicAddress
+  const relays = host === undefined ? [] : [{ host, port: relayPortDefault }]
+  const { token, operatorKey } = newNetwork({ name: tokenName(state.name), relays })
+  if (host !== undefined)
+    writeFileSync(relayKeysOf(state), `${relayKeyText(tokenOf(token))}\n`, { mode: 0o600 })
   const keyText = `${operatorKey.privateKeyText}\n`
   writeFileSync(operatorKeyOf(state), keyText, { mode: 0o600 })
   return labCloudConfig({
@@ -256,13 +273,15 @@ async function newCloudConfig(state: LabState, options: LabOptions): Promise<str
 }
 
 /** The addresses that the cloud-config names. */
-function peersOf(state: LabState, { mdns = true, peers }: LabOptions): string[] {
+function peersOf(state: LabState, { mdns = true, peers, relay }: LabOptions): string[] {
   const { places, network } = state
   if (places === undefined) return mdns ? [] : [network === 'ipv6-only' ? address6Of(1) : address4Of(1)]
   const reachable = places.flatMap((place) =>
     place.residents.filter((each) => isHost(each) && isReachable(place, each.name)).map(({ name }) => name),
   )
-  return (peers ?? reachable.slice(0, 1)).map((name) => locationOf(state, name)?.publicAddress ?? name)
+  return (peers ?? reachable.slice(0, relay === true ? 0 : 1)).map(
+    (name) => locationOf(state, name)?.publicAddress ?? name,
+  )
 }
 
 /** Name of a lab's token: at most 32 characters, and no hyphen at the end. */

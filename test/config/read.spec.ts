@@ -139,7 +139,7 @@ muster:
       'muster:\n  listen: &ports {port: 1, overlay_port: 2}\n  overlay: {mtu: 1300}\n',
       '',
     )
-    expect(config?.listen).toEqual({ port: 1, overlayPort: 2, announce: [] })
+    expect(config?.listen).toEqual({ port: 1, overlayPort: 2, announce: [], portMapping: false })
     const merged = read('muster:\n  k3s:\n    <<: {version: v1, path: /a}\n    path: /b\n').config
     expect([merged?.spec.k3s.version, merged?.k3s.path]).toEqual(['v1', '/b'])
   })

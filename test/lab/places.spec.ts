@@ -3,11 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'
 import { layoutOf, planPlaces } from '../../src/lab/places.ts'
 import { isAlive } from '../../src/lab/processes.ts'
+import { labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
@@ -19,6 +20,7 @@ describe('a layout', () => {
     const kinds = (...args: Parameters<typeof layoutOf>): string[] =>
       layoutOf(...args).map(({ kind }) => kind)
     expect(kinds('no-udp', 3)).toEqual(['public', 'no-udp', 'no-udp'])
+    expect(kinds('nat', 2, true)).toEqual(['nat', 'nat'])
     expect(kinds('cloud', 2)).toEqual(['cloud', 'cloud'])
   })
 
@@ -50,16 +52,11 @@ describe.skipIf(isSkipped)(`a lab with places${skipNote}`, () => {
       ],
     })
     await serve('server', 443, 7001, 7003)
-    return () => {
+    return async () => {
+      if (labHome.names().length > 0) await lab.down()
       dismiss()
       rmSync(directory, { recursive: true, force: true })
     }
-  })
-
-  afterAll(async () => {
-    const { places = [], extras = [] } = lab.state
-    await lab.down()
-    expect([...places, ...extras].filter(({ init }) => isAlive(init))).toEqual([])
   })
 
   it('keeps the port behind NAT, and picks one for each destination behind symmetric NAT', async () => {
@@ -139,6 +136,12 @@ describe.skipIf(isSkipped)(`a lab with places${skipNote}`, () => {
     expect((await echoes('h9', '198.51.100.10', 1)).received).toBe(1)
     await lab.partition(parsePartition(['h9 > h10']))
     expect((await echoes('h9', '198.51.100.10', 1)).received).toBe(0)
+  })
+
+  it('leaves no router and no other machine behind', async () => {
+    const { places = [], extras = [] } = lab.state
+    await lab.down()
+    expect([...places, ...extras].filter(({ init }) => isAlive(init))).toEqual([])
   })
 
   async function serve(machine: string, ...ports: number[]): ReturnType<Lab['spawn']> {

@@ -60,6 +60,8 @@ const linksPerPeerMax = 3
 
 /** For further means of discovery and of port mapping. All of it may be called before `start`. */
 export interface NetworkHooks {
+  /** Calls back with the TCP port at the end of `start`. */
+  whenListening(listener: (port: number) => void): void
   /** Replaces the multiaddrs that a router forwards to this node. They are announced. */
   setMappedAddresses(endpoints: readonly string[]): void
   /** Dials a multiaddr that ends in `/p2p/ID` for a while. It counts for nothing until the handshake proves the token. */
@@ -103,6 +105,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly #setup: LinkSetup
   readonly #own: OwnLinks
   readonly #reach: Reachability
+  readonly #listeners: ((port: number) => void)[] = []
   #host: Host | undefined
   #discovery: Discovery | undefined
   /** Stored, because the core sets it only once, possibly before `#discovery` exists. */
@@ -247,6 +250,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     for (const address of this.#init.staticPeers) this.#addStatic(address)
     this.#scanTimer = setInterval(() => this.#rescan(), this.#limits.linkScanMs)
     this.#spareTimer = setInterval(() => this.#offerSpareLinks(), this.#limits.spareAfterMs / 2)
+    for (const listener of this.#listeners) listener(port)
   }
 
   async stop(): Promise<void> {
@@ -330,6 +334,10 @@ class Libp2pNetwork implements Network, NetworkHooks {
 
   reach(): Reach {
     return this.#reach.status
+  }
+
+  whenListening(listener: (port: number) => void): void {
+    this.#listeners.push(listener)
   }
 
   setMappedAddresses(endpoints: readonly string[]): void {

@@ -8,6 +8,7 @@ import { digestOf } from '../../site-config/site-config.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
 import type { LocalRequest } from '../../core/input.ts'
 import { serverUrl } from '../../core/k3s/files.ts'
+import type { PublicDhtState } from '../../core/model/peer.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -73,6 +74,7 @@ export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
   readonly inspectNetwork: () => Promise<NetworkInspection>
+  readonly publicDht?: () => PublicDhtState | undefined
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
@@ -156,6 +158,7 @@ export class ApiServer {
         nextCallInMs: network.nextCallInMs(),
         dials: network.peers(),
         namedPeers: this.#init.namedPeers,
+        publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
         time: this.#components.time?.conditions,

@@ -25,8 +25,9 @@ function hostVerb(
     run: async (invocation) => {
       const lab = await labOf(invocation)
       const { hostOf } = await import('../../lab/state.ts')
+      const { isRelay } = await import('../../lab/relay.ts')
       // Check all names before anything is done.
-      for (const name of invocation.words) hostOf(lab.state, name)
+      for (const name of invocation.words) if (!isRelay(lab.state, name)) hostOf(lab.state, name)
       await Promise.all(invocation.words.map((name) => act(lab, name, invocation)))
       invocation.terminal.stderr.write(`${invocation.words.join(', ')}: ${done}\n`)
     },

@@ -49,7 +49,8 @@ registry, so put the container images in an \`images\` directory next to the k3s
 
 With --network nat, symmetric-nat or no-udp, h1 has a public address in a simulated internet, and every other host
 is behind a router of its own. With cloud, all are behind 1:1 NAT. The cloud-config names h1 as a peer, and one host
-becomes the server. \`muster lab exec router-p2 -- nft list ruleset\` shows a router's rules.`,
+becomes the server. \`muster lab exec router-p2 -- nft list ruleset\` shows a router's rules. With --relay, h1 is behind a
+router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \`start\` and \`logs\` accept that name.`,
     flags: {
       nodes: { type: 'string', value: 'N', default: '5', summary: 'number of hosts' },
       'control-plane': {
@@ -82,6 +83,7 @@ becomes the server. \`muster lab exec router-p2 -- nft list ruleset\` shows a ro
         default: 'default-route',
         summary: 'network setup of the hosts',
       },
+      relay: { type: 'boolean', summary: 'with routers: no host is public, and the token names a relay' },
       'no-mdns': {
         type: 'boolean',
         summary: 'disable multicast discovery and use the first host as a static peer',
@@ -93,6 +95,7 @@ becomes the server. \`muster lab exec router-p2 -- nft list ruleset\` shows a ro
       'muster lab up',
       'muster lab up --nodes 3 --network ipv6-only',
       'muster lab up --nodes 3 --network nat',
+      'muster lab up --nodes 3 --network symmetric-nat --relay',
       'muster lab up --admission voucher',
       'muster lab up --name big --nodes 9 --expect 5 --wait chartered',
     ],
@@ -178,6 +181,7 @@ async function up(invocation: Invocation): Promise<ExitCode> {
     name: flags.text('name') ?? 'default',
     nodes,
     network: (flags.text('network') ?? 'default-route') as NetworkMode,
+    relay: flags.isSet('relay'),
     mdns: !flags.isSet('no-mdns'),
     say: (line) => void terminal.stderr.write(`${line}\n`),
     ...(admission === undefined ? {} : { admission: admission as Admission }),

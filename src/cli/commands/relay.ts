@@ -36,6 +36,18 @@ relay keys of its networks, so it can neither join them nor read their traffic. 
       },
       'tls-cert': { type: 'string', value: 'FILE', summary: 'a certificate in PEM (default: self-signed)' },
       'tls-key': { type: 'string', value: 'FILE', summary: 'its private key' },
+      dht: {
+        type: 'string',
+        value: 'WHICH',
+        choices: ['public'],
+        summary: 'advertise the relay to nodes with `muster.discovery.dht: public`',
+      },
+      'dht-bootstrap': {
+        type: 'string',
+        value: 'MULTIADDR',
+        multiple: true,
+        summary: 'a server of that DHT (default: those of the IPFS project)',
+      },
       verbose: { type: 'boolean', summary: 'log every connection' },
     },
     examples: ['muster relay', 'muster relay --keys relay.keys --port 8443 --rate 50Mbit'],
@@ -64,13 +76,25 @@ async function relay({ flags, terminal, signal }: Invocation): Promise<void> {
   const port = wholeNumber('port', flags.text('port') ?? '', 1, 65_535)
   const bytesPerSecond = bytesPerSecondOf(flags.text('rate') ?? '')
   if (bytesPerSecond === undefined) throw usage('--rate must be a rate such as 500kbit, 250Mbit or 1Gbit')
+  const dhtBootstrap = await dhtBootstrapOf(flags)
   const [tls, relayKeys] = [tlsOf(flags), readRelayKeys(flags.text('keys') ?? '')]
   const { runRelay } = await import('../../agent/relay.ts')
   const logFormat = terminal.stderr.isTTY === true ? 'text' : 'json'
   await runRelay(
-    { port, relayKeys, bytesPerSecond, tls, logFormat, isVerbose: flags.isSet('verbose') },
+    { port, relayKeys, bytesPerSecond, tls, dhtBootstrap, logFormat, isVerbose: flags.isSet('verbose') },
     signal,
   )
+}
+
+/** Undefined without `--dht`. */
+async function dhtBootstrapOf(flags: FlagValues): Promise<readonly string[] | undefined> {
+  const { dhtBootstrapDefault, isDhtServer } = await import('../../config/public-dht.ts')
+  const listed = flags.texts('dht-bootstrap')
+  const wrong = listed.find((text) => !isDhtServer(text))
+  if (wrong !== undefined) throw usage(`--dht-bootstrap: '${wrong}' is not a TCP multiaddr with a peer id`)
+  if (flags.text('dht') !== undefined) return listed.length > 0 ? listed : dhtBootstrapDefault
+  if (listed.length > 0) throw usage('--dht-bootstrap needs --dht public')
+  return undefined
 }
 
 function tlsOf(flags: FlagValues): { readonly cert: string; readonly key: string } | undefined {

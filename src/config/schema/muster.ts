@@ -84,7 +84,8 @@ export interface MusterBlock {
         mdns?: boolean | undefined
         beacon?: boolean | undefined
         relays?: string[] | undefined
-        dht?: boolean | undefined
+        dht?: boolean | 'public' | undefined
+        dht_bootstrap?: string[] | undefined
       }
     | undefined
   peers?: string[] | undefined
@@ -93,7 +94,12 @@ export interface MusterBlock {
   dns?: boolean | undefined
   roles?: ('control-plane' | 'worker' | 'master' | 'witness')[] | undefined
   listen?:
-    | { port?: number | undefined; overlay_port?: number | undefined; announce?: string[] | undefined }
+    | {
+        port?: number | undefined
+        overlay_port?: number | undefined
+        announce?: string[] | undefined
+        port_mapping?: boolean | undefined
+      }
     | undefined
   relay?: { enabled?: boolean | undefined; rate?: string | undefined } | undefined
   overlay?: { mtu?: number | undefined } | undefined
@@ -288,9 +294,17 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           'Discover nodes with a link-local beacon, which works where multicast DNS does not.',
           true,
         ),
-        dht: flag(
-          'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs).',
-          true,
+        dht: z
+          .union([z.boolean(), z.literal('public')], { error: 'expected true, false or public' })
+          .optional()
+          .meta({
+            description:
+              'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs). `public`: also through the public libp2p DHT, which needs no address, but shows strangers the public addresses of the site (docs/security.md).',
+            default: true,
+          }),
+        dht_bootstrap: texts(
+          'Servers through which `dht: public` enters the DHT, as multiaddrs with a peer id. Default: those of the IPFS project, at `bootstrap.libp2p.io` and one IP address.',
+          ['/dns4/dht.example.org/tcp/4001/p2p/12D3KooWKnDdG3iXw9eTFijk3EWSunZcFi54Zka4wmtqtt6rPxc8'],
         ),
         relays: texts(
           'Servers that run `muster relay`, as `host` or `host:port` (default port 443), in addition to those of the token. Nodes behind NAT find and reach each other through them.',
@@ -332,6 +346,10 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
         announce: texts(
           'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that.',
           ['203.0.113.7:14710'],
+        ),
+        port_mapping: flag(
+          'Ask the default gateway, by NAT-PMP or UPnP, to forward both ports from the internet to this node.',
+          false,
         ),
       })
       .optional()

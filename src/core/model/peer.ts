@@ -11,6 +11,11 @@ export type DiscoveredVia =
   | 'inbound'
   | 'relay'
 
+/** The result of the last search in the public DHT. `searching`: the first one has not ended. */
+export type PublicDhtState =
+  | { readonly kind: 'searching' | 'unreachable' | 'nothing' }
+  | { readonly kind: 'found'; readonly addresses: number }
+
 /** A peer to stay connected to, and the addresses to dial. */
 export interface PeerAddress {
   readonly id: NodeId

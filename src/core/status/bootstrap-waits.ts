@@ -3,6 +3,7 @@ import type { NodeId } from '../model/ids.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { waitFor, type WaitingDraft } from './condition-log.ts'
 import type { StatusInput } from './types.ts'
+import { publicDhtSentence } from './public-dht.ts'
 import { counted, listed, namesOf, sentence } from './phrases.ts'
 
 /** How many machines the bootstrap setting requires before a charter can be made. */
@@ -102,7 +103,7 @@ function machines(input: StatusInput): WaitingDraft {
     ],
     unknown: strangers + unmet,
     retryAt: input.discoveryAt,
-    message: `Waiting for nodes (${describeBootstrap(bootstrap)}): ${have} of ${need} found; ${details.join('; ')}.`,
+    message: `Waiting for nodes (${describeBootstrap(bootstrap)}): ${have} of ${need} found; ${details.join('; ')}.${strangers === 0 ? '' : publicDhtSentence(input.publicDht)}`,
   }
 }
 

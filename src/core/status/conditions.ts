@@ -33,6 +33,7 @@ import { rolledOut } from './rollout.ts'
 import { membersHeard } from './silence.ts'
 import { etcdWritable, k3sDiskSpace } from './storage.ts'
 import type { StatusInput } from './types.ts'
+import { publicDhtRemedy, publicDhtSentence } from './public-dht.ts'
 import { autoCaveat } from './why.ts'
 import {
   aliveAmong,
@@ -161,9 +162,10 @@ function peersFound(input: StatusInput): ConditionDraft {
 }
 
 /** @param known how many peers this node knows of */
-function foundNobody({ plan, namedPeers = [] }: StatusInput, known: number): ConditionDraft {
-  const tried =
+function foundNobody({ plan, namedPeers = [], publicDht }: StatusInput, known: number): ConditionDraft {
+  const silent =
     namedPeers.length === 0 ? '' : ` No node answers at ${listed(namedPeers.map(addressText), 3)}.`
+  const tried = `${silent}${publicDhtSentence(publicDht)}`
   const hint =
     plan === undefined
       ? "Check that all nodes have the same token and that the firewall allows muster's port."
@@ -176,7 +178,11 @@ function foundNobody({ plan, namedPeers = [] }: StatusInput, known: number): Con
     known === 0
       ? `No other node with this network token has been found yet.${tried}`
       : `${known === 1 ? 'The only known peer is unreachable' : `None of the ${known} known peers is reachable`}.${tried}`,
-    namedPeers.length === 0 ? `${hint}${more}` : `${hint} ${natRemedy}`,
+    publicDht?.kind === 'unreachable'
+      ? publicDhtRemedy
+      : namedPeers.length === 0 && publicDht === undefined
+        ? `${hint}${more}`
+        : `${hint} ${natRemedy}`,
   )
 }
 

@@ -5,6 +5,7 @@ import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { CertifiedPlan, NodeAssignment, PlanPhase } from '../model/plan.ts'
 import type { Link } from '../model/peer.ts'
+import type { PublicDhtState } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { TicketFault, Wait } from '../planner/notes.ts'
 import type { OverlayState } from '../overlay/intent.ts'
@@ -84,6 +85,8 @@ export interface StatusInput {
   readonly dials?: readonly { readonly id: NodeId; readonly endpoint: string; readonly lastError: string }[]
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[]
+  /** Undefined: it is not used. */
+  readonly publicDht?: PublicDhtState | undefined
   /** The spec of the plan or, before there is one, of this machine's configuration. */
   readonly spec?: ClusterSpec
   readonly refused: readonly RefusedPeer[]

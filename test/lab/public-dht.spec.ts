@@ -1,0 +1,77 @@
+// Proves with two js-libp2p servers in a lab's internet that holders of one relay key find each other in the DHT, and
+// then leave it alone. (token-alone.lab.ts has real agents, and Kubo's servers.)
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { Background } from '../../src/lab/background.ts'
+import { timeFactor, withLab } from '../support/site.ts'
+import { isSkipped, skipNote } from './support/obstacle.ts'
+
+const fixture = (name: string): string[] => [
+  process.execPath,
+  fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url)),
+]
+const node = '12D3KooWRVgtpXWPxczHmfGfkyi8xWmaBGxe3XhGhsSRgHE2ZVas'
+const waitMs = 60_000 * timeFactor
+
+it.skipIf(isSkipped)(
+  `finds the own network, a day apart too, and is quiet afterwards${skipNote}`,
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'muster-dht-'))
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
+    vi.stubEnv('MUSTER_LAB_DIRECTORY', directory)
+    const places = [
+      { kind: 'cloud' },
+      { kind: 'nat' },
+      { kind: 'public', hosts: 0, extras: ['near', 'far'] },
+    ] as const
+    await withLab({ places, k3s: '', startAgents: false }, async (lab) => {
+      const serve = async (name: string, ...peer: string[]): Promise<[Background, string]> => {
+        const server = await lab.spawn(name, [...fixture('dht-server'), lab.locate(name).address, ...peer])
+        return [server, /ready (\S+)/.exec(await server.printed('ready', waitMs))![1]!]
+      }
+      const run = (host: string, options: object): Promise<Background> =>
+        lab.spawn(host, [...fixture('public-dht'), JSON.stringify(options)])
+      const missing = join(directory, 'missing')
+      writeFileSync(missing, '')
+
+      // Advertisers and the search start at different servers, so for each key one of them must walk to the other.
+      const [far, farAddress] = await serve('far')
+      const [near, bootstrap] = await serve('near', farAddress)
+      await far.printed('table 1', waitMs)
+      const advertisers = await Promise.all(
+        [
+          { owner: node, guessedPort: 4710, days: -1 },
+          { owner: 'relay', known: ['/dns4/relay.example.org/tcp/443'], days: 1 },
+          { owner: 'foreign', guessedPort: 4712, network: 2 },
+        ].map((options) => run('h1', { ...options, bootstrap: farAddress })),
+      )
+      await Promise.all(advertisers.map((each) => each.printed('advertised', waitMs)))
+      const searcher = await run('h2', { owner: 'searcher', bootstrap, missing })
+      const output = await searcher.printed('state found', waitMs)
+      expect([...new Set(output.match(/^hint .*/gm))].toSorted()).toEqual([
+        `hint ${node} /ip4/198.51.100.1/tcp/4710?`,
+        'hint relay /dns4/relay.example.org/tcp/443',
+      ])
+
+      const count = (word: string): number => near.output().split(`${word} `).length
+      const opened = count('open')
+      await expect.poll(() => count('open'), { timeout: waitMs }).toBeGreaterThan(opened)
+      rmSync(missing)
+      // The round that is running ends; a second is ten times the shortest pause.
+      const isQuiet = async (): Promise<boolean> => {
+        const before = near.output() + far.output()
+        await sleep(1_000)
+        return count('open') === count('close') && before === near.output() + far.output()
+      }
+      await expect.poll(isQuiet, { timeout: waitMs }).toBe(true)
+
+      await near.stop('SIGKILL')
+      writeFileSync(missing, '')
+      await searcher.printed('state unreachable', waitMs)
+    })
+  },
+)
