@@ -3,7 +3,8 @@
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `nat`, which needs iperf3 and nebula; `registry`, which needs docker-registry and skopeo.
+// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula;
+// `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.

@@ -26,7 +26,8 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
       await everyPairPings(lab, said)
       const address = lab.locate('h2').publicAddress
       expect(await netcheck(lab, 'h2')).toMatchObject({ ...network, publicAddresses: [{ address }] })
-      expect(said.get('h1')?.assignment?.role).toBe('control-plane')
+      // In a cloud, all reach each other directly.
+      if (first !== 'cloud') expect(said.get('h1')?.assignment?.role).toBe('control-plane')
     })
   })
 

@@ -13,8 +13,12 @@ const searchMinMs = 1_000
 const searchMaxMs = 10_000
 /** How often a better path is tried. */
 const improveMs = 60_000
-/** Pauses after the first calls. A failed attempt leaves entries in routers, which must expire (30 s on Linux). */
-const callPausesMs: readonly number[] = [2_000, 40_000]
+/** A call without an answer is repeated once, after this time. */
+const callAgainMs = 2_000
+/** Pings to a lost path leave entries in the peer's router, which must expire before a punch (30 s on Linux). */
+const afterLossMs = 35_000
+/** A failed punch may leave a mapping with a wrong port, which Linux copies to new ones until a minute after its end. */
+const afterPunchMs = 120_000
 /** A node that was called pings only after this time, so that the caller's pings have left its NAT by then. */
 const calledDelayMs = 600
 const punchRounds = 3
@@ -93,8 +97,10 @@ export class PeerPath<D extends Detour> {
   #searchedAt: Instant = -Infinity
   #searchPauseMs = 0
   #improveAt: Instant = 0
+  /** The last call, the earliest time for the next one, and whether that would repeat it. */
   #calledAt: Instant = -Infinity
-  #calls = 0
+  #callAt: Instant = -Infinity
+  #isCalling = false
   #punch: { readonly to: readonly UdpEndpoint[]; at: Instant; rounds: number } | undefined
   #outbox: Sending<D>[] = []
 
@@ -149,8 +155,6 @@ export class PeerPath<D extends Detour> {
   /** This node has another relay or public endpoint: what failed before may work now. */
   retry(): void {
     this.#searchPauseMs = 0
-    this.#calledAt = -Infinity
-    this.#calls = 0
   }
 
   /** A packet was sent. Returns whether that may have moved `dueAt` forward: it is the first since the last step. */
@@ -239,8 +243,11 @@ export class PeerPath<D extends Detour> {
     const wasDoubtful = proof.isDoubtful
     proof.pinged(now)
     if (proof.isLost) {
-      if (proof === this.#direct) this.#direct = undefined
-      else this.#relayed = undefined
+      if (proof === this.#relayed) this.#relayed = undefined
+      else {
+        this.#direct = undefined
+        this.#callAt = now + afterLossMs
+      }
       return
     }
     if (proof.isDoubtful && !wasDoubtful) this.retry()
@@ -330,9 +337,10 @@ export class PeerPath<D extends Detour> {
     this.#searchedAt = now
     this.#searchPauseMs = Math.min(Math.max(2 * this.#searchPauseMs, searchMinMs), improveMs)
     const isMissing = this.isMissing(now)
-    // Frames to an old port of the peer's NAT would keep that port from being used again.
+    // Frames to an old port of the peer's NAT would keep that port from being used again. A relay is the safer way.
     const heard = this.#heard
-    const others = isMissing && heard !== undefined && !this.#isAnnounced(heard) ? [heard] : []
+    const isOld = this.#answersPings && this.#context.relays.length > 0 && now - (heard?.at ?? 0) > silentMs
+    const others = isMissing && !isOld && heard !== undefined && !this.#isAnnounced(heard) ? [heard] : []
     // The best comes last: a peer that is not pinged answers the newest frame.
     for (const route of [...others, ...this.#announced.toReversed()]) {
       if (this.#answersPings) this.#ping(route, now)
@@ -348,12 +356,13 @@ export class PeerPath<D extends Detour> {
   #callDueAt(): Instant {
     if (this.#direct !== undefined || this.#relayed === undefined || this.#usedAt <= this.#calledAt)
       return Infinity
-    return this.#calledAt + (callPausesMs[this.#calls - 1] ?? improveMs)
+    return this.#callAt
   }
 
   #call(now: Instant): void {
     this.#calledAt = now
-    this.#calls++
+    this.#callAt = now + (this.#isCalling ? improveMs : callAgainMs)
+    this.#isCalling = !this.#isCalling
     const endpoints = this.#context.publicEndpoints()
     if (this.#relayed === undefined || endpoints.length === 0) return
     this.#outbox.push({ route: this.#relayed.route, probe: { kind: 'call', number: 0, endpoints } })
@@ -367,9 +376,9 @@ export class PeerPath<D extends Detour> {
     const to = endpoints.filter(
       ({ host, port }) => port !== 0 && isRoutable(host) && this.#context.isUnderlay(host),
     )
-    // Neither end calls again before the entries of this attempt have expired.
     this.#calledAt = now
-    this.#calls = Math.max(this.#calls, callPausesMs.length)
+    this.#callAt = now + afterPunchMs
+    this.#isCalling = false
     if (kind === 'ready') {
       this.#punch = { to, at: now, rounds: punchRounds }
       return

@@ -96,8 +96,20 @@ describe.each(['member', 'relay'] as const)('with a reachable %s', (through) => 
     await talk(a, b, 5_000)
     routers[1]!.mappings.clear()
     if (fault === 'gets another address') routers[1]!.address = '203.0.113.9'
-    expect(await talk(a, b, 130_000)).toBeLessThan(8_000)
+    expect(await talk(a, b, 50_000)).toBeLessThan(8_000)
     expect([pathOf(a, b)?.kind, pathOf(b, a)?.kind]).toEqual(['direct', 'direct'])
+  })
+
+  it('a place that had a power cut is reached directly again at once', async () => {
+    const { net, a, b, routers } = await twoPlaces(['nat', 'nat'], through)
+    await talk(a, b, 5_000)
+    await b.overlay.stop()
+    routers[1]!.mappings.clear()
+    await talk(a, b, 90_000, 500)
+    b.key = (await b.overlay.start()).publicKey
+    await net.join()
+    await talk(a, b, 3_000)
+    expect(pathOf(a, b)?.kind).toBe('direct')
   })
 
   it('a slow path that loses packets is found and kept', async () => {

@@ -19,7 +19,10 @@ interface Mapping {
   until: number
 }
 
-/** A NAT that takes unasked packets itself, as home routers do. It keeps a machine's port unless that is taken. */
+/**
+ * A NAT that takes unasked packets itself, as home routers do. Like Linux, it gives a new mapping the port of the
+ * machine's newest one unless that is taken, and removes expired mappings only a minute later.
+ */
 export class Router {
   address: string
   readonly kind: 'nat' | 'symmetric' | 'no-udp'
@@ -33,30 +36,28 @@ export class Router {
   }
 
   outward(node: PlayedNode, to: UdpEndpoint): UdpEndpoint {
-    this.#expire()
     const remote = formatEndpoint(to)
     const own = [...this.mappings]
-      .filter(([, mapping]) => mapping.node === node)
+      .filter(([, mapping]) => mapping.node === node && Date.now() < mapping.until + 60_000)
       .map(([key]) => key.split(' '))
-    const usual = Number(own[0]?.[0] ?? port)
-    const isFree = this.kind === 'nat' && !this.mappings.has(`${usual} ${remote}`)
-    const outer = Number(
-      own.find(([, other]) => other === remote)?.[0] ?? (isFree ? usual : this.#nextPort++),
-    )
+    const usual = Number(own.at(-1)?.[0] ?? port)
+    const known = own.find(([outer, other]) => other === remote && this.#find(`${outer} ${remote}`))
+    const isFree = this.kind === 'nat' && this.#find(`${usual} ${remote}`) === undefined
+    const outer = Number(known?.[0] ?? (isFree ? usual : this.#nextPort++))
     this.mappings.set(`${outer} ${remote}`, { node, until: Date.now() + 30_000 })
     return { host: this.address, port: outer }
   }
 
   inward(outer: number, from: UdpEndpoint): PlayedNode | undefined {
-    this.#expire()
     const key = `${outer} ${formatEndpoint(from)}`
-    const node = this.mappings.get(key)?.node
+    const node = this.#find(key)?.node
     this.mappings.set(key, { node, until: Date.now() + 30_000 })
     return node
   }
 
-  #expire(): void {
-    for (const [key, { until }] of this.mappings) if (until <= Date.now()) this.mappings.delete(key)
+  #find(key: string): Mapping | undefined {
+    if ((this.mappings.get(key)?.until ?? 0) <= Date.now()) this.mappings.delete(key)
+    return this.mappings.get(key)
   }
 }
 

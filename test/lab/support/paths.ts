@@ -59,7 +59,7 @@ export async function pathBecomes(
   await eventually(
     lab,
     () => `the path from ${from} to ${to} is ${found}, not ${path}`,
-    150,
+    200,
     async () => {
       await lab.exec(from, ['ping', '-c', '1', '-W', '1', addressOf(said, to)])
       found = await pathOf(lab, from, to)
