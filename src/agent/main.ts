@@ -30,6 +30,7 @@ import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
+import { operatorGate } from './operator-gate.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
@@ -206,6 +207,16 @@ async function run(
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
+    const socketPath = join(options.root, config.socket)
+    components.operators.serveOperators(
+      operatorGate({
+        networkId: keys.networkId,
+        tokenKey: token.operatorKey,
+        crypto: components.crypto,
+        view,
+        socketPath,
+      }),
+    )
     const api = new ApiServer(
       {
         agent,
@@ -221,7 +232,7 @@ async function run(
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
       },
       {
-        socketPath: join(options.root, config.socket),
+        socketPath,
         token,
         imageKeys,
         namedPeers: [...config.discovery.staticPeers, ...token.bootstrapPeers],

@@ -6,6 +6,7 @@ import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
+import { connectCommands } from './commands/connect.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
@@ -58,6 +59,7 @@ export const sections: readonly Section[] = [
     netcheckCommand,
     waitCommand,
     kubeconfigCommand,
+    ...connectCommands,
   ),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),

@@ -17,6 +17,7 @@ import type {
 } from '../api/resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
+import { agentThrough } from './connect/local-socket.ts'
 import { usage } from './input.ts'
 import type { KeyFile } from './operator.ts'
 import { type Connection, Session } from './session.ts'
@@ -70,9 +71,15 @@ export class MusterClient {
     const { host, socket, onSshOutput = () => undefined } = options
     const destination = host === undefined ? undefined : readDestination(host)
     this.#options = options
-    this.#remote = destination && new RemoteAgent(destination, socket ?? '', onSshOutput)
+    const through = destination?.through
+    this.#remote =
+      destination && !through ? new RemoteAgent(destination, socket ?? '', onSshOutput) : undefined
     this.#connection = {
-      socket: this.#remote ?? socket ?? '/run/muster/agent.sock',
+      socket:
+        (through && agentThrough(through.directory, through.host)) ??
+        this.#remote ??
+        socket ??
+        '/run/muster/agent.sock',
       destination,
       key: () => (this.#key ??= this.#loadKey()),
       confirm: (review) => this.#confirm(review),

@@ -1,5 +1,7 @@
 import { X509Certificate } from 'node:crypto'
+import { join } from 'node:path'
 import { MusterError } from '../errors/index.ts'
+import { readIfThere } from '../system/files.ts'
 import { usage } from './input.ts'
 import type { Session } from './session.ts'
 import { shellWord } from './ssh/shell-word.ts'
@@ -13,11 +15,14 @@ export async function readKubeconfig(
   options: KubeconfigOptions,
 ): Promise<KubeconfigResult> {
   const server = options.server === undefined ? undefined : readServer(options.server)
-  const { kubeconfig } = await session.call('GET /v1/kubeconfig')
+  const through = server === undefined ? session.destination?.through : undefined
+  const { kubeconfig } =
+    through === undefined ? await session.call('GET /v1/kubeconfig') : await keptBy(through)
   if (kubeconfig.trim() === '')
     throw new MusterError('ERR_NOT_READY', { detail: 'There is no kubeconfig yet.' })
   if (server !== undefined) await warnOfName(session, server.host)
-  const tunnel = server === undefined ? await tunnelFor(session, kubeconfig) : undefined
+  const tunnel =
+    server === undefined && through === undefined ? await tunnelFor(session, kubeconfig) : undefined
   const url = (server ?? tunnel)?.url
   const text =
     url === undefined
@@ -28,6 +33,15 @@ export async function readKubeconfig(
     expiresAt: expiryOf(kubeconfig),
     tunnel: tunnel?.command,
   }
+}
+
+/** The kubeconfig of a running `muster connect`, which has its local port. Empty if there is none yet. */
+async function keptBy({
+  directory,
+}: {
+  readonly directory: string
+}): Promise<{ readonly kubeconfig: string }> {
+  return { kubeconfig: (await readIfThere(join(directory, 'kubeconfig'))) ?? '' }
 }
 
 function expiryOf(kubeconfig: string): Date | undefined {

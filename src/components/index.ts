@@ -12,7 +12,7 @@ import { createK3s } from '../adapters/k3s/k3s.ts'
 import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
 import { createNetwork } from '../adapters/libp2p/index.ts'
-import type { NetworkInit } from '../adapters/libp2p/index.ts'
+import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
 import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
 import { processServices } from '../adapters/service/processes.ts'
@@ -122,6 +122,7 @@ export interface Components {
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
   readonly publicDht: Outreach['publicDht']
+  readonly operators: Pick<NetworkHooks, 'serveOperators'>
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
@@ -150,6 +151,7 @@ export interface Components {
 }
 
 export { tokenPrimitives } from '../adapters/crypto.ts'
+export type { OperatorGate } from '../adapters/libp2p/index.ts'
 export { isStreamFault } from '../adapters/libp2p/index.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat, Logger } from '../adapters/log.ts'
@@ -337,6 +339,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         const { protocols, isBehindNat } = await probePortMapping(AbortSignal.timeout(portMappingProbeMs))
         return { links: network.reach(), overlay: overlay.state(), portMapping: { protocols, isBehindNat } }
       },
+      operators: network,
       overlay,
       distribution,
       publicDht: outreach.publicDht,

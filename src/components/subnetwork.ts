@@ -71,15 +71,7 @@ export async function openSubnetwork(init: SubnetworkInit): Promise<Subnetwork> 
   const isOurs = ({ facts, specKeys }: MemberRecord): boolean =>
     announced(facts.version).level < 3 || specKeys['network'] === digest
   return {
-    linkSecret: (secret) =>
-      id === ''
-        ? secret
-        : tokenPrimitives.hkdf(
-            secret,
-            utf8('muster/network-id/1'),
-            createHash('sha256').update(id).digest(),
-            32,
-          ),
+    linkSecret: (secret) => subnetworkSecret(secret, id),
     ignored,
     listenMs: isScouting ? listenMs : 0,
     isOfScout: (event) =>
@@ -101,6 +93,17 @@ export async function openSubnetwork(init: SubnetworkInit): Promise<Subnetwork> 
       )
     },
   }
+}
+
+/** The secret from which the links of a network id are derived. An empty id has the plain one. */
+export function subnetworkSecret(secret: Uint8Array, id: string): Uint8Array {
+  if (id === '') return secret
+  return tokenPrimitives.hkdf(
+    secret,
+    utf8('muster/network-id/1'),
+    createHash('sha256').update(id).digest(),
+    32,
+  )
 }
 
 /** Whether a peer on this network shows a matching record before the search is over. */

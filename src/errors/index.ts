@@ -175,6 +175,11 @@ const catalogue = {
     hint: 'Use muster-relay.service, which has the capability CAP_NET_BIND_SERVICE, or choose a port from 1024 on with --port.',
     exitCode: 1,
   },
+  ERR_CONNECT: {
+    message: 'Cannot reach {host} through `muster connect`: {detail}.',
+    hint: '`muster connect` needs the current token, and a relay or a reachable node. On a node, `muster netcheck` shows both.',
+    exitCode: 1,
+  },
   ERR_SSH: {
     message: 'Cannot reach {host} over ssh: {detail}.',
     hint: '`--host` uses your local `ssh` and its configuration. Check that plain `ssh` can log in to that machine.',

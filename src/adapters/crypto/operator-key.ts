@@ -60,9 +60,9 @@ export function parseOperatorKey(text: string): OperatorKey & { readonly seed: U
 export function signRequest(
   privateKeyText: string,
   value: object,
+  label: SigningLabel = 'muster/order/1',
 ): { readonly signer: string; readonly signature: Signature } {
   const { publicKey, seed } = parseOperatorKey(privateKeyText)
-  const label: SigningLabel = 'muster/order/1'
   const signature = new Uint8Array(sign(null, signedBytes(label, value), privateKeyFromSeed(seed)))
   return { signer: publicKey, signature }
 }

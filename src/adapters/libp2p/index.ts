@@ -1,5 +1,6 @@
 export { plainNoise } from './handshakes.ts'
 export { createNetwork } from './network.ts'
+export type { OperatorGate } from './operator-sessions.ts'
 export type { NetworkHooks } from './network.ts'
 export type {
   NetworkComponents,

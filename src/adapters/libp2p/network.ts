@@ -35,6 +35,8 @@ import type { Host } from './host.ts'
 import { startHost } from './host.ts'
 import { OwnLinks } from './interfaces.ts'
 import { LinkSetup } from './link-setup.ts'
+import type { OperatorGate } from './operator-sessions.ts'
+import { OperatorSessions } from './operator-sessions.ts'
 import type { PeerRecord } from './peer-book.ts'
 import { activeLink, directLink, PeerBook, peerStatus, shownPath } from './peer-book.ts'
 import type { LinkEnd, PeerLink } from './peer-link.ts'
@@ -58,7 +60,7 @@ const scansPerUpdate = 5
 /** Limit for the links of one pair. Only a peer that dials without need has more. */
 const linksPerPeerMax = 3
 
-/** For further means of discovery and of port mapping. All of it may be called before `start`. */
+/** For the parts of the agent that are not in the core. All of it may be called before `start`. */
 export interface NetworkHooks {
   /** Calls back with the TCP port at the end of `start`. */
   whenListening(listener: (port: number) => void): void
@@ -73,6 +75,8 @@ export interface NetworkHooks {
   /** True while there is no plan, or a peer that the core keeps has no link. */
   isAnybodyMissing(): boolean
   reach(): Reach
+  /** Lets in the operators that the gate accepts (`muster connect`). */
+  serveOperators(gate: OperatorGate): void
 }
 
 /** Makes the ports `Network`, `ChunkExchange` and `ClockExchange` over libp2p. Nothing is opened before `start`. */
@@ -106,6 +110,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly #own: OwnLinks
   readonly #reach: Reachability
   readonly #listeners: ((port: number) => void)[] = []
+  readonly #operators: OperatorSessions
   #host: Host | undefined
   #discovery: Discovery | undefined
   /** Stored, because the core sets it only once, possibly before `#discovery` exists. */
@@ -151,6 +156,10 @@ class Libp2pNetwork implements Network, NetworkHooks {
         this.#book.note(relay, [endpoint], 'relay', performance.now()).isSpare = false
         this.#dialler.schedule(relay)
       },
+    })
+    this.#operators = new OperatorSessions({
+      ...shared,
+      claimed: (connection) => this.#setup.expectNoLink(connection),
     })
     this.#setup = new LinkSetup({
       self,
@@ -222,12 +231,14 @@ class Libp2pNetwork implements Network, NetworkHooks {
     })
     await this.pieces.start(libp2p)
     await this.clocks.start(libp2p)
+    await this.#operators.start(libp2p)
     const end = { upgrader, limits: this.#limits }
     await acceptCircuits(libp2p, (carrier) => this.#isDirectLink(carrier), end)
     const { bytesPerSecond = 0 } = this.#init.relaying ?? {}
     if (bytesPerSecond > 0)
       await new CircuitRelay({
-        maySend: (connection) => this.#isDirectLink(connection),
+        maySend: (connection) =>
+          this.#isDirectLink(connection) || (connection.direct && this.#operators.has(connection)),
         connectionTo: (peer) => directLink(this.#book.get(peer))?.connection,
         bytesPerSecond,
         limits: this.#limits,
@@ -364,6 +375,10 @@ class Libp2pNetwork implements Network, NetworkHooks {
 
   nextCallInMs(): number | undefined {
     return this.#discovery?.nextCallInMs(this.#book.connectedCount)
+  }
+
+  serveOperators(gate: OperatorGate): void {
+    this.#operators.serve(gate)
   }
 
   // -- finding and dialling
@@ -541,7 +556,8 @@ class Libp2pNetwork implements Network, NetworkHooks {
     }
     for (const connection of this.#host?.libp2p.getConnections() ?? []) {
       const refusal = this.#gater.refusal(connection.remotePeer.toString(), connection.encryption)
-      if (refusal !== undefined) void closeQuietly(connection)
+      // An operator who rotates the token must still get the answer.
+      if (refusal !== undefined && !this.#operators.has(connection)) void closeQuietly(connection)
     }
   }
 

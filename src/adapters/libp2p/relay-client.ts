@@ -90,7 +90,7 @@ export class RelayClient {
   async #run(): Promise<void> {
     const { identitySeed, limits, logger, end } = this.#init
     const { signal } = this.#stopping
-    const host = await startBareHost(identitySeed, this.#keys, limits, logger)
+    const host = await startBareHost(identitySeed, [this.#keys], limits, logger)
     if (end !== undefined) await acceptCircuits(host.libp2p, () => true, end)
     const backoff = { backoffMinMs: limits.backoffMinMs, backoffMaxMs: limits.relayBackoffMaxMs }
     for (let failures = 0; !signal.aborted; failures++) {

@@ -55,7 +55,7 @@ export async function startLinkRelay(
   const networks = new Map<string, ServedNetwork>()
   for (const keys of init.relayKeys.map(relayLinkKeys)) {
     if (networks.has(keys.tag.toString('hex'))) continue
-    const host = await startBareHost(randomBytes(32), keys, limits, init.logger)
+    const host = await startBareHost(randomBytes(32), [keys], limits, init.logger)
     const network = new ServedNetwork(host, keys, limits, init)
     await network.start()
     networks.set(keys.tag.toString('hex'), network)

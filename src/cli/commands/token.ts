@@ -167,7 +167,8 @@ function bootstrapOf(flags: FlagValues): BootstrapSetting | undefined {
     : { mode: 'expect', expect: wholeNumber('expect', expect, 1, membersMax) }
 }
 
-async function peersOf(texts: readonly string[]): Promise<string[]> {
+/** The multiaddrs of `--peer`. Throws ERR_USAGE. */
+export async function peersOf(texts: readonly string[]): Promise<string[]> {
   const { defaults, peerMultiaddr } = await import('../../config/index.ts')
   return texts.map((text) => {
     const address = peerMultiaddr(text, defaults.port)

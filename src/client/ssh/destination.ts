@@ -1,3 +1,4 @@
+import { connectDirectoryFor, proxyCommand } from '../connect/local-socket.ts'
 import { usage } from '../input.ts'
 
 /** A remote machine, as `--host` names it. */
@@ -6,6 +7,8 @@ export interface Destination {
   readonly name: string
   /** Arguments of `ssh` that lead there. */
   readonly sshArguments: readonly string[]
+  /** Set for a node that a running `muster connect` reaches. */
+  readonly through?: { readonly directory: string; readonly host: string }
 }
 
 /**
@@ -24,5 +27,12 @@ export function readDestination(name: string): Destination {
     throw usage(`--host must be an address such as admin@192.0.2.7 or admin@[fd00::7]:22, not '${name}'`)
   }
   const target = user === '' ? host : `${user}@${host}`
+  const directory = connectDirectoryFor(host)
+  if (directory !== undefined)
+    return {
+      name,
+      sshArguments: ['-o', `ProxyCommand=${proxyCommand(directory)}`, target],
+      through: { directory, host },
+    }
   return { name, sshArguments: [...(port === undefined ? [] : ['-p', port]), target] }
 }

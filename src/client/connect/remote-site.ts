@@ -1,0 +1,163 @@
+import type { Duplex } from 'node:stream'
+import { callRoute } from '../../api/call.ts'
+import type { MemberItem } from '../../api/resources.ts'
+import type { CallRoute, ResponseOf } from '../../api/routes.ts'
+import type { OperatorClient, OperatorSession } from '../../components/connect.ts'
+import { KeyRefused } from '../../components/connect.ts'
+import type { TunnelTarget } from '../../core/model/connect.ts'
+import type { NodeId } from '../../core/model/ids.ts'
+import { shortId } from '../../core/model/ids.ts'
+import { errorText, MusterError } from '../../errors/index.ts'
+
+/** Nodes that are tried at once as the first contact. */
+const candidatesMax = 4
+
+/** How long the other candidates may take, once a node without a plan has answered. */
+const planWaitMs = 3_000
+
+const callTimeoutMs = 20_000
+
+export interface RemoteSiteInit {
+  /** Multiaddrs of nodes that can be dialled. */
+  readonly peers: readonly string[]
+  /** If set, only this node is believed about who the others are. */
+  readonly pinned: NodeId | undefined
+}
+
+/** A site as `muster connect` sees it: one node names the others, and each is reached by a session of its own. */
+export class RemoteSite {
+  readonly #client: OperatorClient
+  readonly #init: RemoteSiteInit
+  #entry: OperatorSession | undefined
+  #nodes: readonly MemberItem[] = []
+  /** The server that answered last. */
+  #server: NodeId | undefined
+
+  constructor(client: OperatorClient, init: RemoteSiteInit) {
+    this.#client = client
+    this.#init = init
+  }
+
+  get nodes(): readonly MemberItem[] {
+    return this.#nodes
+  }
+
+  /** Finds a node if none is connected, and reads the list of nodes. Returns that node. Rejects with `KeyRefused`, or with what was tried. */
+  async refresh(): Promise<NodeId> {
+    const entry = this.#entry?.connection.status === 'open' ? this.#entry : await this.#enter()
+    this.#entry = entry
+    this.#nodes = (await callThrough(await this.#client.openTunnel(entry, 'agent'), 'GET /v1/members')).items
+    return entry.node
+  }
+
+  /** Opens a target on the node with this name or id; before there is a plan, with this hostname. */
+  async open(target: TunnelTarget, name: string): Promise<Duplex> {
+    const node = this.#find(name) ?? (await this.refresh().then(() => this.#find(name)))
+    if (node !== undefined) return this.#openOn(node, target)
+    throw new Error(`the site has no such node, only ${this.#nodes.map(nameOf).toSorted().join(', ')}`)
+  }
+
+  /** Opens a target on any server. */
+  async openOnServer(target: TunnelTarget): Promise<Duplex> {
+    const rank = ({ nodeId, liveness }: MemberItem): number =>
+      Number(liveness !== 'alive') * 2 + Number(nodeId !== this.#server)
+    const servers = this.#nodes.filter(({ role, witness }) => role === 'control-plane' && witness !== true)
+    const failures: string[] = []
+    for (const server of servers.toSorted((a, b) => rank(a) - rank(b))) {
+      try {
+        const stream = await this.#openOn(server, target)
+        this.#server = server.nodeId
+        return stream
+      } catch (error) {
+        failures.push(`${nameOf(server)}: ${errorText(error)}`)
+      }
+    }
+    throw new Error(failures.join('; ') || 'the site has no server yet')
+  }
+
+  /** The admin kubeconfig, as a server has it. */
+  async kubeconfig(): Promise<string> {
+    return (await callThrough(await this.openOnServer('agent'), 'GET /v1/kubeconfig')).kubeconfig
+  }
+
+  #find(name: string): MemberItem | undefined {
+    return (
+      this.#nodes.find((node) => node.name === name) ??
+      this.#nodes.find(({ nodeId }) =>
+        [nodeId, shortId(nodeId)].some((id) => id.toLowerCase() === name.toLowerCase()),
+      ) ??
+      this.#nodes.find((node) => nameOf(node) === name)
+    )
+  }
+
+  async #openOn({ nodeId: id, endpoints }: MemberItem, target: TunnelTarget): Promise<Duplex> {
+    return this.#client.openTunnel(await this.#client.sessionWith({ id, endpoints }), target)
+  }
+
+  async #enter(): Promise<OperatorSession> {
+    const { peers, pinned } = this.#init
+    const client = this.#client
+    const known = this.#nodes.filter(({ role }) => role !== '').map(({ nodeId }) => nodeId)
+    // Once the cluster's nodes are known, no other holder of the token can take their place.
+    const trusted = pinned === undefined ? known : [pinned, ...known]
+    const ids = trusted.length > 0 ? trusted : client.present
+    const endpointsOf = (id: NodeId): readonly string[] =>
+      this.#nodes.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
+    const attempts = [
+      ...peers.map((endpoint) => client.sessionAt(endpoint)),
+      ...sample(ids, candidatesMax).map((id) => client.sessionWith({ id, endpoints: endpointsOf(id) })),
+    ].map(async (attempt) => {
+      const session = await attempt
+      if (trusted.length === 0 || trusted.includes(session.node)) return session
+      throw new Error(`node ${shortId(session.node)} answered, which is not the expected one`)
+    })
+    try {
+      return await preferringPlan(attempts)
+    } catch (error) {
+      const failures = (error as AggregateError).errors as unknown[]
+      const relays = client.relays.map(({ name, state, error }) =>
+        state === 'connected' && client.present.length > 0
+          ? ''
+          : `relay ${name}: ${error || (state === 'connected' ? 'no node is connected to it' : state)}`,
+      )
+      const tried = [...new Set([...relays, ...failures.map(errorText)])].filter(Boolean)
+      throw failures.find((each) => each instanceof KeyRefused) ?? new Error(tried.join('; '))
+    }
+  }
+}
+
+async function callThrough<R extends 'GET /v1/members' | 'GET /v1/kubeconfig'>(
+  tunnel: Duplex,
+  route: R,
+): Promise<ResponseOf<R>> {
+  // Node's HTTP client expects this method of a socket.
+  const socket = Object.assign(tunnel, { setTimeout: () => tunnel })
+  const signal = AbortSignal.timeout(callTimeoutMs)
+  try {
+    return (await callRoute<CallRoute>({ path: 'a node', connect: async () => socket }, route, undefined, {
+      signal,
+    })) as ResponseOf<R>
+  } catch (error) {
+    throw error instanceof MusterError ? new Error('its agent does not respond', { cause: error }) : error
+  }
+}
+
+export function nameOf({ name, hostname }: MemberItem): string {
+  return name || hostname
+}
+
+/** A node without a plan may be a pending one, which knows nothing of the cluster, and may trust a removed key. */
+async function preferringPlan(attempts: readonly Promise<OperatorSession>[]): Promise<OperatorSession> {
+  const any = await Promise.any(attempts)
+  if (any.hasPlan) return any
+  const withPlan = attempts.map(async (attempt) =>
+    (await attempt).hasPlan ? attempt : Promise.reject(new Error('no plan')),
+  )
+  const late = new Promise<OperatorSession>((resolve) => setTimeout(resolve, planWaitMs, any).unref())
+  return Promise.race([Promise.any(withPlan).catch(() => any), late])
+}
+
+function sample<Item>(items: readonly Item[], count: number): readonly Item[] {
+  const shuffled = items.map((item) => ({ item, order: Math.random() })).toSorted((a, b) => a.order - b.order)
+  return shuffled.slice(0, count).map(({ item }) => item)
+}
