@@ -25,6 +25,7 @@ const scenarios = [
   'outsiders',
   'disasters',
   'two-machines',
+  'two-places',
   'witness',
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
@@ -40,6 +41,7 @@ const long = [
   'losses',
   'departures',
   'networks',
+  'nat',
   'leavers',
   'scenarios',
   'initialiser',
