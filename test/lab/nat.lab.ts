@@ -80,11 +80,21 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
       const markOf = (index: number): string => join(lab.hosts[index]!.root, 'old-release')
       for (const index of [0, 1]) writeFileSync(markOf(index), '0.2.0')
       await Promise.all([lab.start('h1'), lab.start('h2')])
-      const before = await until(lab, 'two are ready', 300, (said) => said.size === 2 && [...said.values()].every(isReady))
+      const before = await until(
+        lab,
+        'two are ready',
+        300,
+        (said) => said.size === 2 && [...said.values()].every(isReady),
+      )
       rmSync(markOf(0))
       await lab.restart('h1')
       await Promise.all([lab.start('h3'), lab.start('h4')])
-      const said = await until(lab, 'four are ready', 300, (all) => all.size === 4 && [...all.values()].every(isReady))
+      const said = await until(
+        lab,
+        'four are ready',
+        300,
+        (all) => all.size === 4 && [...all.values()].every(isReady),
+      )
       expect(said.get('h2')?.version).toMatch(/^0\.2\.0/)
       expect([...rolesOf(said)].slice(0, 2)).toEqual([...rolesOf(before)])
       await everyPairPings(lab, said)

@@ -81,10 +81,23 @@ describe('two places and a relay', () => {
       await podsReachEachOther(lab, said, 300)
       const kubectl = [realK3s!, 'kubectl', '--kubeconfig', join(directory, 'run/kubeconfig')]
       const image = await onLaptop(lab, [...kubectl, 'get', 'ds/web', '-o', 'jsonpath={..image}'])
-      const script = 'hostname; for try in $(seq 30); do nslookup -type=a h3.muster.internal. && break; sleep 5; done'
-      const pod = ['run', 'hello', `--image=${image}`, '--restart=Never', '--overrides={"spec":{"nodeName":"h4"}}']
+      const script =
+        'hostname; for try in $(seq 30); do nslookup -type=a h3.muster.internal. && break; sleep 5; done'
+      const pod = [
+        'run',
+        'hello',
+        `--image=${image}`,
+        '--restart=Never',
+        '--overrides={"spec":{"nodeName":"h4"}}',
+      ]
       await onLaptop(lab, [...kubectl, ...pod, '--', 'sh', '-c', script])
-      await onLaptop(lab, [...kubectl, 'wait', 'pod/hello', '--for=jsonpath={.status.phase}=Succeeded', '--timeout=5m'])
+      await onLaptop(lab, [
+        ...kubectl,
+        'wait',
+        'pod/hello',
+        '--for=jsonpath={.status.phase}=Succeeded',
+        '--timeout=5m',
+      ])
       const logs = await onLaptop(lab, [...kubectl, 'logs', 'hello'])
       expect(logs).toMatch(/^hello\n/)
       expect(logs).toContain(said.get('h3')?.assignment?.address4)
