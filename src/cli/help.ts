@@ -53,7 +53,7 @@ Manage this machine:
   machine       Show how this machine booted
   agent         Run the agent in the foreground
 
-For machines behind NAT: relay, connect. Other commands: version, completion.
+Other commands: connect, relay, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.

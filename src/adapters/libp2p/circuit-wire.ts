@@ -1,5 +1,5 @@
-// The messages of libp2p's circuit relay v2, as far as muster uses them (docs/decisions/ says why not through libp2p's
-// package). They are Protocol Buffers with a varint length.
+// The messages of libp2p's circuit relay v2, as far as muster uses them (docs/decisions/0033).
+// They are Protocol Buffers with a varint length.
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { base58 } from '@scure/base'

@@ -1,5 +1,6 @@
 // Adapters between libp2p's streams and Node's. Both pass back-pressure on, which libp2p's own `pipe` does not.
 import { Duplex } from 'node:stream'
+import { callbackify } from 'node:util'
 import type { MultiaddrConnection, Stream } from '@libp2p/interface'
 import { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { AbstractMultiaddrConnectionInit, SendResult } from '@libp2p/utils'
@@ -25,7 +26,7 @@ export function duplexOf(stream: Stream): Duplex {
       // libp2p is still in its send loop when it reports this.
       else stream.addEventListener('idle', () => queueMicrotask(done), { once: true })
     },
-    final: (done) => void stream.close().then(() => done(), done),
+    final: callbackify(() => stream.close()),
     destroy: (error, done) => {
       stream.abort(error ?? new Error('the stream was closed'))
       done(error)

@@ -344,7 +344,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           defaults.overlayPort,
         ),
         announce: texts(
-          'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that.',
+          'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that. It belongs in a file of this node alone.',
           ['203.0.113.7:14710'],
         ),
         port_mapping: flag(

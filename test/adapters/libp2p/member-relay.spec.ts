@@ -82,6 +82,7 @@ describe.skipIf(!canNetns)('members as relays (skipped without root and network 
     await a.status('a refusal', (peers) =>
       peers.some(({ lastError }) => lastError.endsWith('it does not relay')),
     )
+    expect(b.seen('peer-up')).toHaveLength(1)
   })
 
   it('prove an address behind a 1:1 NAT by dialling back', async () => {

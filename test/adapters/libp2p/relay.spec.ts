@@ -65,10 +65,17 @@ describe.skipIf(!canNetns)('muster relay (skipped without root and network names
     await b.event('message')
 
     const downs = a.seen('peer-down').length
+    let sent = 0
+    const talk = setInterval(() => {
+      sent++
+      b.tell({ do: 'send', to: a.id, message: ping })
+    }, 10)
+    onTestFinished(() => clearInterval(talk))
+    await a.event('message')
     a.tell({ do: 'found', address: `/ip4/127.0.0.1/tcp/4711/p2p/${b.id}` })
     for (const host of [a, b]) await host.event('peer-up', ({ path }) => path === 'lan')
-    b.tell({ do: 'send', to: a.id, message: ping })
-    await a.event('message')
+    clearInterval(talk)
+    await a.event('message', () => a.seen('message').length === sent)
     expect(a.seen('peer-down')).toHaveLength(downs)
     expect([...a.seen('peer-refused'), ...b.seen('peer-refused')]).toEqual([])
   })
