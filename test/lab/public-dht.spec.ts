@@ -75,3 +75,30 @@ it.skipIf(isSkipped)(
     })
   },
 )
+
+it.skipIf(isSkipped)(
+  `dials few of the peers that a server invents, and none on its own LAN${skipNote}`,
+  async () => {
+    const places = [
+      { kind: 'nat', extras: ['printer'] },
+      { kind: 'public', hosts: 0, extras: ['liar'] },
+    ] as const
+    await withLab({ name: 'lying-dht', places, k3s: '', startAgents: false }, async (lab) => {
+      const addresses = ['liar', 'printer'].map((name) => lab.locate(name).address)
+      await lab.exec('printer', [
+        'nft',
+        'table ip seen { chain arriving { type filter hook input priority 0; tcp dport 5000 counter; }; }',
+      ])
+      const liar = await lab.spawn('liar', [...fixture('lying-dht-server'), ...addresses])
+      const bootstrap = /ready (\S+)/.exec(await liar.printed('ready', waitMs))![1]
+      const options = { owner: node, bootstrap, missing: join(lab.state.directory, 'never') }
+      const searcher = await lab.spawn('h1', [...fixture('public-dht'), JSON.stringify(options)])
+      await searcher.printed('state nothing', 4 * waitMs)
+      const dials = liar.output().split('dialled').length - 1
+      expect(dials).toBeGreaterThan(0)
+      // One query for each of three days.
+      expect(dials).toBeLessThanOrEqual(3 * 150)
+      expect((await lab.exec('printer', ['nft', 'list table ip seen'])).stdout).toContain('packets 0 ')
+    })
+  },
+)

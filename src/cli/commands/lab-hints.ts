@@ -27,7 +27,12 @@ export function labHints(
     [places === undefined ? 'list the hosts' : 'list hosts and places', lab('status')],
     ...(places === undefined
       ? []
-      : [['show paths to peers', lab(`exec ${other?.name ?? server}`, ' -- muster get peers')] as const]),
+      : [
+          [
+            'show paths to peers',
+            lab(`exec ${hosts.at(-1)?.name ?? server}`, ' -- muster get peers'),
+          ] as const,
+        ]),
     ...(groups !== undefined && isActive ? [['list the k3s nodes', on('kubectl get nodes')] as const] : []),
     ['diagnose a node', on('muster why')],
     ['show the plan', on('muster get plan')],
