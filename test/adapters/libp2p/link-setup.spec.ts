@@ -24,6 +24,7 @@ it('leaves it to a peer with a rotated token to hang up', async () => {
     self: 'member',
     limits: { ...defaultLimits, admissionTimeoutMs: 600_000 },
     key: () => key,
+    own: () => ({ networks: [], port: 0, relays: false }),
     barred: () => ({ code: 'NotAdmitted', detail: lockoutDetails.TokenRotated }),
     refused: () => undefined,
   } as unknown as LinkSetupInit)
@@ -52,6 +53,7 @@ it.each([
     self: 'old',
     limits: { ...defaultLimits, admissionTimeoutMs: 600_000 },
     key: () => key,
+    own: () => ({ networks: [], port: 0, relays: false }),
     barred: () => undefined,
     isCurrent: () => isCurrent,
     refused: () => heard.push('refused'),

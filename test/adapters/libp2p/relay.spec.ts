@@ -111,14 +111,13 @@ describe.skipIf(!canNetns)('muster relay (skipped without root and network names
     startRelay(net, ['one'], '--rate', '400kbit')
     const [a, b, c] = await Promise.all([startNode(net, 0), startNode(net, 1), startNode(net, 2)])
     await Promise.all([up(a, b), up(c, b)])
-    // 200 messages of 53 kB: more than three minutes at this rate.
+    const startedAt = performance.now()
     a.tell({ do: 'send-bulk', to: b.id, messages: 200, idCount: 1_000 })
-    const flood = () => b.seen('message').filter(({ from }) => from === a.id)
-    await b.event('message', () => flood().length >= 2)
+    await b.event('message', () => b.seen('message').length >= 4)
+    // Four messages of 54 kB at 50 kB/s, less the burst. A slow machine only takes longer.
+    expect(performance.now() - startedAt).toBeGreaterThan(3_500)
     c.tell({ do: 'send', to: b.id, message: ping })
     await b.event('message', ({ from }) => from === c.id)
-    await b.status('another moment', () => true)
-    expect(flood().length).toBeLessThan(30)
     expect(b.seen('peer-down')).toEqual([])
   })
 })
