@@ -151,6 +151,7 @@ export const rollOutMutants: readonly Mutant[] = [
         find: "if (lost.length > 0) return waiting({ code: 'lost', nodes: lost })\n",
         replace: '',
       },
+      { file: 'src/core/planner/reboot-leases.ts', find: 'isInDoubt ? [] : ', replace: '' },
     ],
     breaks: ['S25'],
     exposure: site([image({ flaws: hanging })]),

@@ -1,4 +1,6 @@
+import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
+import { membersById } from '../model/member.ts'
 import { changeOf } from '../model/plan.ts'
 import type { PlanningContext } from './planning-context.ts'
 import type { Draft } from './draft.ts'
@@ -7,6 +9,9 @@ import type { PlanAction } from './notes.ts'
 import { scheduleOf } from './schedule.ts'
 import type { RolloutChange } from './rollout.ts'
 import { changedRollout, pendingRelease, pendingRollout } from './rollout.ts'
+
+/** How long a node needs after its grace period, at most, to find out who was silent before its start. */
+const findsSilentMs = 30_000
 
 /** Applies a pending rollout request, ends returned reboot leases, and grants the next ones. */
 export function nextLeases(context: PlanningContext, draft: Draft): Draft {
@@ -29,7 +34,8 @@ export function nextLeases(context: PlanningContext, draft: Draft): Draft {
     clock: context.clock,
     isChanging: isChanging(context, draft),
   })
-  const given = next.filter((id) => context.present(id))
+  const isInDoubt = settled.turns.some(({ nodeId }) => mayBeLost(context, nodeId))
+  const given = isInDoubt ? [] : next.filter((id) => context.present(id))
   const rollout = given.length === 0 ? settled : changedRollout(draft.rollout, { ...base, given })
   if (rollout === draft.rollout) return draft
   return {
@@ -38,6 +44,14 @@ export function nextLeases(context: PlanningContext, draft: Draft): Draft {
     evidence: [...draft.evidence, ...[request, release].filter((one) => one !== undefined), ...over],
     done: [...draft.done, ...actionsOf({ ...base, given })],
   }
+}
+
+/** Whether a lease holder may have been silent for longer than this node knows, because this node started or woke up later. */
+function mayBeLost({ view, graceUntil, deaths }: PlanningContext, id: NodeId): boolean {
+  const member = membersById(view).get(id)
+  if (member === undefined) return true
+  const isSilent = member.liveness === 'dead' || member.liveness === 'suspect'
+  return isSilent && (deaths.has(id) || member.since < graceUntil + findsSilentMs)
 }
 
 function actionsOf({ request, release, over = [], given = [] }: RolloutChange): readonly PlanAction[] {
