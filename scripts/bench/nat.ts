@@ -77,7 +77,7 @@ async function measurePunch(lab: Lab, contestant: NatContestant, result: Result)
   result.firstPing = await secondsUntil(start, () => repliesOf(pings)[0])
   // Pings are longer than anything that either program sends to punch.
   result.direct = await secondsUntil(start, async () =>
-    (await counted(lab, 'h3', 'direct')) > 0 ? Date.now() / 1_000 : undefined,
+    (await counted(lab, 'h3', 'from_h4')) > 0 ? Date.now() / 1_000 : undefined,
   )
   await pings.stop()
 }
@@ -101,7 +101,7 @@ async function measureRelay(
   result.relayed = end.sum_received.bits_per_second / 1e6
   await server.stop()
 
-  const isFirst = (await counted(lab, 'h3', 'first')) > (await counted(lab, 'h3', 'second'))
+  const isFirst = (await counted(lab, 'h3', 'to_h1')) > (await counted(lab, 'h3', 'to_h2'))
   await contestant.kill(isFirst ? 'h1' : 'h2')
   const death = Date.now() / 1_000
   result.failover = await secondsUntil(death, () => repliesOf(pings).find((at) => at > death + 0.1))
@@ -110,9 +110,9 @@ async function measureRelay(
 
   await contestant.start(isFirst ? 'h1' : 'h2')
   await sleep(30_000)
-  const before = await counted(lab, 'h3', 'all')
+  const before = await counted(lab, 'h3', 'total')
   await sleep(idleSeconds * 1_000)
-  result.idle = (((await counted(lab, 'h3', 'all')) - before) * 8) / idleSeconds / 1_000
+  result.idle = (((await counted(lab, 'h3', 'total')) - before) * 8) / idleSeconds / 1_000
 }
 
 /** Counts anew what h3 sends in all and to each relay, and the pings that come from h4's router. */
@@ -121,16 +121,19 @@ async function countDirect(lab: Lab): Promise<void> {
   const rules = `add table inet nat_bench
 delete table inet nat_bench
 table inet nat_bench {
-  counter all {}; counter first {}; counter second {}; counter direct {};
+  counter total {}
+  counter to_h1 {}
+  counter to_h2 {}
+  counter from_h4 {}
   chain out {
     type filter hook output priority 0;
-    oifname eth0 counter name all
-    ip daddr ${first} counter name first
-    ip daddr ${second} counter name second
+    oifname eth0 counter name total
+    ip daddr ${first} counter name to_h1
+    ip daddr ${second} counter name to_h2
   }
   chain in {
     type filter hook input priority 0;
-    ip saddr ${far} udp length > 600 counter name direct
+    ip saddr ${far} udp length > 600 counter name from_h4
   }
 }
 `
