@@ -20,7 +20,7 @@ export interface NatContestant {
 /** The lab's own agents. h3 and h4 start as after a power cut, with new overlay keys. */
 export async function musterBehindNat(lab: Lab): Promise<NatContestant> {
   const said = await until(lab, 'every host has an address', 120, (all) =>
-    lab.hosts.every(({ name }) => all.get(name)?.assignment != null),
+    lab.hosts.every(({ name }) => Boolean(all.get(name)?.assignment)),
   )
   for (const host of ['h3', 'h4']) await lab.cutPower(host)
   // The hosts must be on for the counters and the ping.

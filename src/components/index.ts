@@ -103,7 +103,7 @@ export interface ComponentsInit {
 
 export interface NetworkInspection {
   readonly links: Reach
-  readonly overlay: OverlayState
+  readonly overlay: Pick<OverlayState, 'peers' | 'reach'>
   readonly portMapping: { readonly protocols: readonly string[]; readonly isBehindNat: boolean }
 }
 

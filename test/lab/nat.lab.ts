@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import type { PlaceLayout } from '../../src/lab/places.ts'
 import { rolesOf, until, withLab } from '../support/site.ts'
-import { isReady } from './support/kubernetes.ts'
+import { hostsOf, isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { converse, everyPairPings, inOverlay, netcheck, pathBecomes, pathOf } from './support/paths.ts'
 import { releasedProgram } from './support/release.ts'
@@ -69,6 +69,22 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
       await pathBecomes(lab, said, 'h4', 'h5', /^relayed/)
       await lab.cutPower(await relay())
       await conversation.goesOn()
+    })
+  })
+
+  it('rented servers with a subnet each are one place, unless they are far apart', async () => {
+    const places = [
+      { kind: 'public', hosts: 3 },
+      { name: 'far', kind: 'public' },
+    ] as const
+    await withLab({ name: 'nat-rented', places, startAgents: false }, async (lab) => {
+      await lab.setUplink('far', { delayMs: 20 })
+      await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
+      await until(lab, 'the three near ones are the servers', 300, (said) => {
+        const isAllReady = said.size === 4 && [...said.values()].every(isReady)
+        return isAllReady && hostsOf(said, 'control-plane').join() === 'h1,h2,h3'
+      })
+      expect(await pathOf(lab, 'h1', 'h4')).toBe('direct (udp)')
     })
   })
 

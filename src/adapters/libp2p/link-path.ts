@@ -57,9 +57,14 @@ export function pathOf(endpoint: string, own: AddressReport, theirs: AddressRepo
   if (isCircuit(endpoint)) return 'relayed'
   const isNear = ({ seenHost, networks }: AddressReport): boolean => isInside(seenHost, networks)
   if (theirs === undefined) return isNear(own) || !isPublic(own.seenHost) ? 'lan' : 'direct'
-  if (!isAmong(own.seenHost, theirs.networks) || !isAmong(theirs.seenHost, own.networks)) return 'direct'
+  if (!isUntranslated(own, theirs)) return 'direct'
   const isPrivate = !isPublic(own.seenHost) && !isPublic(theirs.seenHost)
   return isPrivate || isNear(own) || isNear(theirs) ? 'lan' : 'direct'
+}
+
+/** Whether each end is seen at one of its own addresses. */
+export function isUntranslated(own: AddressReport, theirs: AddressReport): boolean {
+  return isAmong(own.seenHost, theirs.networks) && isAmong(theirs.seenHost, own.networks)
 }
 
 const privateNetworks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7']

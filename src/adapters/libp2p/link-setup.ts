@@ -8,7 +8,7 @@ import { admissionFrameBytesMax, admit, linkProtocol } from './admission.ts'
 import type { AdmissionTerms } from './admission.ts'
 import { relayOf } from './endpoints.ts'
 import type { AddressReport } from './link-path.ts'
-import { decodeReport, pathOf, reportFor } from './link-path.ts'
+import { decodeReport, isUntranslated, pathOf, reportFor } from './link-path.ts'
 import { admissionStream, closeQuietly, describe, framesOf, isGarbage, PeerLink } from './peer-link.ts'
 import type { LinkCallbacks } from './peer-link.ts'
 import type { SendQueue } from './send-queue.ts'
@@ -137,6 +137,7 @@ export class LinkSetup {
         opener,
         session: admission.session,
         path: pathOf(endpoint, ownReport, report),
+        isUntranslated: report !== undefined && isUntranslated(ownReport, report),
         relay: relay && this.#init.relayName(relay),
         report,
         connection,

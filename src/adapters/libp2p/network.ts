@@ -478,13 +478,10 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.#dialler.linked(record)
     best.flush()
     // A direct link that is in doubt usually answers a moment later.
-    const [before, shown] = [record.reported, directLink(record) ?? best]
-    record.reported = shown
-    const isSame =
-      before?.path === shown.path &&
-      before.relay === shown.relay &&
-      multiaddrHost(before.endpoint) === multiaddrHost(shown.endpoint)
-    if (isSame) return
+    const shown = directLink(record) ?? best
+    const news = JSON.stringify([shownPath(shown), multiaddrHost(shown.endpoint)])
+    if (news === record.reported) return
+    record.reported = news
     const { id: peer, via } = record
     this.#events.push({ kind: 'peer-up', peer, endpoint: shown.endpoint, via, ...shownPath(shown) })
   }

@@ -43,8 +43,8 @@ export interface PeerRecord {
   usedAtMs: number
   /** Its link was closed because neither end needed it. Discovery does not open it again. */
   isSpare: boolean
-  /** The link that the core was last told of. */
-  reported: PeerLink | undefined
+  /** The path and the address that the core was last told of. */
+  reported: string | undefined
   /** When it was last connected or disconnected. */
   sinceMs: number
 }
@@ -170,7 +170,8 @@ export function directLink(record: PeerRecord | undefined): PeerLink | undefined
 }
 
 /** The path of a link, as events and `get peers` show it. */
-export function shownPath({ path, relay }: PeerLink): Pick<PeerStatus, 'path' | 'relay'> {
+export function shownPath({ path, relay, isNear }: PeerLink): Pick<PeerStatus, 'path' | 'relay'> {
+  if (isNear) return { path: 'lan' }
   return relay === undefined ? { path } : { path, relay }
 }
 

@@ -56,6 +56,12 @@ export function admissionStream(frames: Frames, bytesMax: number, signal: AbortS
   }
 }
 
+/** Rented servers each have a subnet of their own. Within this round trip, they count as one place. */
+const nearMs = 10
+/** Load only lengthens a round trip, so a new link gets several tries. */
+const nearPings = 12
+const nearPauseMs = 200
+
 /** Why a link ended; `fault` is set when the peer is to blame. */
 export interface LinkEnd {
   readonly reason: string
@@ -68,7 +74,7 @@ export interface LinkCallbacks {
   readonly message: (link: PeerLink, message: Message) => void
   /** The peer continues on another link. Waiting messages have to go there. */
   readonly retired: (link: PeerLink) => void
-  /** A link that was in doubt has answered. */
+  /** A link that was in doubt has answered, or one has turned out to be near. */
   readonly confirmed: (link: PeerLink) => void
   readonly dialBack: (link: PeerLink, request: Uint8Array) => void
   /** The peer has no use for this link, and would let this end close it. */
@@ -81,6 +87,8 @@ export interface LinkInit {
   readonly opener: NodeId
   readonly session: string
   readonly path: LinkPath
+  /** No NAT is between the two ends. */
+  readonly isUntranslated?: boolean
   /** On a relayed path: the id of the member, or the name of the relay. */
   readonly relay: string | undefined
   /** What the peer said of addresses; undefined if it runs muster 0.2.0. */
@@ -118,6 +126,8 @@ export class PeerLink {
   isReleased = false
   /** The peer has dialled through a relay since this link last answered. */
   isInDoubt = false
+  /** It joins public addresses without NAT, and is as quick as within one data centre. */
+  isNear = false
   /** Protocol of its handshake. */
   readonly encryption: string | undefined
   /** The last measured round trip; undefined in the first seconds. */
@@ -134,6 +144,7 @@ export class PeerLink {
   /** The newest ping, until its pong comes. */
   #pingedAt: number | undefined
   #measureAt = performance.now()
+  #slowPongs = 0
   #watch: NodeJS.Timeout | undefined
 
   constructor(init: LinkInit) {
@@ -157,6 +168,7 @@ export class PeerLink {
   start(): void {
     void this.#readAll()
     this.#watchSilence()
+    if (this.#mayBeNear) this.#ping(performance.now())
     this.flush()
   }
 
@@ -355,6 +367,16 @@ export class PeerLink {
     if (new DataView(frame.buffer, frame.byteOffset).getFloat64(1) !== this.#pingedAt) return
     this.rttMs = performance.now() - this.#pingedAt
     this.#pingedAt = undefined
+    if (!this.#mayBeNear) return
+    if (this.rttMs <= nearMs) {
+      this.isNear = true
+      this.#init.callbacks.confirmed(this)
+    } else if (++this.#slowPongs < nearPings)
+      setTimeout(() => this.#ping(performance.now()), nearPauseMs).unref()
+  }
+
+  get #mayBeNear(): boolean {
+    return this.path === 'direct' && this.#init.isUntranslated === true && !this.isNear
   }
 
   #endSoon(): void {
