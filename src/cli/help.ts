@@ -5,6 +5,8 @@ import { folded } from '../terminal/table.ts'
 
 /** Longest call that has its summary on the same line. */
 const callColumns = 30
+/** No line of a command's help is longer. */
+const helpColumns = 120
 
 /** The top-level help: the first word of every command, on one screen of 80 by 50. */
 const topLevel = `Turn machines that share one token into one k3s cluster.
@@ -108,7 +110,7 @@ export function commandHelp(command: Command): string {
     ...(aliases.length === 0 ? [] : [`Alias: ${aliases.join(', ')}`]),
     '',
     'Flags:',
-    ...flags.map(([spelling, summary]) => `  ${spelling.padEnd(width)}  ${summary}`),
+    ...flags.map(([spelling, summary]) => fittedHelp(`  ${spelling.padEnd(width)}  ${summary}`, helpColumns)),
     '',
     'Examples:',
     ...command.examples.map((example) => `  ${example}`),

@@ -8,7 +8,7 @@ export const relayFlag: Readonly<Record<'relay', Flag>> = {
     type: 'string',
     value: 'HOST[:PORT]',
     multiple: true,
-    summary: 'a server that runs `muster relay`, for machines behind NAT (default port 443)',
+    summary: 'a `muster relay` for machines behind NAT (default port 443)',
   },
 }
 

@@ -212,7 +212,10 @@ describe('completion', () => {
     ['muster st', ['start', 'status']],
     ['muster get ', ['addresses', 'conditions', 'members', 'nodes', 'peers', 'plan']],
     ['muster status --w', ['--watch']],
-    ['muster lab up --network ', ['default-route', 'ipv6-only', 'no-route']],
+    [
+      'muster lab up --network ',
+      ['default-route', 'ipv6-only', 'no-route', 'nat', 'symmetric-nat', 'cloud', 'no-udp'],
+    ],
     ['muster completion ', ['bash', 'fish', 'zsh']],
     ['muster config validate ', ['']],
     ['muster token inspect --f', ['--file']],

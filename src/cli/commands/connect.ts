@@ -27,7 +27,7 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
         type: 'string',
         value: 'ADDRESS',
         multiple: true,
-        summary: 'host or host:port of a reachable node, besides those of the token and the configuration',
+        summary: 'host or host:port of a reachable node that the token does not name',
       },
       node: { type: 'string', value: 'ID', summary: 'trust only the node with this id to name the others' },
       'api-port': {

@@ -14,13 +14,14 @@ export const relayCommands: readonly Command[] = [
     summary: 'Run a relay for machines behind NAT',
     description: `Run this on any server that all machines can reach, and name it with \`muster token new --relay\` or in
 \`muster.discovery.relays\`. Nodes find each other through it, and use it while they have no direct path. It has only the
-relay keys of its networks, so it can neither join them nor read their traffic. It needs root only for a port below 1024.`,
+relay keys of its networks, so it can neither join them nor read their traffic. It needs root only for a port below
+1024.`,
     flags: {
       keys: {
         type: 'string',
         value: 'FILE',
         default: '/etc/muster/relay.keys',
-        summary: 'the networks to serve: one line of `muster relay key` for each',
+        summary: 'a line of `muster relay key` for each network',
       },
       port: {
         type: 'string',
