@@ -57,6 +57,8 @@ interface Peer {
   /** Its capabilities; undefined until it has sent a greeting, which older versions never do. */
   greeting: Greeting | undefined
   askedAt: Instant
+  /** When it last answered a greeting of any size. */
+  answeredAt: Instant
   /** The width of the path that was last used, whose proof this is. */
   width: PathWidth
   widthOf: object | undefined
@@ -229,12 +231,12 @@ export class Forwarder {
     this.#announcedMtu = mtu
     for (const peer of this.#peers.values()) {
       if (peer.greeting === undefined) continue
-      const { proof, heardAt = 0 } = peer.way.path
+      const { proof } = peer.way.path
       if (proof !== undefined && proof !== peer.widthOf) {
         if (peer.widthOf !== undefined) peer.width = new PathWidth()
         peer.widthOf = proof
       }
-      const probes = peer.width.questions(now, heardAt)
+      const probes = peer.width.questions(now, peer.answeredAt)
       if (hasMtuChanged || probes > 0) this.#greet(peer, 0)
       for (let count = 0; count < probes; count++) this.#greet(peer, 0, this.#probeBytes(peer))
     }
@@ -399,8 +401,9 @@ export class Forwarder {
     if (greeting === undefined) return
     peer.greeting = greeting
     peer.way.path.greeted(greeting.answersPings)
-    if (!greeting.isAnswer) this.#greet(peer, size, greetingBytes, from)
-    else if (greeting.heardBytes >= this.#probeBytes(peer)) peer.width.proved(this.#clock.now())
+    if (!greeting.isAnswer) return this.#greet(peer, size, greetingBytes, from)
+    peer.answeredAt = this.#clock.now()
+    if (greeting.heardBytes >= this.#probeBytes(peer)) peer.width.proved(peer.answeredAt)
   }
 
   /**
@@ -447,6 +450,7 @@ function peerOf(way: PeerRoute, previous: Peer | undefined): Peer {
     way,
     greeting: undefined,
     askedAt: Number.NEGATIVE_INFINITY,
+    answeredAt: Number.NEGATIVE_INFINITY,
     width: new PathWidth(),
     widthOf: undefined,
     counters: previous?.counters ?? none,

@@ -45,16 +45,16 @@ export class PathWidth {
   /**
    * How many questions of full size to send now, with one small one. Ask every two seconds.
    *
-   * @param heardAt when anything came from the peer
+   * @param answeredAt when the peer last answered a question of any size
    */
-  questions(now: Instant, heardAt: Instant): number {
+  questions(now: Instant, answeredAt: Instant): number {
     if (this.#isNarrow) {
       if (now - this.#askedAt < retryMs) return 0
       this.#askedAt = now
       return rounds[0]!
     }
-    // If nothing comes at all, the path is not narrow but down.
-    if (heardAt < this.#askedAt) this.#missed = 0
+    // If not even the small one is answered, the path is not narrow but down.
+    if (answeredAt < this.#askedAt) this.#missed = 0
     if (this.#missed === 0 && (this.#usedAt <= this.#provenAt || now - this.#provenAt < trustMs)) return 0
     const questions = rounds[this.#missed] ?? 0
     this.#isNarrow = questions === 0
