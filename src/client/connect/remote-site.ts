@@ -30,6 +30,8 @@ export class RemoteSite {
   readonly #init: RemoteSiteInit
   #entry: OperatorSession | undefined
   #nodes: readonly MemberItem[] = []
+  /** Nodes that have said that they are banned. Relays go on listing them. */
+  readonly #banned = new Set<NodeId>()
   /** The server that answered last. */
   #server: NodeId | undefined
 
@@ -45,6 +47,11 @@ export class RemoteSite {
   /** Finds a node if none is connected, and reads the list of nodes. Returns that node. Rejects with `KeyRefused`, or with what was tried. */
   async refresh(): Promise<NodeId> {
     const entry = this.#entry?.connection.status === 'open' ? this.#entry : await this.#enter()
+    if (entry.node !== this.#init.pinned && (await this.#isBanned(entry))) {
+      this.#banned.add(entry.node)
+      this.#entry = undefined
+      return this.refresh()
+    }
     this.#entry = entry
     this.#nodes = (await callThrough(await this.#client.openTunnel(entry, 'agent'), 'GET /v1/members')).items
     return entry.node
@@ -94,13 +101,18 @@ export class RemoteSite {
     return this.#client.openTunnel(await this.#client.sessionWith({ id, endpoints }), target)
   }
 
+  async #isBanned(session: OperatorSession): Promise<boolean> {
+    const { items } = await callThrough(await this.#client.openTunnel(session, 'agent'), 'GET /v1/conditions')
+    return items.some(({ type, reason }) => type === 'AccessGranted' && reason === 'Banned')
+  }
+
   async #enter(): Promise<OperatorSession> {
     const { peers, pinned } = this.#init
     const client = this.#client
     const known = this.#nodes.filter(({ role }) => role !== '').map(({ nodeId }) => nodeId)
     // Once the cluster's nodes are known, no other holder of the token can take their place.
     const trusted = pinned === undefined ? known : [pinned, ...known]
-    const ids = trusted.length > 0 ? trusted : client.present
+    const ids = (trusted.length > 0 ? trusted : client.present).filter((id) => !this.#banned.has(id))
     const endpointsOf = (id: NodeId): readonly string[] =>
       this.#nodes.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
     const attempts = [
@@ -108,6 +120,7 @@ export class RemoteSite {
       ...sample(ids, candidatesMax).map((id) => client.sessionWith({ id, endpoints: endpointsOf(id) })),
     ].map(async (attempt) => {
       const session = await attempt
+      if (this.#banned.has(session.node)) throw new Error(bannedText(session.node))
       if (trusted.length === 0 || trusted.includes(session.node)) return session
       throw new Error(`node ${shortId(session.node)} answered, which is not the expected one`)
     })
@@ -120,13 +133,19 @@ export class RemoteSite {
           ? ''
           : `relay ${name}: ${error || (state === 'connected' ? 'no node is connected to it' : state)}`,
       )
-      const tried = [...new Set([...relays, ...failures.map(errorText)])].filter(Boolean)
+      const tried = [
+        ...new Set([...relays, ...failures.map(errorText), ...[...this.#banned].map(bannedText)]),
+      ].filter(Boolean)
       throw failures.find((each) => each instanceof KeyRefused) ?? new Error(tried.join('; '))
     }
   }
 }
 
-async function callThrough<R extends 'GET /v1/members' | 'GET /v1/kubeconfig'>(
+function bannedText(id: NodeId): string {
+  return `node ${shortId(id)} is banned`
+}
+
+async function callThrough<R extends 'GET /v1/members' | 'GET /v1/conditions' | 'GET /v1/kubeconfig'>(
   tunnel: Duplex,
   route: R,
 ): Promise<ResponseOf<R>> {

@@ -1,0 +1,43 @@
+// Proves that `muster connect` does not take a banned node's word for who the others are, although relays still list it.
+import { createServer } from 'node:http'
+import { duplexPair } from 'node:stream'
+import { expect, it } from 'vitest'
+import { apiVersion } from '../../src/api/resources.ts'
+import { RemoteSite } from '../../src/client/connect/remote-site.ts'
+import type { OperatorClient, OperatorSession } from '../../src/components/connect.ts'
+
+/** A site whose nodes answer in this order. Each names them all, and knows whether it is banned itself. */
+function siteOf(present: readonly string[], banned: ReadonlySet<string>, pinned?: string): RemoteSite {
+  const sessionWith = async ({ id }: { readonly id: string }): Promise<object> => {
+    await new Promise((resolve) => setTimeout(resolve, 20 * present.indexOf(id)))
+    return { node: id, hasPlan: true, connection: { status: 'open' } }
+  }
+  const openTunnel = async ({ node }: OperatorSession): Promise<object> => {
+    const members = present.map((nodeId) => ({ nodeId, name: nodeId, role: 'worker', endpoints: [] }))
+    const conditions = banned.has(node) ? [{ type: 'AccessGranted', status: 'false', reason: 'Banned' }] : []
+    const [near, far] = duplexPair()
+    createServer(({ url }, response) =>
+      response.end(JSON.stringify({ apiVersion, items: url === '/v1/members' ? members : conditions })),
+    ).emit('connection', far)
+    return near
+  }
+  const client = { present, relays: [], sessionWith, openTunnel }
+  return new RemoteSite(client as unknown as OperatorClient, { peers: [], pinned })
+}
+
+it('passes over a banned node that answers first', async () => {
+  expect(await siteOf(['h1', 'h2'], new Set(['h1'])).refresh()).toBe('h2')
+})
+
+it('moves on when its node is banned', async () => {
+  const banned = new Set<string>()
+  const site = siteOf(['h1', 'h2'], banned)
+  const first = await site.refresh()
+  banned.add(first)
+  expect(await site.refresh()).not.toBe(first)
+})
+
+it('says so if no other node answers, unless the operator has chosen that one', async () => {
+  await expect(siteOf(['h1'], new Set(['h1'])).refresh()).rejects.toThrow('is banned')
+  expect(await siteOf(['h1'], new Set(['h1']), 'h1').refresh()).toBe('h1')
+})
