@@ -108,6 +108,7 @@ const perNodeKeys: readonly string[] = [
   'muster.roles',
   'muster.k3s.enabled',
   'muster.k3s.external_ip',
+  'muster.listen.announce',
   // Sites of Kairos may have one file for masters, and one for workers.
   'p2p.role',
   'k3s.enabled',

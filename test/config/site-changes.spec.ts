@@ -59,6 +59,8 @@ it.each<readonly [string, string, readonly string[]]>([
   ['p2p: {role: master}', 'p2p: {role: worker}', ['p2p.role']],
   ['muster: {zone: one}', 'muster: {zone: two}', ['muster.zone']],
   ['{}', 'muster: {k3s: {external_ip: 192.0.2.1}}', ['muster.k3s.external_ip']],
+  ['{}', 'muster: {listen: {announce: [203.0.113.7]}}', ['muster.listen.announce']],
+  ['{}', 'muster: {discovery: {relays: [203.0.113.7]}}', []],
   ['{}', network('Name=en*'), ['write_files./etc/systemd/network/10-a.network.content']],
   ['{}', network('Name=br0'), []],
   ['{}', network('Name=en*\n      PermanentMACAddress=52:54:00:12:34:56'), []],
