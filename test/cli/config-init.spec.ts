@@ -50,6 +50,11 @@ it('leaves users and disks alone where a package brings muster', async () => {
   expect(readConfig([{ path: site, text: readFileSync(site, 'utf8') }], 'agent').diagnostics).toEqual([])
 })
 
+it('says how to start the relay that it names', async () => {
+  const { stderr } = await init('--machines', '2', '--with', 'package', '--relay', 'relay.example.org')
+  expect(stderr).toContain(`relay key --config ${site} >> relay.keys`)
+})
+
 it('sizes the pod network for a large site, and `config validate` warns of one that is too small', async () => {
   await init('--machines', '300', '--with', 'package')
   const text = readFileSync(site, 'utf8')

@@ -115,7 +115,7 @@ async function init(invocation: Invocation): Promise<void> {
     refuseExisting(path)
     throw unreadable(path, error)
   }
-  terminal.stderr.write(nextSteps({ path, keyPath, method }))
+  terminal.stderr.write(nextSteps({ path, keyPath, method, hasRelay: relays.length > 0 }))
 }
 
 /** Throws ERR_USAGE if the file exists. */
@@ -219,10 +219,12 @@ function nextSteps({
   path,
   keyPath,
   method,
+  hasRelay,
 }: {
   path: string
   keyPath: string
   method: InstallMethod
+  hasRelay: boolean
 }): string {
   const muster = spelledMuster()
   const steps =
@@ -235,10 +237,13 @@ function nextSteps({
                                    sudo install -D -m 600 ${path} /etc/muster/site.yaml
                                    sudo apt install ./muster_….deb
   then check                       sudo muster status`
+  const relaySteps = `  make the relay's key             ${muster} relay key --config ${path} >> relay.keys
+  copy it to the relay, and run    muster relay --keys relay.keys
+`
   return `Wrote ${path}, the configuration for every machine.
 Wrote ${keyPath}, which signs cluster changes. Keep it off the nodes and back it up: it cannot be recreated.
 
 Next:
-${steps}
+${hasRelay ? relaySteps : ''}${steps}
 `
 }
