@@ -13,6 +13,7 @@ import {
   withEnvironmentFiles,
 } from '../config/index.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
+import { splitRelays } from '../core/model/relay.ts'
 import type { NodeGlance } from '../core/node.ts'
 import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
@@ -222,6 +223,7 @@ async function run(
         agent,
         network,
         inspectNetwork: () => components.inspectNetwork(),
+        namedRelays: components.namedRelays,
         publicDht: components.publicDht,
         distribution,
         keeper: nodeController,
@@ -235,7 +237,7 @@ async function run(
         socketPath,
         token,
         imageKeys,
-        namedPeers: [...config.discovery.staticPeers, ...token.bootstrapPeers],
+        namedPeers: [...config.discovery.staticPeers, ...splitRelays(token.bootstrapPeers).peers],
       },
     )
     const checkHealth = (): ConfigHealth => ({

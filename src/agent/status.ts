@@ -20,6 +20,7 @@ export interface StatusSurroundings {
   readonly dials?: StatusInput['dials']
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[] | undefined
+  readonly relays?: StatusInput['relays']
   readonly publicDht?: StatusInput['publicDht']
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
@@ -125,6 +126,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
     missingLinks: view.missingLinks,
     dials,
     namedPeers,
+    relays: surroundings.relays,
     publicDht: surroundings.publicDht,
     spec: view.spec,
     refused: view.refusals.map(({ peer, address, code, detail }) => ({ peer, address, code, detail })),

@@ -50,7 +50,7 @@ import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelOf } from '../core/model/level.ts'
 import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
-import { splitRelays } from '../core/model/relay.ts'
+import { relayName, splitRelays } from '../core/model/relay.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
@@ -121,6 +121,8 @@ export interface Components {
   readonly subnetwork: Subnetwork
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
+  /** Those of the token and the configuration. A relay from the public DHT may be gone for good. */
+  readonly namedRelays: () => Reach['relays']
   readonly publicDht: Outreach['publicDht']
   readonly operators: Pick<NetworkHooks, 'serveOperators'>
   readonly overlay: OverlayDevice
@@ -261,6 +263,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         createNetwork({ logger }, { ...networkInit, identitySeed, listenPort: 0, remembered: [] }),
       logger,
     })
+    const relays = [...config.discovery.relays, ...splitRelays(init.tokenPeers).relays]
     const network = await createNetwork(
       { logger },
       {
@@ -269,7 +272,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         announce: config.listen.announce,
         relaying: {
           relayKey,
-          relays: [...config.discovery.relays, ...splitRelays(init.tokenPeers).relays],
+          relays,
           environment: proxyEnvironment(config),
           bytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : 0,
         },
@@ -342,6 +345,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       operators: network,
       overlay,
       distribution,
+      namedRelays: () => network.reach().relays.filter(({ name }) => relays.map(relayName).includes(name)),
       publicDht: outreach.publicDht,
       kubeNodes: createKubeNodes(root),
       installations: await installationsOf(init),

@@ -11,7 +11,7 @@ import { serverUrl } from '../../core/k3s/files.ts'
 import type { PublicDhtState } from '../../core/model/peer.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
-import type { NodeStatus } from '../../core/status/types.ts'
+import type { NodeStatus, StatusInput } from '../../core/status/types.ts'
 import { why } from '../../core/status/why.ts'
 import type { Network, Distribution } from '../../core/ports.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
@@ -74,6 +74,7 @@ export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
   readonly inspectNetwork: () => Promise<NetworkInspection>
+  readonly namedRelays?: () => StatusInput['relays']
   readonly publicDht?: () => PublicDhtState | undefined
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
@@ -158,6 +159,7 @@ export class ApiServer {
         nextCallInMs: network.nextCallInMs(),
         dials: network.peers(),
         namedPeers: this.#init.namedPeers,
+        relays: this.#components.namedRelays?.(),
         publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,

@@ -135,6 +135,21 @@ export const conditionCatalogue = {
       },
     ],
   },
+  RelaysConnected: {
+    meaning:
+      'Whether this node is connected to every relay that the token or the configuration names. Shown only if they name one.',
+    cases: [
+      { status: 'true', reasons: ['Connected'], cause: 'All are connected.' },
+      {
+        status: 'false',
+        reasons: ['Failed'],
+        cause: 'A relay cannot be reached, or does not serve this network. The message has the last error.',
+        action:
+          "Check the relay's name, that `muster relay` runs there with this network's key, and that its firewall allows the port.",
+      },
+      { status: 'unknown', reasons: ['Connecting'], cause: 'The first attempt is under way.' },
+    ],
+  },
   MembersHeard: {
     meaning: 'Whether all nodes of the cluster are reachable from this one.',
     cases: [

@@ -51,6 +51,22 @@ export function peersReachable(input: StatusInput): readonly ConditionDraft[] {
   return [draft('PeersReachable', 'false', 'NoPath', message, hint)]
 }
 
+/** Only for a site that names a relay. */
+export function relaysConnected({ relays = [] }: StatusInput): readonly ConditionDraft[] {
+  if (relays.length === 0) return []
+  const failed = relays.filter(({ state }) => state === 'failed')
+  if (failed.length > 0) {
+    const message = failed.map(({ name, error }) => `No connection to the relay ${name}: ${error}.`).join(' ')
+    const hint =
+      "Check the relay's name, that `muster relay` runs there with this network's key, and that its firewall allows the port."
+    return [draft('RelaysConnected', 'false', 'Failed', message, hint)]
+  }
+  const names = listed(relays.map(({ name }) => name))
+  return relays.every(({ state }) => state === 'connected')
+    ? [draft('RelaysConnected', 'true', 'Connected', `Connected to ${names}.`)]
+    : [draft('RelaysConnected', 'unknown', 'Connecting', `Connecting to ${names}.`)]
+}
+
 function othersPairs({ view, self }: StatusInput): readonly (readonly [NodeId, NodeId])[] {
   const alive = view.members.filter(({ record, liveness }) => liveness === 'alive' && record.nodeId !== self)
   const ids = new Map(alive.map(({ record }) => [shortId(record.nodeId), record.nodeId]))

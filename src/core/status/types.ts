@@ -8,6 +8,7 @@ import type { Link } from '../model/peer.ts'
 import type { PublicDhtState } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { TicketFault, Wait } from '../planner/notes.ts'
+import type { RelayStatus } from '../ports.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'
@@ -85,6 +86,8 @@ export interface StatusInput {
   readonly dials?: readonly { readonly id: NodeId; readonly endpoint: string; readonly lastError: string }[]
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[]
+  /** The relays that the token or the configuration names. */
+  readonly relays?: readonly Pick<RelayStatus, 'name' | 'state' | 'error'>[] | undefined
   /** Undefined: it is not used. */
   readonly publicDht?: PublicDhtState | undefined
   /** The spec of the plan or, before there is one, of this machine's configuration. */

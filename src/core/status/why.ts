@@ -14,6 +14,7 @@ const blockers: readonly string[] = [
   'K3sDiskSpace',
   'ClockAgreed',
   'CertificatesValid',
+  'RelaysConnected',
   'PeersReachable',
   'Chartered',
   'BootstrapAgreed',
@@ -26,7 +27,7 @@ const blockers: readonly string[] = [
 
 /** What to check if machines were never heard of. */
 const unknownHint: string =
-  'Check that they are powered on, on this network, and have this token. To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, list one node under `muster.peers`.'
+  'Check that they are powered on, on this network, and have this token. To join an existing cluster, this machine needs the token that `muster token show` prints there. Without multicast, list one node under `muster.peers`. Across NAT, all need a relay or a reachable node: see `muster netcheck`.'
 
 /** Conditions that follow from others, or block nothing: they come last. */
 const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique', 'BackedUp']

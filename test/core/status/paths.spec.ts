@@ -1,9 +1,10 @@
-// Proves what a node says of a silent overlay without a link, of named peers that do not answer, and of a full pod network.
+// Proves what a node says of a silent overlay without a link, of peers and relays that do not answer, and of a full pod network.
 import { describe, expect, it } from 'vitest'
 import { podCapacity, podNetworkFor } from '../../../src/core/k3s/pod-capacity.ts'
 import type { Condition } from '../../../src/core/model/condition.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 import type { StatusInput } from '../../../src/core/status/types.ts'
+import { why } from '../../../src/core/status/why.ts'
 import { node, Site } from '../planner/site.ts'
 import { inputOf, overlay, running, statusOf } from './support.ts'
 
@@ -37,6 +38,31 @@ it('names the peers of the token that do not answer, and the remedy', () => {
   expect(conditionIn(new Site(1), { connected: [], namedPeers }, 'PeersFound')).toMatchObject({
     message: expect.stringContaining('No node answers at office.example.org:4710, 203.0.113.7:4710.'),
     hint: expect.stringContaining('muster.listen.announce'),
+  })
+})
+
+it('says what machines behind NAT need, although the site names no address', () => {
+  const input = inputOf(new Site(2), { bootstrap: { mode: 'expect', expect: 4 } })
+  expect(why(statusOf(input), input.now).join('\n')).toMatch(/2 not discovered yet.*NAT.*`muster netcheck`/)
+})
+
+describe('the relays that a site names', () => {
+  const good = { name: 'a.example.org', state: 'connected', error: '' } as const
+  const bad = { name: 'b.example.org', state: 'failed', error: 'it does not serve this network' } as const
+
+  it('come first in `why` if one fails, also on a node that has peers', () => {
+    const input = inputOf(new Site(2), { bootstrap: { mode: 'expect', expect: 4 }, relays: [good, bad] })
+    expect(why(statusOf(input), input.now)[0]).toMatch(
+      /^RelaysConnected: No connection to the relay b\.example\.org: it does not serve this network\. /,
+    )
+  })
+
+  it.each([
+    [[], undefined],
+    [[good], 'true'],
+    [[{ ...good, state: 'connecting' } as const], 'unknown'],
+  ])('%j give the status %s', (relays, status) => {
+    expect(conditionIn(running(), { relays }, 'RelaysConnected')?.status).toBe(status)
   })
 })
 
