@@ -42,7 +42,7 @@ beforeAll(async () => {
     await each.pass()
     for (const [index, { backups }] of each.nodes.entries()) {
       const server = new ApiServer(
-        { backups } as unknown as ApiComponents,
+        { backups, agent: { showUnreached: () => undefined } } as unknown as ApiComponents,
         { socketPath: socketOf(each, index) } as ApiInit,
       )
       vi.spyOn(server, 'status').mockReturnValue(undefined as never)
