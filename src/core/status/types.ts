@@ -8,7 +8,6 @@ import type { Link } from '../model/peer.ts'
 import type { PublicDhtState } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { TicketFault, Wait } from '../planner/notes.ts'
-import type { RelayStatus } from '../ports.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'
@@ -87,7 +86,13 @@ export interface StatusInput {
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[]
   /** The relays that the token or the configuration names. */
-  readonly relays?: readonly Pick<RelayStatus, 'name' | 'state' | 'error'>[] | undefined
+  readonly relays?:
+    | readonly {
+        readonly name: string
+        readonly state: 'connecting' | 'connected' | 'failed'
+        readonly error: string
+      }[]
+    | undefined
   /** Undefined: it is not used. */
   readonly publicDht?: PublicDhtState | undefined
   /** The spec of the plan or, before there is one, of this machine's configuration. */
