@@ -37,8 +37,10 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   for (const voter of absent) world.powerOff(voter, 'trial: most voters are off', absentMs)
   world.accessOperator.ban([id], asked, absent.length > 0)
   if (!waitUntil(time, cutOffWithinMs, () => world.accessOperator.banned.has(id))) return notMade
-  // A node without a plan cannot verify a ban.
-  const others = site.members.filter(({ core }) => core?.generation !== -1)
+  // A node without a plan cannot verify a ban, and a pending node is told nothing (S19).
+  const isPending = ({ id: own = '', core }: Machine): boolean =>
+    core?.view().door?.isTurnedAway === true && assignmentOf(newest!.plan.body, own) === undefined
+  const others = site.members.filter((one) => one.core?.generation !== -1 && !isPending(one))
   const isCutOff = (): boolean =>
     others.every(
       ({ index, overlay }) =>
