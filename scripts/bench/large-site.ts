@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { callAgent } from '../../src/api/call.ts'
+import type { StatusResource } from '../../src/api/resources.ts'
 import { agentPid } from '../../src/lab/hosts.ts'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { judgeGoal, type LabGoal, observeHosts } from '../../src/lab/observe.ts'
@@ -15,6 +17,9 @@ import { controlBytes, countControl } from './traffic.ts'
 const lookIntervalMs = 2_000
 const giveUpMs = 900_000
 
+/** All agents share this machine's cores. Probes every second would fail for that alone, and each failure makes work. */
+const moreConfig = '  timers: {probe_interval: 5s, probe_timeout: 4s}\n'
+
 /**
  * Starts this many real agents on one LAN, all of which must take part in the bootstrap. Three become servers with a real
  * etcd. Links, memory and traffic are measured once the cluster has been active for `idleSeconds`.
@@ -28,10 +33,16 @@ export async function measureLargeSite(
   const name = 'bench-large'
   // Also after ^C.
   const dismiss = reapAfterThisProcess(labHome.directoryOf(name))
-  const lab = await createLab({ name, nodes, program: [process.execPath, program], startAgents: false })
+  const lab = await createLab({
+    name,
+    nodes,
+    program: [process.execPath, program],
+    startAgents: false,
+    moreConfig,
+  })
   try {
     await countControl(lab)
-    await Promise.all(lab.hosts.map((host) => lab.start(host.name)))
+    await startInTurn(lab)
     const start = lastStart(lab)
     const figures: Figure[] = []
     const add = (what: string, unit: string, values: readonly number[]): void => {
@@ -67,6 +78,20 @@ export async function measureLargeSite(
   } finally {
     await lab.down()
     dismiss()
+  }
+}
+
+/** Starts each agent when the one before has connected to the others, as if each had a processor of its own. */
+async function startInTurn(lab: Lab): Promise<void> {
+  for (const [index, { name }] of lab.hosts.entries()) {
+    await lab.start(name)
+    for (let look = 0; look < 20 && index < lab.hosts.length - 1; look++) {
+      await sleep(300)
+      const status = await callAgent<StatusResource>(lab.socket(name), 'GET', '/v1/status').catch(
+        () => undefined,
+      )
+      if (status !== undefined && status.peers.connected >= 0.9 * index) break
+    }
   }
 }
 
