@@ -36,6 +36,7 @@ import type {
   TokenResource,
   WhyResource,
 } from './resources.ts'
+import type { EventList, EventQuery, PlanHistory, SiteResource } from './site-resources.ts'
 
 /** A route that responds with one JSON value. */
 interface Call<Response, Request = undefined> {
@@ -64,6 +65,16 @@ export interface Routes {
   'GET /v1/status': Call<StatusResource>
   /** The status now, and again after every change. */
   'GET /v1/watch': Stream<StatusResource>
+  /** Every node of the site with its report, as this node sees it. It waits a few seconds for the reports. */
+  'GET /v1/site': Call<SiteResource>
+  /** The site now, after every change, and at least every 10 s. */
+  'GET /v1/site/watch': Stream<SiteResource>
+  /** The events of all nodes, oldest first. */
+  'GET /v1/events': Call<EventList, EventQuery>
+  /** The same, then a list of the new events after every change, and at least every 10 s. */
+  'GET /v1/events/watch': Stream<EventList, EventQuery>
+  /** The latest plans, and how each differs from the one before. */
+  'GET /v1/plans': Call<PlanHistory>
   /** What blocks this node, and what to do about it. */
   'GET /v1/why': Call<WhyResource>
   /** The nodes that this node knows, with their state and role. */

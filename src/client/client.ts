@@ -14,6 +14,7 @@ import type {
   StatusResource,
   WhyResource,
 } from '../api/resources.ts'
+import type { EventList, EventQuery, PlanHistory, SiteResource } from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
 import { usage } from './input.ts'
@@ -136,6 +137,41 @@ export class MusterClient {
   async kubeconfig(options: KubeconfigOptions = {}): Promise<KubeconfigResult> {
     const { readKubeconfig } = await import('./kubeconfig.ts')
     return readKubeconfig(this.#session(options), options)
+  }
+
+  // Observe the whole site
+
+  /** Every node with its conditions, load and paths, as the client's node sees them. */
+  async site(options?: RequestOptions): Promise<SiteResource> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/site').catch(explainOlderAgent)
+  }
+
+  /** Yields the site after every change. After a lost connection, it reports `unreachable` and reconnects. */
+  async *watchSite(options?: RequestOptions): AsyncGenerator<SiteResource> {
+    const { watchSite } = await import('./site.ts')
+    yield* watchSite(this.#session(options))
+  }
+
+  /** The events of all nodes, oldest first. */
+  async events(query: EventQuery = {}, options?: RequestOptions): Promise<EventList> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/events', query).catch(explainOlderAgent)
+  }
+
+  /**
+   * Yields the events so far, then each batch of new ones, and every event only once, also across reconnects. A node that was
+   * unreachable delivers its events late: sort by `time` to place them.
+   */
+  async *watchEvents(query: EventQuery = {}, options?: RequestOptions): AsyncGenerator<EventList> {
+    const { watchEvents } = await import('./site.ts')
+    yield* watchEvents(this.#session(options), query)
+  }
+
+  /** The latest plans, and how each differs from the one before. */
+  async plans(options?: RequestOptions): Promise<PlanHistory> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/plans').catch(explainOlderAgent)
   }
 
   // Control access

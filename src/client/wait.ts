@@ -49,13 +49,23 @@ export async function waitFor(
 }
 
 /** Reconnects whenever the agent stops, and ends only by throwing. */
-export async function* watchStatus(session: Session): AsyncGenerator<StatusResource> {
-  const { socket, signal } = session
+export function watchStatus(session: Session): AsyncGenerator<StatusResource> {
+  return reconnecting(session, () => streamRoute(session.socket, 'GET /v1/watch', undefined, session.signal))
+}
+
+/** Opens a stream again whenever it ends or the agent is unreachable. */
+export async function* reconnecting<Line>(
+  session: Session,
+  open: () => AsyncIterable<Line>,
+): AsyncGenerator<Line> {
+  const { signal } = session
   let lastError = ''
   for (;;) {
     try {
-      yield* streamRoute(socket, 'GET /v1/watch', undefined, signal)
-      lastError = ''
+      for await (const line of open()) {
+        lastError = ''
+        yield line
+      }
     } catch (error) {
       signal.throwIfAborted()
       if (!isUnreachable(error)) throw error

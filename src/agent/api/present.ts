@@ -33,7 +33,7 @@ import { apiVersion } from '../../api/resources.ts'
 
 // Pure functions that turn NodeView and NodeStatus into the resources of the API.
 
-function summaryOf(view: NodeView): PlanSummary | null {
+export function summaryOf(view: NodeView): PlanSummary | null {
   const header = view.chain.newest?.plan.header
   if (header === undefined) return null
   const { clusterId, generation, phase, epoch } = header

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { z } from 'zod'
 import type { ReleasesRequest } from '../../api/resources.ts'
 import type { RequestOf, Route } from '../../api/routes.ts'
+import type { EventQuery } from '../../api/site-resources.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { CodecError, decodeStrict, nullable, structWith, text } from '../../core/model/codec.ts'
 import { charterListMax, chunkBytesMax, textBytesMax } from '../../core/model/limits.ts'
@@ -30,6 +31,8 @@ type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promis
 const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never : R]: Reader<RequestOf<R>> } =
   {
     'GET /v1/explain': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
+    'GET /v1/events': (_, url) => eventQueryOf(url),
+    'GET /v1/events/watch': (_, url) => eventQueryOf(url),
     'GET /v1/registry-image': (_, url) => ({ reference: url.searchParams.get('reference') ?? '' }),
     'POST /v1/order': json(
       z.strictObject({
@@ -93,6 +96,20 @@ function backupIdOf({ searchParams }: URL): string {
   const id = searchParams.get('id') ?? ''
   if (/^[0-9a-f]{64}$/.test(id)) return id
   throw new MusterError('ERR_USAGE', { detail: 'a backup id has 64 hexadecimal digits' })
+}
+
+const eventQuery = z.strictObject({
+  sinceMs: z.coerce.number().int().min(0).exactOptional(),
+  after: z.string().max(100).exactOptional(),
+  limit: z.coerce.number().int().min(1).exactOptional(),
+})
+
+function eventQueryOf({ searchParams }: URL): EventQuery {
+  const query = eventQuery.safeParse(Object.fromEntries(searchParams))
+  if (query.success) return query.data
+  throw new MusterError('ERR_USAGE', {
+    detail: 'the query must look like sinceMs=3600000&limit=100&after=CURSOR',
+  })
 }
 
 function json<Request>(schema: z.ZodType<Request>, example: string): Reader<Request> {

@@ -178,6 +178,11 @@ export class ApiServer {
       },
       'GET /v1/status': () => dated(presentStatus(agent.view(), this.status(), apiAddress?.report)),
       'GET /v1/watch': (_, response) => this.#watch(response),
+      'GET /v1/site': unbuilt,
+      'GET /v1/site/watch': unbuilt,
+      'GET /v1/events': unbuilt,
+      'GET /v1/events/watch': unbuilt,
+      'GET /v1/plans': unbuilt,
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
       'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
@@ -351,6 +356,10 @@ function isListening(socketPath: string): Promise<boolean> {
     })
     probe.on('error', () => resolve(false))
   })
+}
+
+function unbuilt(): never {
+  throw notYet('this route is not served yet')
 }
 
 function notYet(detail: string): MusterError {

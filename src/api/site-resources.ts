@@ -1,0 +1,240 @@
+import type { Condition } from '../core/model/condition.ts'
+import type { Instant, NodeId } from '../core/model/ids.ts'
+import type { Liveness, MemberPhase } from '../core/model/member.ts'
+import type { NodeRole } from '../core/model/plan.ts'
+import type { Admission } from '../core/model/access.ts'
+import type { MachineName, PlanSummary, Resource, RolloutItem, RolloutResource } from './resources.ts'
+
+// The resources that describe a whole site, as one node sees it. The rules of resources.ts apply. Texts come from other
+// nodes: show them as text.
+
+/** The path from a node to one peer. */
+export interface SitePath {
+  readonly to: NodeId
+  /** `lan`, `direct` and `relayed` as in `PeerPath`. `broken`: the node needs a path to this peer and has none. */
+  readonly kind: 'lan' | 'direct' | 'relayed' | 'broken'
+  /** On a relayed path: the id of the relaying node, or the address of a `muster relay`. Otherwise empty. */
+  readonly relay: string
+  /** Null if it is unknown. */
+  readonly rttMs: number | null
+}
+
+/** How much of its machine a node uses. */
+export interface MachineUsage {
+  readonly cpus: number
+  /** The load average of one minute. */
+  readonly load: number
+  readonly memoryBytes: number
+  readonly memoryAvailableBytes: number
+  /** Of the file system with k3s' data. */
+  readonly diskBytes: number
+  readonly diskAvailableBytes: number
+  readonly uptimeSeconds: number
+}
+
+/** A condition that needs attention. */
+export interface SiteProblem extends Pick<Condition, 'type' | 'reason' | 'message' | 'hint'> {
+  /** How long it had been false when the report was made. */
+  readonly forMs: number
+}
+
+/** Something that a node is waiting for. */
+export interface SiteWait {
+  readonly for: string
+  readonly have: number
+  readonly need: number
+  /** Node names. */
+  readonly missing: readonly string[]
+  readonly message: string
+  /** How long it had lasted when the report was made. */
+  readonly forMs: number
+}
+
+/** What a node says about itself when another one asks. */
+export interface NodeReport {
+  /** Whether k3s is ready and the cluster is active. */
+  readonly ready: boolean
+  /** As in `StatusResource`. */
+  readonly phase: string
+  /** Its false conditions. */
+  readonly problems: readonly SiteProblem[]
+  /** Most urgent first. */
+  readonly waiting: readonly SiteWait[]
+  /** Null if it is unknown, as in a simulation. */
+  readonly usage: MachineUsage | null
+  /** At most 32: broken ones first, then relayed, direct and LAN. In a large cluster, not every pair has a path. */
+  readonly paths: readonly SitePath[]
+  /** Of all its paths, listed or not. */
+  readonly pathCounts: Readonly<Record<SitePath['kind'], number>>
+}
+
+/** One node of a site. */
+export interface SiteNode {
+  readonly nodeId: NodeId
+  /** Its name in the plan; before it has one, its hostname. Never empty. */
+  readonly name: string
+  readonly hostname: string
+  /** Whether this is the responding node. */
+  readonly self: boolean
+  /** Empty if it is not in the plan. */
+  readonly role: NodeRole | ''
+  readonly witness: boolean
+  readonly voter: boolean
+  readonly zone: string
+  /** Overlay addresses; empty if it is not in the plan. */
+  readonly address4: string
+  readonly address6: string
+  /** The IP addresses of its machine. */
+  readonly addresses: readonly string[]
+  /** Versions of muster, k3s and its image; empty if unknown. */
+  readonly version: string
+  readonly k3sVersion: string
+  readonly imageVersion: string
+  readonly liveness: Liveness | 'unknown'
+  /** When its liveness last changed. */
+  readonly since: Instant
+  /** From its record, which nodes of every version publish. */
+  readonly phase: MemberPhase | ''
+  readonly note: string
+  /** Generation of its latest plan; -1 if it has none. */
+  readonly generation: number
+  /**
+   * `ready`: ready, and no condition is false. `degraded`: ready, with a false condition. `waiting`: not ready. `unknown`:
+   * there is no current report, and `knowledge` says why.
+   */
+  readonly health: 'ready' | 'degraded' | 'waiting' | 'unknown'
+  /**
+   * `current`: it has reported recently. `pending`: it has not been asked yet. `silent`: it is offline, or does not respond.
+   * `unsupported`: it is online, but its muster is older than 0.3.0 and makes no reports. `refused`: it reports only to
+   * members of its cluster, and does not count the responding node as one.
+   */
+  readonly knowledge: 'current' | 'pending' | 'silent' | 'unsupported' | 'refused'
+  /** Its state in one line. */
+  readonly summary: string
+  /** The age of `report` or, without one, of the last sign of life; null if there has been none. */
+  readonly ageMs: number | null
+  /** Its last report, which is outdated unless `knowledge` is `current`; null if there is none. */
+  readonly report: NodeReport | null
+}
+
+/** A rollout, as in `RolloutResource`. */
+export interface SiteRollout extends Pick<RolloutResource, 'state' | 'reason' | 'message' | 'hint'> {
+  /** For example `image 1.2.0`. */
+  readonly target: string
+  /** In reboot order. */
+  readonly nodes: readonly Pick<RolloutItem, 'nodeId' | 'name' | 'progress' | 'detail'>[]
+}
+
+/** The state of a site's backups. */
+export interface SiteBackups extends Pick<Condition, 'status' | 'reason' | 'message' | 'hint'> {
+  /** The newest backup. `takenAt` is in seconds since 1970, by the clock of the node that took it. */
+  readonly latest: {
+    readonly id: string
+    readonly takenAt: number
+    readonly holders: readonly NodeId[]
+  } | null
+}
+
+/** A machine that has the token and is waiting to be admitted. */
+export interface SitePendingNode extends MachineName {
+  readonly since: Instant
+  /** Why it cannot join, as in `AccessResource`. */
+  readonly fault: string
+}
+
+/** A whole site, as one node sees it. Each side of a partition sees a different site. */
+export interface SiteResource extends Resource<'Site'> {
+  readonly now: Instant
+  /** `now` as an ISO 8601 date, by the responding node's clock. */
+  readonly time: string
+  /** The responding node. */
+  readonly via: { readonly nodeId: NodeId; readonly name: string }
+  readonly networkId: string
+  /** Null before the cluster is bootstrapped. */
+  readonly plan: PlanSummary | null
+  /** How many voters are online, and how many a decision needs; null before the cluster is bootstrapped. */
+  readonly quorum: { readonly voters: number; readonly alive: number; readonly need: number } | null
+  /** `ready`: every node is. `waiting`: none is ready, or there is no quorum. `degraded`: anything between. */
+  readonly health: 'ready' | 'degraded' | 'waiting'
+  /** The state in one line, for example `4 of 5 nodes ready, 1 unknown`. */
+  readonly summary: string
+  /** Sorted by name. Without pending and banned nodes, and those that have left. */
+  readonly nodes: readonly SiteNode[]
+  /** Null if none was requested. */
+  readonly rollout: SiteRollout | null
+  /** Null until the cluster is active. */
+  readonly backups: SiteBackups | null
+  readonly admission: Admission
+  readonly pending: readonly SitePendingNode[]
+}
+
+/** One change in a site. docs/events.md lists the codes and their fields. */
+export interface SiteEvent {
+  /** The same on every node that reports this event. */
+  readonly id: string
+  /** An ISO 8601 date, converted to the responding node's clock. */
+  readonly time: string
+  /** Set if that conversion is a guess: the event is from an earlier start of a node, whose clock may have been wrong. */
+  readonly isTimeEstimated?: true
+  readonly level: 'info' | 'warn' | 'error'
+  /** CamelCase, for example `NodeLost`. The agent's log has it as `reason`. */
+  readonly code: string
+  /** One sentence. */
+  readonly message: string
+  /** The node that it is about; empty if it is about the cluster. */
+  readonly subject: NodeId | ''
+  readonly fields: Readonly<Record<string, string>>
+  /** Generation of the plan at that time; -1 before the first. */
+  readonly generation: number
+  /** Names of the nodes that recorded it, at most 8. */
+  readonly seenBy: readonly string[]
+}
+
+/** Events that are missing from a list. */
+export interface EventGap {
+  readonly nodeId: NodeId
+  readonly name: string
+  /** `dropped`: the node no longer has them. The others are as in `SiteNode.knowledge`. */
+  readonly reason: 'dropped' | 'pending' | 'silent' | 'unsupported' | 'refused'
+  readonly message: string
+}
+
+/** Which events to return. */
+export interface EventQuery {
+  /** Only those of the last so many milliseconds. */
+  readonly sinceMs?: number
+  /** Only those that the responding node has learned of after this `cursor`. After its restart, it returns all again. */
+  readonly after?: string
+  /** Only the newest so many. Default: 1000. */
+  readonly limit?: number
+}
+
+/** The events of all nodes, oldest first and without duplicates. */
+export interface EventList extends Resource<'EventList'> {
+  /** The responding node's clock, as an ISO 8601 date. */
+  readonly time: string
+  readonly items: readonly SiteEvent[]
+  /** How many older events `limit` has cut off. */
+  readonly omitted: number
+  readonly gaps: readonly EventGap[]
+  /** Pass it as `after` to continue. */
+  readonly cursor: string
+}
+
+/** A plan, and how it differs from the one before. */
+export interface PlanChange {
+  readonly generation: number
+  readonly epoch: number
+  readonly phase: PlanSummary['phase']
+  /** Node names. */
+  readonly voters: readonly string[]
+  /** When it was first seen, as in `SiteEvent`; null if no node remembers. */
+  readonly time: string | null
+  /** The differences. Empty if no node remembers them. */
+  readonly changes: readonly SiteEvent[]
+}
+
+/** The latest 200 plans, oldest first. */
+export interface PlanHistory extends Resource<'PlanHistory'> {
+  readonly items: readonly PlanChange[]
+}
