@@ -33,6 +33,7 @@ const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 const long = [
   'rollout',
   'installation',
+  'network-id',
   'access',
   'crash-points',
   'changing',
@@ -47,6 +48,7 @@ const long = [
   'clocks',
   'dockerfile',
   'channel',
+  'token-alone',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

@@ -15,8 +15,10 @@ import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
+import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { recoveryCommands } from './commands/recovery.ts'
+import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
@@ -49,7 +51,14 @@ function section(title: string, ...members: readonly Command[]): Section {
 
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
-  section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
+  section(
+    'Inspect the cluster',
+    ...statusCommands,
+    ...getCommands,
+    netcheckCommand,
+    waitCommand,
+    kubeconfigCommand,
+  ),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),
@@ -61,6 +70,7 @@ export const sections: readonly Section[] = [
     ...keyCommands,
     ...configCommands,
     ...imageCommands,
+    ...relayCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
   section('Run a lab on this computer', ...labCommands, ...labHostCommands, ...labImageCommands),

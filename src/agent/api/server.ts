@@ -8,6 +8,7 @@ import { digestOf } from '../../site-config/site-config.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
 import type { LocalRequest } from '../../core/input.ts'
 import { serverUrl } from '../../core/k3s/files.ts'
+import type { PublicDhtState } from '../../core/model/peer.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -20,6 +21,8 @@ import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
+import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
+import type { NetworkInspection } from '../../components/index.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
 import { receiveBackup, streamBackup, streamTaking } from './backups.ts'
@@ -30,6 +33,7 @@ import { presentAccess, presentToken } from './present-access.ts'
 import { presentRecovery } from './present-recovery.ts'
 import { presentRollout } from './present-rollout.ts'
 import {
+  hostnames,
   presentAddresses,
   presentConditions,
   presentExplanation,
@@ -69,6 +73,8 @@ type Handlers = {
 export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
+  readonly inspectNetwork: () => Promise<NetworkInspection>
+  readonly publicDht?: () => PublicDhtState | undefined
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
@@ -152,6 +158,7 @@ export class ApiServer {
         nextCallInMs: network.nextCallInMs(),
         dials: network.peers(),
         namedPeers: this.#init.namedPeers,
+        publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
         time: this.#components.time?.conditions,
@@ -186,6 +193,10 @@ export class ApiServer {
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
       'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
+      'GET /v1/netcheck': async () => {
+        const inspection = await this.#components.inspectNetwork()
+        return netcheckOf({ ...inspection, ownHosts: interfaceAddresses(), names: hostnames(agent.view()) })
+      },
       'GET /v1/conditions': () => dated(presentConditions(agent.view(), this.status())),
       'GET /v1/addresses': () => presentAddresses(agent.view()),
       'GET /v1/plan': () => {
