@@ -1,10 +1,14 @@
+import { alertRules } from './alerts.ts'
 import { apiPage } from './api-page.ts'
 import { cliPage } from './cli-page.ts'
 import { conditionsPage } from './conditions-page.ts'
 import { configurationPage } from './configuration-page.ts'
 import { dockerfile } from './dockerfile.ts'
 import { errorsPage } from './errors-page.ts'
+import { eventsPage } from './events-page.ts'
+import { grafanaDashboard } from './grafana.ts'
 import { limitsPage } from './limits-page.ts'
+import { metricsPage } from './metrics-page.ts'
 import { transcriptsPage } from './transcripts-page.ts'
 import { scenarioJsonSchema } from '../../simulations/scenarios/schema.ts'
 
@@ -15,6 +19,10 @@ export const generatedPages: ReadonlyMap<string, () => string> = new Map([
   ['docs/api.md', apiPage],
   ['docs/configuration.md', configurationPage],
   ['docs/errors.md', errorsPage],
+  ['docs/events.md', eventsPage],
+  ['docs/metrics.md', metricsPage],
+  ['docs/monitoring/alerts.yaml', alertRules],
+  ['docs/monitoring/grafana.json', grafanaDashboard],
   ['docs/limits.md', limitsPage],
   ['docs/transcripts.md', transcriptsPage],
   ['docs/Dockerfile', dockerfile],

@@ -112,4 +112,6 @@ Libraries in /usr/lib/muster/muster.js: their notices are in that file.\n`,
   write(`${documents}/changelog.gz`, compressed)
   for (const name of readdirSync(join(repository, 'docs')).filter((each) => /\.md$|^Dockerfile/.test(each)))
     write(`${documents}/${basename(name)}`, { from: join(repository, 'docs', name) })
+  for (const name of readdirSync(join(repository, 'docs/monitoring')))
+    write(`${documents}/monitoring/${name}`, { from: join(repository, 'docs/monitoring', name) })
 }

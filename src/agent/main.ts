@@ -25,11 +25,14 @@ import { ApiServer } from './api/server.ts'
 import { BackupController } from './backups/controller.ts'
 import type { ClockController } from './clock/controller.ts'
 import { createTimekeeping } from './clock/index.ts'
+import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
+import type { Observing } from './observing.ts'
+import { createObserving } from './observing.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
@@ -88,8 +91,10 @@ async function run(
   signal: AbortSignal,
   failedStarts: FailedStarts,
 ): Promise<void> {
+  const startedAt = performance.now()
   const config = configOf(own, options)
-  const logger = createLogger(config.logLevel, options.logFormat)
+  const tap = new LogTap(createLogger(config.logLevel, options.logFormat))
+  const { logger } = tap
   if (own.note !== '') logger.info({ reason: 'SiteConfig' }, own.note)
   const restart = new AbortController()
   const token = loadToken(config, options.root)
@@ -206,7 +211,20 @@ async function run(
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
-    const api = new ApiServer(
+    const observing = await createObserving({
+      ...options,
+      agent,
+      glance: view,
+      status: () => api.status(),
+      components,
+      config,
+      keys,
+      time,
+      tap,
+      startedAt,
+      logger,
+    })
+    const api: ApiServer = new ApiServer(
       {
         agent,
         network,
@@ -216,6 +234,8 @@ async function run(
         keeper: nodeController,
         apiAddress,
         backups,
+        site: observing.site,
+        recording: observing,
         time: time.k3s,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
@@ -246,6 +266,7 @@ async function run(
         backups,
         components,
         logger,
+        observing,
         clock: time.clock,
         failedStarts,
         evaluateTrial,
@@ -268,6 +289,7 @@ interface Running {
   readonly backups: BackupController
   readonly components: Components
   readonly logger: Logger
+  readonly observing: Observing
   readonly clock: ClockController
   readonly failedStarts: FailedStarts
   readonly root: string
@@ -295,6 +317,7 @@ async function serve(
   process.removeAllListeners('uncaughtException').on('uncaughtException', onUncaught)
   try {
     await api.start()
+    await running.observing.start()
     await agent.start()
     running.clock.start()
     nodeController.start()
@@ -329,6 +352,7 @@ async function serve(
     nodeController.stop()
     apiAddress?.stop()
     await running.backups.stop()
+    await running.observing.stop(ending.aborted)
     await agent.stop()
     await api.stop()
   }

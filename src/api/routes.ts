@@ -37,7 +37,14 @@ import type {
   TokenResource,
   WhyResource,
 } from './resources.ts'
-import type { EventList, EventQuery, PlanHistory, SiteResource } from './site-resources.ts'
+import type {
+  EventList,
+  EventQuery,
+  PlanHistory,
+  SiteResource,
+  SupportQuery,
+  SupportResource,
+} from './site-resources.ts'
 
 /** A route that responds with one JSON value. */
 interface Call<Response, Request = undefined> {
@@ -76,6 +83,8 @@ export interface Routes {
   'GET /v1/events/watch': Stream<EventList, EventQuery>
   /** The latest plans, and how each differs from the one before. */
   'GET /v1/plans': Call<PlanHistory>
+  /** The status, configuration and logs of any node of the site, without secrets. */
+  'GET /v1/support': Call<SupportResource, SupportQuery>
   /** What blocks this node, and what to do about it. */
   'GET /v1/why': Call<WhyResource>
   /** The nodes that this node knows, with their state and role. */

@@ -170,11 +170,11 @@ export interface SiteResource extends Resource<'Site'> {
 
 /** One change in a site. docs/events.md lists the codes and their fields. */
 export interface SiteEvent {
-  /** The same on every node that reports this event. */
+  /** Identifies the event, also across streams and restarts. */
   readonly id: string
   /** An ISO 8601 date, converted to the responding node's clock. */
   readonly time: string
-  /** Set if that conversion is a guess: the event is from an earlier start of a node, whose clock may have been wrong. */
+  /** Set if the event is from an earlier start of a node whose clock was wrong then, or is wrong by another amount now. */
   readonly isTimeEstimated?: true
   readonly level: 'info' | 'warn' | 'error'
   /** CamelCase, for example `NodeLost`. The agent's log has it as `reason`. */
@@ -237,4 +237,27 @@ export interface PlanChange {
 /** The latest 200 plans, oldest first. */
 export interface PlanHistory extends Resource<'PlanHistory'> {
   readonly items: readonly PlanChange[]
+}
+
+/** Names the node whose part of a support bundle is wanted. */
+export interface SupportQuery {
+  readonly node: NodeId
+}
+
+/** Texts without secrets, of at most 100,000 characters each. The first three are JSON, unless they had to be cut. */
+export interface SupportFiles {
+  readonly status: string
+  readonly peers: string
+  readonly config: string
+  readonly log: string
+  readonly k3sLog: string
+}
+
+/** One node's part of a support bundle. */
+export interface SupportResource extends Resource<'Support'> {
+  readonly nodeId: NodeId
+  /** As in `SiteNode`. */
+  readonly knowledge: 'current' | 'silent' | 'unsupported' | 'refused'
+  /** Null unless `knowledge` is `current`. */
+  readonly files: SupportFiles | null
 }

@@ -17,6 +17,7 @@ import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
 import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
+import { observingCommands } from './commands/observing.ts'
 import { recoveryCommands } from './commands/recovery.ts'
 import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
@@ -54,6 +55,7 @@ export const sections: readonly Section[] = [
   section(
     'Inspect the cluster',
     ...statusCommands,
+    ...observingCommands,
     ...getCommands,
     netcheckCommand,
     waitCommand,

@@ -15,7 +15,7 @@ Inspect the cluster:
   status, why   Show this node's state; explain what blocks it, and what to do
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
-  wait          Wait until this node reaches a state
+  events, wait  Show what has happened; wait until this node reaches a state
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
@@ -53,7 +53,7 @@ Manage this machine:
   machine       Show how this machine booted
   agent         Run the agent in the foreground
 
-For machines behind NAT: relay. Other commands: version, completion.
+For machines behind NAT: relay. Other commands: support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.

@@ -8,7 +8,6 @@ const otherNames: Readonly<Record<string, string>> = {
   bootstrap: joins,
   describe: explains,
   diagnose: '`muster why` explains what this node is waiting for',
-  events: '`journalctl -u muster` shows what happened',
   explain: explains,
   init: `\`muster config init\` writes the first configuration, and ${joins}`,
   join: joins,

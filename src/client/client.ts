@@ -50,6 +50,7 @@ import type {
   SpecOptions,
   SpecResult,
   StrategyOptions,
+  SupportResult,
   VoucherOptions,
   WaitOptions,
 } from './types.ts'
@@ -165,10 +166,7 @@ export class MusterClient {
     return this.#session(options).call('GET /v1/events', query).catch(explainOlderAgent)
   }
 
-  /**
-   * Yields the events so far, then each batch of new ones, and every event only once, also across reconnects. A node that was
-   * unreachable delivers its events late: sort by `time` to place them.
-   */
+  /** Yields the events so far, then each new batch; none twice, also across reconnects. Late ones have an earlier `time`. */
   async *watchEvents(query: EventQuery = {}, options?: RequestOptions): AsyncGenerator<EventList> {
     const { watchEvents } = await import('./site.ts')
     yield* watchEvents(this.#session(options), query)
@@ -178,6 +176,12 @@ export class MusterClient {
   async plans(options?: RequestOptions): Promise<PlanHistory> {
     const { explainOlderAgent } = await import('./site.ts')
     return this.#session(options).call('GET /v1/plans').catch(explainOlderAgent)
+  }
+
+  /** Writes the status, events, logs, plans and configuration of all nodes to a `.tar.gz` file, without secrets. */
+  async saveSupport(path: string, options?: RequestOptions): Promise<SupportResult> {
+    const { saveSupport } = await import('./support.ts')
+    return saveSupport(this.#session(options), path)
   }
 
   // Control access

@@ -295,3 +295,12 @@ export interface ConfigPreview extends Resource<'ConfigPreview'> {
     readonly consequence: 'restarts' | 'agent-restarts' | 'nothing' | 'left-out'
   })[]
 }
+
+/** What a support bundle contains. */
+export interface SupportResult {
+  readonly bytes: number
+  /** All nodes of the site. */
+  readonly nodes: number
+  /** The nodes whose logs and configuration it lacks. */
+  readonly missing: readonly { readonly nodeId: string; readonly name: string; readonly reason: string }[]
+}

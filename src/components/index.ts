@@ -51,6 +51,7 @@ import { announce, levelOf } from '../core/model/level.ts'
 import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 import { splitRelays } from '../core/model/relay.ts'
+import type { SiteExchange } from '../core/model/site-ports.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
@@ -112,6 +113,7 @@ export interface Components {
   readonly clock: Clock
   readonly wallClock: WallClock
   readonly clocks: ClockExchange
+  readonly site: SiteExchange
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
@@ -323,6 +325,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       clock,
       wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
       clocks: network.clocks,
+      site: network.site,
       dateRepair,
       crypto,
       store: opened.store,

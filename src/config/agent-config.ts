@@ -4,6 +4,7 @@ import type { RelayAddress } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
 import type { BackupConfig } from './backup.ts'
+import type { MetricsConfig } from './metrics.ts'
 import type { LogLevel } from './schema/muster.ts'
 import type { InstallBlock } from './schema/install.ts'
 import type { StageStep } from './schema/stages.ts'
@@ -55,6 +56,8 @@ export interface AgentConfig {
   readonly k3s: K3sConfig
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
+  /** Left out: no metrics are served. */
+  readonly metrics?: MetricsConfig
   /** Whether the agent may set the clock. Left out: only on a muster image. */
   readonly setClock?: boolean
   readonly stateDirectory: string

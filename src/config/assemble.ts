@@ -17,6 +17,7 @@ import type { KairosReading } from './kairos.ts'
 import { checkNetworks } from './networks.ts'
 import { peerMultiaddr } from './peers.ts'
 import { readPublicDht } from './public-dht.ts'
+import { readMetrics } from './metrics.ts'
 import { readAnnounced, readRelaying, readRelays } from './relays.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Variables } from './schema/fields.ts'
@@ -98,6 +99,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },
     ...readBackup(own.backup, statements),
+    ...readMetrics(own, statements),
     ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),
     socket: readFixedPath('socket', own, statements, reader),

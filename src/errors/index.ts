@@ -657,6 +657,11 @@ const catalogue = {
     hint: 'Check the path and the permissions.',
     exitCode: 1,
   },
+  ERR_SUPPORT_WRITE: {
+    message: 'Cannot write the support bundle to {path}: {detail}.',
+    hint: 'Check the path, its permissions and the free space.',
+    exitCode: 1,
+  },
   ERR_BACKUP_WRITE: {
     message: 'Cannot write to {path}: {detail}.',
     hint: 'Check the path, its permissions and the free space. No existing backup was changed.',

@@ -5,6 +5,7 @@ import type { NodeId } from '../../core/model/ids.ts'
 import { messageBytesMax } from '../../core/model/limits.ts'
 import type { Message } from '../../core/model/message.ts'
 import type { RelayAddress } from '../../core/model/relay.ts'
+import type { SiteExchange } from '../../core/model/site-ports.ts'
 import type { ClockExchange } from '../../core/model/time-ports.ts'
 import { encodeMessage } from '../../core/model/wire.ts'
 import { isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
@@ -44,6 +45,7 @@ import { Reachability } from './reachability.ts'
 import { isUrgent } from './send-queue.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import { defaultLimits } from './settings.ts'
+import { Libp2pSite } from './site-exchange.ts'
 import { isIdle, noteUse } from './spare-links.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
@@ -79,7 +81,14 @@ export interface NetworkHooks {
 export async function createNetwork(
   components: NetworkComponents,
   init: NetworkInit,
-): Promise<Network & NetworkHooks & { readonly pieces: ChunkExchange; readonly clocks: ClockExchange }> {
+): Promise<
+  Network &
+    NetworkHooks & {
+      readonly pieces: ChunkExchange
+      readonly clocks: ClockExchange
+      readonly site: SiteExchange
+    }
+> {
   const key = hostKey(init.identitySeed)
   return new Libp2pNetwork(peerIdFromPrivateKey(key).toString(), components.logger, init)
 }
@@ -93,6 +102,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly self: NodeId
   readonly pieces: Libp2pChunks
   readonly clocks: Libp2pClocks
+  readonly site: Libp2pSite
   readonly #logger: NetworkLogger
   readonly #init: NetworkInit
   readonly #limits: NetworkLimits
@@ -124,6 +134,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.#gater = new ConnectionGater(init)
     this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
     this.clocks = new Libp2pClocks(this.#gater)
+    this.site = new Libp2pSite(this.#gater)
     this.#events = new EventQueue((error) =>
       logger.warn({ error: describe(error) }, 'an event handler failed'),
     )
@@ -222,6 +233,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     })
     await this.pieces.start(libp2p)
     await this.clocks.start(libp2p)
+    await this.site.start(libp2p)
     const end = { upgrader, limits: this.#limits }
     await acceptCircuits(libp2p, (carrier) => this.#isDirectLink(carrier), end)
     const { bytesPerSecond = 0 } = this.#init.relaying ?? {}

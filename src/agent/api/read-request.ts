@@ -31,6 +31,7 @@ type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promis
 const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never : R]: Reader<RequestOf<R>> } =
   {
     'GET /v1/explain': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
+    'GET /v1/support': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
     'GET /v1/events': (_, url) => eventQueryOf(url),
     'GET /v1/events/watch': (_, url) => eventQueryOf(url),
     'GET /v1/registry-image': (_, url) => ({ reference: url.searchParams.get('reference') ?? '' }),

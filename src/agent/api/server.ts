@@ -23,12 +23,15 @@ import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
 import type { NetworkInspection } from '../../components/index.ts'
+import type { Observing } from '../observing.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
 import { receiveBackup, streamBackup, streamTaking } from './backups.ts'
 import { Dates } from './dates.ts'
 import type { Intake } from './intake.ts'
 import { decodeSigned, readRequest } from './read-request.ts'
+import type { SiteService } from './site.ts'
+import { streamEvents, streamSite } from './site.ts'
 import { presentAccess, presentToken } from './present-access.ts'
 import { presentRecovery } from './present-recovery.ts'
 import { presentRollout } from './present-rollout.ts'
@@ -50,6 +53,7 @@ import type {
   ErrorResource,
   KubeconfigResource,
   LeaveRequest,
+  SignedRequestBody,
   SignedRequestResource,
   SiteConfigResource,
 } from '../../api/resources.ts'
@@ -80,6 +84,8 @@ export interface ApiComponents {
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
   readonly backups: BackupService
+  readonly site: SiteService
+  readonly recording?: Pick<Observing, 'onStatus' | 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'receive' | 'acceptChunk' | 'lookUp'>
@@ -131,7 +137,8 @@ export class ApiServer {
     })
     chmodSync(socketPath, 0o600)
     this.#stamping = setInterval(() => {
-      this.status()
+      const status = this.status()
+      this.#components.recording?.onStatus(status)
       this.#components.agent.showUnreached()
     }, stampIntervalMs)
   }
@@ -173,7 +180,7 @@ export class ApiServer {
   }
 
   #createHandlers(): Handlers {
-    const { agent, network, apiAddress, intake, backups } = this.#components
+    const { agent, network, apiAddress, intake, backups, site } = this.#components
     const { token, imageKeys } = this.#init
     const dated = <T extends object>(body: T): T => this.#dates.addTo(body)
     return {
@@ -185,11 +192,12 @@ export class ApiServer {
       },
       'GET /v1/status': () => dated(presentStatus(agent.view(), this.status(), apiAddress?.report)),
       'GET /v1/watch': (_, response) => this.#watch(response),
-      'GET /v1/site': unbuilt,
-      'GET /v1/site/watch': unbuilt,
-      'GET /v1/events': unbuilt,
-      'GET /v1/events/watch': unbuilt,
-      'GET /v1/plans': unbuilt,
+      'GET /v1/site': () => site.refresh('site').then(() => site.site()),
+      'GET /v1/site/watch': (_, response) => streamSite(site, response),
+      'GET /v1/events': (query) => site.refresh('events').then(() => site.events(query)),
+      'GET /v1/events/watch': (query, response) => streamEvents(site, query, response),
+      'GET /v1/plans': () => site.refresh('events').then(() => site.plans()),
+      'GET /v1/support': ({ node }) => site.support(node),
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
       'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
@@ -226,16 +234,7 @@ export class ApiServer {
       },
       'GET /v1/identity': () => presentIdentity(agent.view(), token.operatorKey),
       'GET /v1/kubeconfig': () => this.#kubeconfig(),
-      'POST /v1/order': ({ signed, secret, force }, response) =>
-        this.#submit(
-          {
-            kind: 'order',
-            signed: decodeSigned(signed),
-            ...(secret === undefined ? {} : { secret }),
-            ...(force === undefined ? {} : { isForced: force }),
-          },
-          response,
-        ),
+      'POST /v1/order': (request, response) => this.#submitSigned(request, response),
       'POST /v1/leave': (request, response) => this.#leave(request, response),
       'POST /v1/drain': (request) => this.#drain(request),
       'POST /v1/start': ({ without }, response) => this.#submit({ kind: 'go-on-without', without }, response),
@@ -311,6 +310,20 @@ export class ApiServer {
     return acceptedOrThrow(await this.#components.agent.request(request, () => !response.destroyed))
   }
 
+  async #submitSigned(
+    { secret, force, ...body }: SignedRequestBody,
+    response: ServerResponse,
+  ): Promise<SignedRequestResource> {
+    const signed = decodeSigned(body.signed)
+    const options = {
+      ...(secret === undefined ? {} : { secret }),
+      ...(force === undefined ? {} : { isForced: force }),
+    }
+    const answer = await this.#submit({ kind: 'order', signed, ...options }, response)
+    this.#components.recording?.onRequest(signed)
+    return answer
+  }
+
   async #leave({ cancel, drainMs }: LeaveRequest, response: ServerResponse): Promise<SignedRequestResource> {
     const { own } = this.#components.keeper
     if (!cancel && drainMs !== undefined) return acceptedOrThrow(await own.leave(drainMs))
@@ -367,10 +380,6 @@ function isListening(socketPath: string): Promise<boolean> {
     })
     probe.on('error', () => resolve(false))
   })
-}
-
-function unbuilt(): never {
-  throw notYet('this route is not served yet')
 }
 
 function notYet(detail: string): MusterError {

@@ -46,6 +46,10 @@ export class TimedK3s {
     return [clockAgreed(clock.state), certificatesValid(findings, wallMs(), isClockUsable)]
   }
 
+  get certificates(): DateRestarts['findings']['certificates'] {
+    return this.#restarts.findings.certificates
+  }
+
   get waiting(): readonly Waiting[] {
     const since = this.#init.clock.holdsK3sSince
     const message = 'Waiting for the nodes to agree on the time before starting k3s, for a minute at most.'

@@ -1,3 +1,6 @@
+import type { Codec } from '../../core/model/codec.ts'
+import { integer, pattern, text } from '../../core/model/codec.ts'
+
 // What a node may say in a report or an event. It cuts what it sends to these limits, and refuses anything longer.
 
 /** A sentence or a hint. */
@@ -10,11 +13,22 @@ export const listMax = 12
 export const pathsMax = 32
 
 /** One line of at most `lengthMax` characters. */
-export function clipped(text: string, lengthMax: number = sentenceLengthMax): string {
-  const line = text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' ')
+export function clipped(raw: string, lengthMax: number = sentenceLengthMax): string {
+  const line = raw.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' ')
   return (line.length > lengthMax ? `${line.slice(0, lengthMax - 1)}…` : line).toWellFormed()
 }
 
-export function clippedWord(text: string): string {
-  return clipped(text, wordLengthMax)
+export function clippedWord(raw: string): string {
+  return clipped(raw, wordLengthMax)
 }
+
+/** Refuses a longer text, and makes one harmless line of any other. */
+export function lineCodec(lengthMax: number): Codec<string> {
+  const inner = text(lengthMax)
+  return { read: (value, path) => clipped(inner.read(value, path), lengthMax) }
+}
+
+export const codeCodec: Codec<string> = pattern(/^[A-Za-z][A-Za-z0-9]{0,63}$/, 'a code')
+
+/** Milliseconds since 1970, up to the year 6000. */
+export const timeCodec: Codec<number> = integer(0, 2 ** 47)

@@ -11,7 +11,7 @@ import type { Instant, NodeId } from '../../core/model/ids.ts'
 import { compareIds } from '../../core/model/ids.ts'
 import { announced } from '../../core/model/level.ts'
 import { majorityOf } from '../../core/model/majority.ts'
-import type { MemberView } from '../../core/model/member.ts'
+import type { MemberRecord, MemberView } from '../../core/model/member.ts'
 import { isWitness, membersById } from '../../core/model/member.ts'
 import { hasTarget, rolloutOf, shownSystem } from '../../core/model/rollout.ts'
 import type { NodeView } from '../../core/node.ts'
@@ -41,10 +41,17 @@ export interface SiteInput {
   readonly heard: (id: NodeId) => Heard | undefined
   /** Milliseconds since 1970 at `view.now`. */
   readonly timeMs: number
+  /** Takes secrets out of the texts in records. */
+  readonly scrub?: (text: string) => string
 }
 
-/** An older report says nothing about the present. */
-export const reportCurrentMs = 60_000
+/** How often each node is asked while anyone looks: four requests a second, in a site of any size. */
+export function roundMs(nodes: number): number {
+  return Math.max(2_000, 250 * nodes)
+}
+
+/** A report that is older than this, and than two rounds, says nothing about the present. */
+const reportCurrentMs = 60_000
 
 /** The site as one node sees it. Pure. */
 export function presentSite(input: SiteInput): SiteResource {
@@ -85,23 +92,41 @@ export function presentSite(input: SiteInput): SiteResource {
 
 /** This node, the nodes of the plan, and those that are online and about to join it. */
 export function siteNodeIds({ self, chain, membership, door }: NodeView): readonly NodeId[] {
-  const planned = chain.newest?.plan.body.assignments.map(({ nodeId }) => nodeId)
+  const assigned = chain.newest?.plan.body.assignments.map(({ nodeId }) => nodeId)
   const outside = new Set([...door.banned, ...door.guests.map(({ nodeId }) => nodeId)])
   const joining = membership.members.flatMap(({ record, liveness }) =>
-    liveness === 'alive' || (planned === undefined && liveness !== 'left') ? record.nodeId : [],
+    liveness === 'alive' || (assigned === undefined && liveness !== 'left') ? record.nodeId : [],
   )
-  return [...new Set([self, ...[...(planned ?? []), ...joining].filter((id) => !outside.has(id))])]
+  return [...new Set([self, ...[...(assigned ?? []), ...joining].filter((id) => !outside.has(id))])]
 }
 
 /** Why there is, or is not, a current report of a node. */
 export function knowledgeOf(view: NodeView, id: NodeId, heard: Heard | undefined): SiteNode['knowledge'] {
   const member = memberOf(view, id)
   if (member?.liveness !== 'alive') return 'silent'
-  if (announced(member.record.facts.version).level < 3) return 'unsupported'
+  if (id !== view.self && !makesReports(member.record)) return 'unsupported'
+  if (id !== view.self && ![id, view.self].every((one) => plannedIn(view).has(one))) return 'refused'
   if (heard === undefined) return 'pending'
   if (heard.outcome !== 'answered') return heard.outcome
-  return heard.last !== undefined && view.now - heard.last.at <= reportCurrentMs ? 'current' : 'pending'
+  const currentMs = Math.max(reportCurrentMs, 2 * roundMs(view.membership.members.length))
+  return heard.last !== undefined && view.now - heard.last.at <= currentMs ? 'current' : 'pending'
 }
+
+/** By its version, since a node announces a lower level while it could still roll back to an older image. */
+export function makesReports({ facts }: MemberRecord): boolean {
+  const { version, level } = announced(facts.version)
+  return level >= 3 || !/^0\.[012]\./.test(version)
+}
+
+const planned = new WeakMap<object, ReadonlySet<NodeId>>()
+
+function plannedIn({ chain }: NodeView): ReadonlySet<NodeId> {
+  if (!planned.has(chain))
+    planned.set(chain, new Set(chain.newest?.plan.body.assignments.map(({ nodeId }) => nodeId)))
+  return planned.get(chain)!
+}
+
+const same = (text: string): string => text
 
 const compareNames = new Intl.Collator('en', { numeric: true }).compare
 
@@ -111,7 +136,7 @@ function memberOf(view: NodeView, id: NodeId): MemberView | undefined {
     : membersById(view.membership).get(id)
 }
 
-function nodeOf({ view, heard }: SiteInput, nodeId: NodeId, name: string): SiteNode {
+function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: string): SiteNode {
   const member = memberOf(view, nodeId)
   const record = member?.record
   const plan = view.chain.newest?.plan
@@ -141,7 +166,7 @@ function nodeOf({ view, heard }: SiteInput, nodeId: NodeId, name: string): SiteN
     liveness: member?.liveness ?? 'unknown',
     since: member?.since ?? view.startedAt,
     phase: record?.phase ?? '',
-    note: clipped(record?.note ?? ''),
+    note: clipped(scrub(record?.note ?? '')),
     generation: record?.plan.generation ?? -1,
     health: knowledge === 'current' && report !== null ? healthOf(report) : 'unknown',
     knowledge,
@@ -163,7 +188,7 @@ function summaryText({ knowledge, liveness, version, phase, report }: Omit<SiteN
     case 'unsupported':
       return `Online (${phase}). muster ${version} does not report its conditions.`
     case 'refused':
-      return 'Online. It reports only to members of its cluster.'
+      return 'Online. Nodes report to each other only once both are in the plan.'
     case 'silent':
       if (liveness === 'alive') return 'Online, but it did not respond to the request for its report.'
       if (liveness === 'suspect') return 'Not responding.'
@@ -196,7 +221,10 @@ function overall(nodes: readonly SiteNode[], lacksQuorum: boolean): Pick<SiteRes
   return { health: ready === nodes.length ? 'ready' : 'degraded', summary }
 }
 
-function rolloutIn({ view, timeMs }: SiteInput, name: (id: NodeId) => string): SiteRollout | null {
+function rolloutIn(
+  { view, timeMs, scrub = same }: SiteInput,
+  name: (id: NodeId) => string,
+): SiteRollout | null {
   const plan = view.chain.newest
   const rollout = rolloutOf(plan?.plan.body ?? {})
   if (!hasTarget(rollout)) return null
@@ -206,11 +234,21 @@ function rolloutIn({ view, timeMs }: SiteInput, name: (id: NodeId) => string): S
     view: view.membership,
     clock: timeMs / 1_000,
   })
-  const nodes = machines.map((one) => ({ ...one, name: name(one.nodeId), detail: clipped(one.detail) }))
-  return { ...state, target: targetText(rollout), nodes }
+  const nodes = machines.map((one) => ({
+    ...one,
+    name: name(one.nodeId),
+    detail: clipped(scrub(one.detail)),
+  }))
+  return {
+    ...state,
+    message: scrub(state.message),
+    hint: scrub(state.hint),
+    target: targetText(rollout),
+    nodes,
+  }
 }
 
-function backupsIn({ view, status }: SiteInput): SiteBackups | null {
+function backupsIn({ view, status, scrub = same }: SiteInput): SiteBackups | null {
   const condition = status.conditions.find(({ type }) => type === 'BackedUp')
   if (condition === undefined) return null
   const held = (view.chain.newest?.plan.body.assignments ?? []).flatMap(({ nodeId }) => {
@@ -222,5 +260,5 @@ function backupsIn({ view, status }: SiteInput): SiteBackups | null {
   const holders = held.flatMap(({ id, nodeId }) => (id === newest?.id ? nodeId : []))
   const { reason, message, hint } = condition
   const latest = newest === undefined ? null : { id: newest.id, takenAt: newest.takenAt, holders }
-  return { status: condition.status, reason, message, hint, latest }
+  return { status: condition.status, reason, message: scrub(message), hint, latest }
 }

@@ -10,8 +10,16 @@ import { clipped, clippedWord, listMax, pathsMax } from './limits.ts'
 /** The order in which paths are listed: what needs attention comes first. */
 const pathKinds: readonly SitePath['kind'][] = ['broken', 'relayed', 'direct', 'lan']
 
-/** What a node says about itself. Pure. */
-export function nodeReport(view: NodeView, status: NodeStatus, usage: MachineUsage | null): NodeReport {
+/**
+ * What a node says about itself. Pure.
+ * @param scrub takes secrets out of a text
+ */
+export function nodeReport(
+  view: NodeView,
+  status: NodeStatus,
+  usage: MachineUsage | null,
+  scrub: (text: string) => string = (text) => text,
+): NodeReport {
   const name = nodeNames(view)
   const age = (since: number): number => Math.max(0, Math.round(view.now - since))
   const paths = pathsOf(view)
@@ -25,8 +33,8 @@ export function nodeReport(view: NodeView, status: NodeStatus, usage: MachineUsa
       .map(({ type, reason, message, hint, since }) => ({
         type,
         reason: clippedWord(reason),
-        message: clipped(message),
-        hint: clipped(hint),
+        message: clipped(scrub(message)),
+        hint: clipped(scrub(hint)),
         forMs: age(since),
       })),
     waiting: status.waiting.slice(0, listMax).map((wait) => ({
@@ -34,7 +42,7 @@ export function nodeReport(view: NodeView, status: NodeStatus, usage: MachineUsa
       have: wait.have,
       need: wait.need,
       missing: wait.missing.slice(0, listMax).map((id) => clippedWord(id.length > 32 ? name(id) : id)),
-      message: clipped(wait.message),
+      message: clipped(scrub(wait.message)),
       forMs: age(wait.since),
     })),
     usage,

@@ -5,6 +5,7 @@ import { clientOf, optionsOf, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, formatterOf, printResource } from '../render.ts'
 import { statusText } from '../resources.ts'
+import { showSite } from './observing.ts'
 
 export const statusCommands: readonly Command[] = [
   {
@@ -14,12 +15,14 @@ export const statusCommands: readonly Command[] = [
     description: `For each thing that the node is waiting for, shows how many it has and needs, which nodes are missing, since when, and
 when it retries. \`-o wide\` also shows the conditions that are met.`,
     flags: {
+      site: { type: 'boolean', summary: 'show every node of the site, as this node sees it' },
       watch: { type: 'boolean', short: 'w', summary: 'print every change until interrupted' },
       ...outputFlag,
       ...agentFlags,
     },
-    examples: ['muster status', 'muster status --watch', 'muster status -o json'],
+    examples: ['muster status', 'muster status --site', 'muster status --watch', 'muster status -o json'],
     run: async (invocation) => {
+      if (invocation.flags.isSet('site')) return showSite(invocation)
       if (invocation.flags.isSet('watch')) return watch(invocation)
       const status = await statusOf(invocation)
       return printResource(invocation.terminal, formatOf(invocation), status, (view) =>

@@ -105,6 +105,7 @@ export interface MusterBlock {
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
+  metrics?: { listen?: string | undefined } | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
   set_clock?: boolean | undefined
   state_directory?: string | undefined
@@ -377,6 +378,19 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       .describe('Settings of the overlay interface.'),
     k3s,
     backup: backupSchema,
+    metrics: z
+      .strictObject({
+        listen: z
+          .string()
+          .optional()
+          .meta({
+            description:
+              'Serve Prometheus metrics at `/metrics` on this address, without authentication. `:9471` is every address. Default: off.',
+            examples: [':9471'],
+          }),
+      })
+      .optional()
+      .describe('Metrics for Prometheus.'),
     timers,
     dns: flag(
       "Let `NODE.muster.internal` resolve to each node's overlay address: on nodes through `/etc/hosts`, and in pods through two keys of the ConfigMap `coredns-custom`. Default: `true`.",

@@ -19,6 +19,7 @@ export type SigningLabel =
   | 'muster/admission/1'
   | 'muster/backup/1'
   | 'muster/release/1'
+  | 'muster/site/1'
 
 /**
  * Port: signatures and digests over *values*, not bytes: the real one encodes them as canonical CBOR, a simulator can

@@ -1,0 +1,101 @@
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { byteStream } from '@libp2p/utils'
+import type { NodeId } from '../../core/model/ids.ts'
+import type { SiteExchange, SiteResponder } from '../../core/model/site-ports.ts'
+import { siteRequestBytesMax, siteResponseBytesMax } from '../../core/model/site-ports.ts'
+import type { ConnectionGater } from './connection-gater.ts'
+
+// One stream for each request. Request and response are a length of four bytes and the content. A peer that is not a member
+// gets an empty response.
+export const siteProtocol = '/muster/site/1'
+
+/** A stream ends after this long, whatever the peer does. */
+const streamTimeoutMs = 10_000
+
+/** Per connection. A node has at most 8 requests of its own under way, and passes on those of others. */
+const streamsMax = 16
+
+type Gater = Pick<ConnectionGater, 'isMember' | 'refusal'>
+type Bytes = ReturnType<typeof byteStream<Stream>>
+
+/** Port `SiteExchange` on the connections that the network keeps, relayed ones included. */
+export class Libp2pSite implements SiteExchange {
+  readonly #gater: Gater
+  #libp2p: Libp2p | undefined
+  #respond: SiteResponder | undefined
+
+  constructor(gater: Gater) {
+    this.#gater = gater
+  }
+
+  async start(libp2p: Libp2p): Promise<void> {
+    this.#libp2p = libp2p
+    await libp2p.handle(siteProtocol, (stream, connection) => this.#answer(stream, connection), {
+      maxInboundStreams: streamsMax,
+      maxOutboundStreams: streamsMax,
+      runOnLimitedConnection: true,
+    })
+  }
+
+  serve(respond: SiteResponder): void {
+    this.#respond = respond
+  }
+
+  async request(peer: NodeId, request: Uint8Array, signal: AbortSignal): ReturnType<SiteExchange['request']> {
+    let stream: Stream | undefined
+    try {
+      const connection = this.#libp2p
+        ?.getConnections(peerIdFromString(peer))
+        .findLast(({ status }) => status === 'open')
+      if (connection === undefined) return 'silent'
+      stream = await connection.newStream(siteProtocol, { signal, runOnLimitedConnection: true })
+      const bytes = byteStream(stream, { maxBufferSize: 2 * siteResponseBytesMax })
+      await bytes.write(framed(request), { signal })
+      const response = await readFrame(bytes, siteResponseBytesMax, signal)
+      return response.byteLength === 0 ? 'refused' : response
+    } catch (error) {
+      return error instanceof Error && error.name === 'UnsupportedProtocolError' ? 'unsupported' : 'silent'
+    } finally {
+      // Not a graceful close, which would leave it to the peer how long the stream stays.
+      stream?.abort(ended)
+    }
+  }
+
+  async #answer(stream: Stream, { remotePeer, encryption }: Connection): Promise<void> {
+    const peer = remotePeer.toString()
+    const isAllowed = (): boolean =>
+      this.#gater.isMember(peer) && this.#gater.refusal(peer, encryption) === undefined
+    const timeout = new AbortController()
+    const timer = setTimeout(() => {
+      timeout.abort()
+      stream.abort(ended)
+    }, streamTimeoutMs).unref()
+    stream.addEventListener('close', () => clearTimeout(timer), { once: true })
+    try {
+      const { signal } = timeout
+      const bytes = byteStream(stream, { maxBufferSize: 2 * siteRequestBytesMax })
+      const request = await readFrame(bytes, siteRequestBytesMax, signal)
+      const response = isAllowed() ? await this.#respond?.(request, peer) : new Uint8Array(0)
+      if (response === undefined) return stream.abort(ended)
+      // The peer may have been banned in the meantime. It ends the stream when it has read the response.
+      await bytes.write(framed(isAllowed() ? response : new Uint8Array(0)), { signal })
+    } catch {
+      stream.abort(ended)
+    }
+  }
+}
+
+const ended = new Error('the request has ended')
+
+function framed(content: Uint8Array): Uint8Array {
+  const head = Buffer.alloc(4)
+  head.writeUInt32BE(content.byteLength)
+  return Buffer.concat([head, content])
+}
+
+async function readFrame(bytes: Bytes, bytesMax: number, signal: AbortSignal): Promise<Uint8Array> {
+  const length = Buffer.from((await bytes.read({ bytes: 4, signal })).subarray()).readUInt32BE()
+  if (length > bytesMax) throw new Error('the frame is too long')
+  return length === 0 ? new Uint8Array(0) : (await bytes.read({ bytes: length, signal })).subarray()
+}

@@ -1,0 +1,284 @@
+// Proves with three real agents and a real Prometheus that any node shows the site, that the events tell a kill, a partition
+// and a power cut in their order although the clocks differ by years, and that no secret gets out.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { describe, expect, vi } from 'vitest'
+import { faketimeEnvironment, hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
+import type { SiteEvent } from '../../src/api/site-resources.ts'
+import { MusterClient } from '../../src/client/client.ts'
+import type { Background } from '../../src/lab/background.ts'
+import type { Lab } from '../../src/lab/lab.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
+import { hostOf } from '../../src/lab/state.ts'
+import { bundle, timeFactor, until } from '../support/site.ts'
+import { isReady } from './support/kubernetes.ts'
+import { oneLab } from './support/scenarios.ts'
+
+const hasPrometheus = spawnSync('promtool', ['--version']).status === 0
+const hosts = ['h1', 'h2', 'h3']
+const yearSeconds = 365 * 86_400
+
+const planted = Object.fromEntries(
+  ['variable', 'password', 'file', 'flag', 'url', 'pem', 'bearer'].map((kind) => [
+    kind,
+    randomBytes(12).toString('hex'),
+  ]),
+)
+
+const moreConfig = `#cloud-config
+muster:
+  metrics: {listen: ":9471"}
+k3s:
+  env: {SOME_SETTING: "${planted['variable']}", HTTPS_PROXY: "http://me:${planted['url']}@198.51.100.1:3128", NO_PROXY: "*"}
+users:
+  - {name: admin, passwd: "${planted['password']}"}
+write_files:
+  - {path: /etc/example, content: "${planted['file']}"}
+`
+
+function pathOn(lab: Lab, host: string, path: string): string {
+  return join(hostOf(lab.state, host).root, path)
+}
+
+function setOffset(lab: Lab, host: string, seconds: number): void {
+  writeFileSync(pathOn(lab, host, 'etc/faketimerc'), `${seconds < 0 ? '' : '+'}${seconds}\n`)
+}
+
+/** A `node` for `node BUNDLE agent --root ROOT`, under libfaketime. Other commands get the real time. */
+function writeFakedNode(): string {
+  const path = join(dirname(bundle), 'observing-node')
+  const variables = Object.entries(faketimeEnvironment).map(([name, value]) => `${name}=${value}`)
+  const environment = `[ "$2" = agent ] && export ${variables.join(' ')} FAKETIME_TIMESTAMP_FILE="$4/etc/faketimerc"`
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, `#!/bin/bash\n${environment}\nexec -a "$0" '${process.execPath}' "$@"\n`, {
+    mode: 0o755,
+  })
+  return path
+}
+
+function clientOn(lab: Lab, host: string): MusterClient {
+  return new MusterClient({ socket: lab.socket(host), key: operatorKeyOf(lab.state), confirm: () => true })
+}
+
+function soon<T>(check: () => Promise<T>): Promise<T> {
+  return vi.waitFor(check, { timeout: 60_000 * timeFactor, interval: 1_000 })
+}
+
+async function muster(lab: Lab, host: string, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await lab.exec(host, ['muster', ...words])
+  expect(code, stderr).toBe(0)
+  return stdout + stderr
+}
+
+/** Waits until the events, as h1 has them, include this message. */
+function told(lab: Lab, message: string): Promise<void> {
+  return soon(async () =>
+    expect((await clientOn(lab, 'h1').events()).items.map((event) => event.message)).toContain(message),
+  )
+}
+
+/** A GET from h1, which is where Prometheus runs. */
+async function get(lab: Lab, url: string): Promise<string> {
+  const { stdout } = await lab.exec('h1', [
+    'curl',
+    '--silent',
+    '--globoff',
+    '--noproxy',
+    '*',
+    '--max-time',
+    '5',
+    url,
+  ])
+  return stdout
+}
+
+async function query(
+  lab: Lab,
+  expression: string,
+): Promise<readonly { metric: Record<string, string>; value: [number, string] }[]> {
+  const text = await get(lab, `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent(expression)}`)
+  return (JSON.parse(text) as { data: { result: [] } }).data.result
+}
+
+describe.skipIf(!hasFaketime || !hasPrometheus)(
+  'three nodes (skipped without libfaketime and Prometheus)',
+  () => {
+    const scenario = oneLab({
+      name: 'observing',
+      nodes: 3,
+      expect: 3,
+      program: [writeFakedNode(), bundle],
+      startAgents: false,
+    })
+    const targets = new Map<string, string>()
+    const streamed: SiteEvent[] = []
+    const ending = new AbortController()
+    let stream: Promise<void>
+    let prometheus: Background
+
+    scenario('every node shows all three as ready, and Prometheus scrapes them', async (lab) => {
+      for (const host of hosts) {
+        setOffset(lab, host, 0)
+        writeFileSync(pathOn(lab, host, 'etc/muster/more.yaml'), moreConfig, { mode: 0o600 })
+      }
+      await Promise.all(hosts.map((host) => lab.start(host)))
+      await until(lab, 'all are ready', 120, (said) => said.size === 3 && [...said.values()].every(isReady))
+      for (const host of hosts) {
+        const site = await soon(async () => {
+          const seen = await clientOn(lab, host).site()
+          expect(seen.nodes.map(({ name, knowledge, report }) => [name, knowledge, report?.ready])).toEqual(
+            hosts.map((name) => [name, 'current', true]),
+          )
+          return seen
+        })
+        expect(site.via.name).toBe(host)
+        for (const { name, addresses } of site.nodes)
+          targets.set(name, `${addresses.find((one) => !one.includes(':'))}:9471`)
+      }
+      expect(await muster(lab, 'h2', 'status', '--site')).toMatch(
+        /^Site: +3 of 3 nodes ready.*as h2 sees it\n[^]*\nh3 +\w+ +control-plane /,
+      )
+
+      const directory = pathOn(lab, 'h1', 'prometheus')
+      mkdirSync(directory)
+      const rules = readFileSync(new URL('../../docs/monitoring/alerts.yaml', import.meta.url), 'utf8')
+      writeFileSync(join(directory, 'alerts.yaml'), rules.replaceAll(/for: \w+/g, 'for: 1s'))
+      const config = {
+        global: { scrape_interval: '2s', evaluation_interval: '2s' },
+        rule_files: ['alerts.yaml'],
+        scrape_configs: [{ job_name: 'muster', static_configs: [{ targets: [...targets.values()] }] }],
+      }
+      writeFileSync(join(directory, 'config.yaml'), JSON.stringify(config))
+      const flags = [
+        `--config.file=${directory}/config.yaml`,
+        `--storage.tsdb.path=${directory}/data`,
+        '--web.listen-address=127.0.0.1:9090',
+      ]
+      prometheus = await lab.spawn('h1', ['prometheus', ...flags])
+      await soon(async () => expect((await query(lab, 'sum(muster_ready)'))[0]?.value[1]).toBe('3'))
+      execFileSync('promtool', ['check', 'metrics'], {
+        input: await get(lab, `http://${targets.get('h2')}/metrics`),
+      })
+      expect(await get(lab, `http://${targets.get('h2')}/v1/token`)).toBe('Metrics are at /metrics.\n')
+      expect(await query(lab, 'ALERTS{alertname=~"MusterAgentDown|MusterNodeUnreachable"}')).toEqual([])
+    })
+
+    scenario('a killed agent is unknown, fires alerts, and is named as missing', async (lab) => {
+      stream = (async () => {
+        for await (const { items } of clientOn(lab, 'h2').watchEvents({}, { signal: ending.signal }))
+          streamed.push(...items)
+      })().catch(() => undefined)
+      setOffset(lab, 'h2', 3 * yearSeconds)
+      setOffset(lab, 'h3', -2 * yearSeconds)
+      await lab.kill('h3')
+      await told(lab, 'h1, h2 lost contact with h3.')
+      expect((await clientOn(lab, 'h1').site()).nodes[2]).toMatchObject({
+        health: 'unknown',
+        knowledge: 'silent',
+      })
+      await soon(async () => {
+        const firing = (await query(lab, 'ALERTS{alertstate="firing"}')).map(
+          ({ metric }) => `${metric['alertname']} ${metric['instance'] ?? ''}`,
+        )
+        expect(firing).toEqual(
+          expect.arrayContaining([`MusterAgentDown ${targets.get('h3')}`, 'MusterNodeUnreachable ']),
+        )
+      })
+      await prometheus.stop()
+      const output = await muster(lab, 'h1', 'support', pathOn(lab, 'h1', 'partial.tar.gz'))
+      expect(output).toMatch(/with 2 of 3 nodes\.\nwarning: .* of h3 are missing: it is unreachable/)
+      await lab.start('h3')
+      await told(lab, 'h1, h2 regained contact with h3, which had restarted.')
+    })
+
+    scenario('the events tell the kill, a partition and a power cut in their order', async (lab) => {
+      await lab.partition({ left: ['h3'], right: ['h1', 'h2'], direction: 'both' })
+      await soon(async () => expect(lab.log('h3')).toContain('CutOff'))
+      await soon(async () =>
+        expect(['h1', 'h2'].map((host) => lab.log(host).match(/NodeUnreachable/g)?.length)).toEqual([2, 2]),
+      )
+      await lab.heal()
+      await soon(async () =>
+        expect(lab.log('h3')).toMatch(/Reconnected.*h3 regained contact with h.*kept running/),
+      )
+      await told(lab, 'h1, h2 regained contact with h3, which had kept running: the network was interrupted.')
+      await lab.cutPower('h2')
+      await told(lab, 'h1, h3 lost contact with h2.')
+      setOffset(lab, 'h2', -30 * yearSeconds)
+      await lab.start('h2')
+      await told(lab, 'h1, h3 regained contact with h2, which had restarted.')
+      process.stdout.write(await muster(lab, 'h1', 'events'))
+      process.stdout.write(await muster(lab, 'h1', 'status', '--site'))
+
+      const story = /^(Bootstrapped|NodeUnreachable|NodeReachable|AgentRecovered)$/
+      for (const host of hosts) {
+        const { items, time } = await clientOn(lab, host).events()
+        expect(items.filter(({ code }) => story.test(code)).map(({ message }) => message)).toEqual([
+          'The cluster is bootstrapped, with 3 servers: h1, h2, h3.',
+          'h1, h2 lost contact with h3.',
+          'h3 started again. Its agent had crashed or was killed; the machine had stayed up.',
+          'h1, h2 regained contact with h3, which had restarted.',
+          'h1, h2 lost contact with h3.',
+          'h1, h2 regained contact with h3, which had kept running: the network was interrupted.',
+          'h1, h3 lost contact with h2.',
+          'h2 started again. The machine had lost power or was reset.',
+          'h1, h3 regained contact with h2, which had restarted.',
+        ])
+        expect(Date.parse(time) - Date.parse(items[0]!.time)).toBeLessThan(3_600_000)
+      }
+      // The stream has outlived the power cut of its node.
+      await soon(async () => expect(streamed.filter(({ code }) => code === 'AgentRecovered')).toHaveLength(2))
+      expect(streamed.filter(({ code }) => code === 'Bootstrapped')).toHaveLength(1)
+      ending.abort()
+      await stream
+    })
+
+    scenario('a signed request is in the audit log, and no secret is anywhere', async (lab) => {
+      const client = clientOn(lab, 'h1')
+      const oldToken = await client.token()
+      const { token } = await client.rotateToken()
+      const [operator = ''] = (await client.access()).operators
+      await told(lab, `Operator key ${operator.slice(0, 8)} changed access: rotated the token.`)
+      const read = (path: string): string => readFileSync(pathOn(lab, 'h3', path), 'utf8').trim()
+      const secrets = [
+        ...Object.values(planted),
+        oldToken,
+        token,
+        read('etc/rancher/k3s/muster-token').split(':').at(-1)!,
+        read('etc/rancher/k3s/muster-agent-token'),
+        read('etc/rancher/node/password'),
+        /muster-operator\S{30,}/.exec(readFileSync(operatorKeyOf(lab.state), 'utf8'))![0],
+      ].filter(
+        (secret) => secret !== planted['flag'] && secret !== planted['pem'] && secret !== planted['bearer'],
+      )
+      const leaks = [
+        ...secrets.map((secret) => `a program prints ${secret} here`),
+        `running with --etcd-s3-secret-key ${planted['flag']}`,
+        `sent Bearer ${planted['bearer']}`,
+        `-----BEGIN EC PRIVATE KEY-----\n${planted['pem']}\n-----END EC PRIVATE KEY-----`,
+      ]
+      for (const log of ['var/log/muster.log', 'var/lib/muster-services/k3s/log'])
+        appendFileSync(pathOn(lab, 'h3', log), `${leaks.join('\n')}\n`)
+
+      const path = pathOn(lab, 'h1', 'site.tar.gz')
+      expect(await muster(lab, 'h1', 'support', path)).toMatch(/with 3 of 3 nodes\.\n$/)
+      const names = execFileSync('tar', ['-tzf', path], { encoding: 'utf8' }).trim().split('\n')
+      expect(names.filter((name) => /\/nodes\/h\d-\w+\//.test(name))).toHaveLength(15)
+      const archive = gunzipSync(readFileSync(path)).toString()
+      expect(archive.match(/a program prints/g)).toHaveLength(2 * secrets.length)
+      const metrics = await get(lab, `http://${targets.get('h3')}/metrics`)
+      expect(metrics).toContain('muster_ready')
+      const everything = [
+        archive,
+        metrics,
+        JSON.stringify([await client.site(), await client.events(), await client.plans()]),
+      ].join()
+      expect(
+        [...secrets, ...Object.values(planted)].filter((secret) => everything.includes(secret.slice(-20))),
+      ).toEqual([])
+    })
+  },
+)
