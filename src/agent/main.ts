@@ -33,6 +33,7 @@ import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
 import type { Observing } from './observing.ts'
 import { createObserving } from './observing.ts'
+import { operatorGate } from './operator-gate.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
@@ -224,6 +225,16 @@ async function run(
       startedAt,
       logger,
     })
+    const socketPath = join(options.root, config.socket)
+    components.operators.serveOperators(
+      operatorGate({
+        networkId: keys.networkId,
+        tokenKey: token.operatorKey,
+        crypto: components.crypto,
+        view,
+        socketPath,
+      }),
+    )
     const api: ApiServer = new ApiServer(
       {
         agent,
@@ -241,7 +252,7 @@ async function run(
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
       },
       {
-        socketPath: join(options.root, config.socket),
+        socketPath,
         token,
         imageKeys,
         namedPeers: [...config.discovery.staticPeers, ...token.bootstrapPeers],
