@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|nat|pieces|roll-out|backups|recovery|registry|image|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|pieces|roll-out|backups|recovery|registry|image|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula;
 // `registry`, which needs docker-registry and skopeo.
@@ -28,11 +28,13 @@ import { measureRecovery } from './bench/recovery.ts'
 import { measureRegistry } from './bench/registry.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
+import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
 const measurements = [
   ...always,
+  'site',
   'overlay',
   'nat',
   'pieces',
@@ -74,6 +76,7 @@ if (isWanted('start')) await measureStart()
 if (isWanted('core')) figures.push(...measureCore(runs, [100]), ...measureCore(1, [1_000]).slice(-1))
 if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
+if (isWanted('site')) figures.push(...(await measureSite(runs, Math.min(idleSeconds, 60))))
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
 if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { callAgent } from '../../src/api/call.ts'
 import type { AccessResource, SpecResource, TokenResource } from '../../src/api/resources.ts'
+import { MusterClient } from '../../src/client/client.ts'
 import { levelMax } from '../../src/core/model/level.ts'
 import { address4Of } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
@@ -95,6 +96,11 @@ it.skipIf(isSkipped || released === undefined)(
         level: 2,
         banned: [{ addresses: expect.arrayContaining([address4Of(4)]) }],
       })
+      const { nodes } = await new MusterClient({ socket: lab.socket('h1') }).site()
+      expect(nodes.map(({ knowledge }) => knowledge)).toEqual(['current', 'unsupported', 'unsupported'])
+      await expect(new MusterClient({ socket: lab.socket('h2') }).events()).rejects.toThrow(
+        'older than 0.3.0',
+      )
       for (const host of ['h2', 'h3']) await upgrade(lab, host, roles)
       await highestLevel(lab)
 

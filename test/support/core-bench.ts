@@ -5,6 +5,7 @@ import type { Crypto } from '../../src/core/model/crypto.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import { Random } from '../../src/core/model/random.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
+import type { NodeView } from '../../src/core/node.ts'
 import { ClusterNode } from '../../src/core/node.ts'
 import { factsOf } from '../../simulations/world/hardware.ts'
 import { virtualId } from './virtual-cluster.ts'
@@ -33,6 +34,8 @@ export interface CoreBenchResult {
   readonly inputs: number
   /** Messages among them. */
   readonly messages: number
+  /** What each node knows at the end. */
+  readonly views: () => readonly NodeView[]
 }
 
 /** Virtual time after which a run without an active cluster ends. */
@@ -279,5 +282,11 @@ export function formCluster(bench: CoreBench): CoreBenchResult {
       end = now + (bench.afterMs ?? 0)
     }
   }
-  return { active: active > 0, activeMs: active, inputs, messages }
+  return {
+    active: active > 0,
+    activeMs: active,
+    inputs,
+    messages,
+    views: () => machines.map(({ node }) => node.view()),
+  }
 }

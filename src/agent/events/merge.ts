@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import type { SiteEvent } from '../../api/site-resources.ts'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
 import { listed } from '../../core/status/phrases.ts'
+import { compareNames } from '../site/report.ts'
 import { kindOf } from './catalogue.ts'
 import type { Entry } from './entry.ts'
 import { messageOf, noBase } from './entry.ts'
@@ -23,8 +24,6 @@ const sameWithinMs = 60_000
 const outlierMs = 10_000
 
 const seenByMax = 8
-
-const compareNames = new Intl.Collator('en', { numeric: true }).compare
 
 /**
  * The events of all nodes, oldest first and without duplicates. Pure. The first source is the merging node. What a node says

@@ -37,8 +37,8 @@ export function planEvents(before: ClusterPlan | undefined, after: ClusterPlan):
     ...(before === undefined ? [] : requestsApplied(before, after)),
     ...admissions(after),
     ...bootstrap(step),
-    ...roster(step),
     ...etcd(step),
+    ...roster(step),
     ...decisions(step),
     ...rollout(step),
   ]

@@ -22,7 +22,7 @@ import { rolloutSummary } from '../../core/status/rollout.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
 import { summaryOf } from '../api/present.ts'
 import { clipped, clippedWord, listMax } from './limits.ts'
-import { nodeNames } from './report.ts'
+import { compareNames, nodeNames } from './report.ts'
 
 /** What came of asking one node. */
 export interface Heard {
@@ -127,8 +127,6 @@ function plannedIn({ chain }: NodeView): ReadonlySet<NodeId> {
 }
 
 const same = (text: string): string => text
-
-const compareNames = new Intl.Collator('en', { numeric: true }).compare
 
 function memberOf(view: NodeView, id: NodeId): MemberView | undefined {
   return id === view.self

@@ -69,6 +69,13 @@ export function nodeNames({
   return (id) => planned.get(id) ?? (clippedWord(members.get(id)?.record.facts.hostname ?? '') || shortId(id))
 }
 
+let collator: Intl.Collator | undefined
+
+/** `h2` before `h10`. An agent at which no one looks never loads the tables for this. */
+export function compareNames(a: string, b: string): number {
+  return (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b)
+}
+
 /** One path for each peer that this node has, or misses, a path to. The overlay's path counts if it has one. */
 export function pathsOf(view: NodeView): readonly SitePath[] {
   const members = membersById(view.membership)

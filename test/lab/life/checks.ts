@@ -10,6 +10,7 @@ import type {
   TokenResource,
   WhyResource,
 } from '../../../src/api/resources.ts'
+import type { EventList } from '../../../src/api/site-resources.ts'
 import { address4Of, address6Of } from '../../../src/lab/addresses.ts'
 import { installedConfigOf } from '../../../src/lab/machine/disk.ts'
 import { type Said, statuses, timeFactor } from '../../support/site.ts'
@@ -35,7 +36,14 @@ export async function settled(site: Site, seconds = 180): Promise<Said> {
     seconds,
     async () => {
       const now = await statuses(site.lab)
-      for (const check of [membersAreThere, changesHold, screensAreTrue, etcdIsOne, outsidersReachNothing]) {
+      for (const check of [
+        membersAreThere,
+        changesHold,
+        screensAreTrue,
+        eventsAreWhole,
+        etcdIsOne,
+        outsidersReachNothing,
+      ]) {
         violations = await attempt(check, site, now)
         if (violations.length === 0) continue
         if (performance.now() > reportAt) {
@@ -283,4 +291,20 @@ async function outsidersReachNothing(site: Site, all: Said): Promise<readonly st
     return (await reached(site, host, targets)).map((target) => `it is outside, and reaches ${target}`)
   })
   return (await Promise.all([inside, outside])).flat()
+}
+
+/** One member has the events of all, with the start of each, and without the token. */
+async function eventsAreWhole(site: Site, said: Said): Promise<readonly string[]> {
+  const [first = ''] = site.members.keys()
+  const { items, gaps } = await get<EventList>(site, first, '/v1/events')
+  return [
+    ...unless(!JSON.stringify(items).includes(site.token), 'the events contain the token'),
+    ...[...ofMembers(site, said)].flatMap(([host, { nodeId }]) => [
+      ...gaps.flatMap((gap) => (gap.nodeId === nodeId && gap.reason !== 'dropped' ? gap.message : [])),
+      ...unless(
+        items.some(({ code, subject }) => code.startsWith('Agent') && subject === nodeId),
+        `the events on ${first} lack the start of ${host}`,
+      ),
+    ]),
+  ]
 }

@@ -1,0 +1,61 @@
+// Proves that metrics are off unless configured, that their port serves nothing else, and that counters never go back.
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { expect, it, vi } from 'vitest'
+import { serveMetrics } from '../../../src/agent/metrics/listener.ts'
+import { OverlayTotals } from '../../../src/agent/metrics/overlay-totals.ts'
+import { readConfig } from '../../../src/config/index.ts'
+import type { OverlayState } from '../../../src/core/overlay/intent.ts'
+import { ObservedCluster } from '../../support/observed-cluster.ts'
+
+it.each([
+  ['{}', undefined],
+  ['{listen: ":9471"}', { host: '', port: 9_471 }],
+  ['{listen: "[::1]:80"}', { host: '::1', port: 80 }],
+  ['{listen: "127.0.0.1:0"}', 'refused'],
+  ['{listen: "1.2.3:80"}', 'refused'],
+  ['{listen: "9471"}', 'refused'],
+])('reads `metrics: %s`', (block, expected) => {
+  const { config } = readConfig([
+    { path: 'site.yaml', text: `#cloud-config\nmuster:\n  metrics: ${block}\n` },
+  ])
+  expect(config === undefined ? 'refused' : config.metrics).toEqual(expected)
+})
+
+it('waits for a port that is in use, and then serves only /metrics', async () => {
+  const other = createServer().listen(0, '127.0.0.1')
+  await once(other, 'listening')
+  const { port } = other.address() as AddressInfo
+  const site = ObservedCluster.active({ count: 1 })
+  const input = {
+    view: site.view(0),
+    status: site.status(0),
+    timeMs: 0,
+    clock: { kind: 'no-plan' },
+    certificates: [],
+    events: new Map(),
+  } as const
+  const logger = { info: vi.fn(), warn: vi.fn(() => void other.close()) }
+  const stop = serveMetrics({ host: '127.0.0.1', port }, () => input, logger)
+  try {
+    await vi.waitFor(() => expect(logger.info).toHaveBeenCalled(), 120_000)
+    expect(logger.warn).toHaveBeenCalledOnce()
+    const request = (path: string, method = 'GET'): Promise<Response> =>
+      fetch(`http://127.0.0.1:${port}${path}`, { method })
+    expect(await (await request('/metrics')).text()).toContain('\nmuster_ready 1\n')
+    expect([(await request('/v1/token')).status, (await request('/metrics', 'POST')).status]).toEqual([
+      404, 405,
+    ])
+  } finally {
+    stop()
+  }
+})
+
+it('keeps the traffic of a peer that has left in its totals', () => {
+  const state = (...sent: number[]): OverlayState =>
+    ({
+      peers: sent.map((sentBytes, id) => ({ id, sentBytes, receivedBytes: 0, drops: {} })),
+    }) as unknown as OverlayState
+  expect(new OverlayTotals().add(state(10, 100)).add(state(15)).add(state(2)).sentBytes).toBe(117)
+})
