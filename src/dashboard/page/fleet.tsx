@@ -1,0 +1,60 @@
+import type { VNode } from 'preact'
+import { bySeverity, type SiteEntry, verdictOf, worstFirst } from '../../site-view/view.ts'
+import { Mark } from './parts.tsx'
+
+const dotsMax = 24
+
+/** One line for each site, the worst first. */
+export function Fleet(props: {
+  readonly sites: readonly SiteEntry[]
+  readonly linkTo: (site: string) => string
+}): VNode {
+  const sites = worstFirst(props.sites)
+  const troubled = sites.filter((site) => !['good', 'busy'].includes(verdictOf(site).tone)).length
+  const nodes = sites.reduce((sum, { view }) => sum + (view?.nodes.length ?? 0), 0)
+  return (
+    <>
+      <div class="verdict">
+        <Mark tone={sites[0] === undefined ? 'unknown' : verdictOf(sites[0]).tone} />
+        <div>
+          <h1>
+            {troubled === 0
+              ? 'No site needs attention'
+              : `${troubled} of ${sites.length} sites ${troubled === 1 ? 'needs' : 'need'} attention`}
+          </h1>
+          <p>{`${sites.length} sites · ${nodes} nodes`}</p>
+        </div>
+      </div>
+      <ul class="card fleet">
+        {sites.map((site) => {
+          const { tone, headline } = verdictOf(site)
+          const { name, view, error } = site
+          const shown = error === '' ? (view?.nodes ?? []) : []
+          return (
+            <li key={name}>
+              <a href={props.linkTo(name)}>
+                <Mark tone={tone} />
+                <b>{name}</b>
+                <span>
+                  {headline}
+                  <small>{error || view?.problems[0]?.message}</small>
+                </span>
+                <span class="dots" aria-hidden="true">
+                  {shown
+                    .toSorted(bySeverity)
+                    .slice(0, dotsMax)
+                    .map((node) => (
+                      <i key={node.id} class={node.tone} />
+                    ))}
+                </span>
+                <span class="faint number">
+                  {shown.length > 0 && `${shown.filter(({ isOnline }) => isOnline).length} of ${shown.length} online`}
+                </span>
+              </a>
+            </li>
+          )
+        })}
+      </ul>
+    </>
+  )
+}
