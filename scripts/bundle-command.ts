@@ -1,6 +1,7 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { embedPage } from './embed-page.ts'
 import { embedTexts } from './embed-texts.ts'
 import { asciiOnly, leanStart } from './lean-bundle.ts'
 
@@ -14,7 +15,7 @@ export async function bundleCommand(file: string): Promise<readonly string[]> {
   const { output } = await build({
     input: entry,
     platform: 'node',
-    plugins: [embedTexts(), leanStart()],
+    plugins: [embedTexts(), embedPage(), leanStart()],
     output: { file, format: 'esm', minify: true, codeSplitting: false, comments: { legal: true } },
   })
   writeFileSync(file, asciiOnly(readFileSync(file, 'utf8')))

@@ -15,7 +15,7 @@ describe('the source tree', () => {
     const paths = [...tree.keys()]
     const expected = folders.flatMap((folder) =>
       readdirSync(`${top}/${folder}`, { withFileTypes: true, recursive: true })
-        .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
+        .filter((entry) => entry.isFile() && /\.tsx?$/.test(entry.name))
         .map((entry) => `${entry.parentPath.slice(top.length + 1)}/${entry.name}`),
     )
     expect(paths.length).toBeGreaterThan(100)

@@ -23,7 +23,7 @@ export function socketPathOf(invocation: Pick<Invocation, 'flags' | 'terminal'>)
 }
 
 /** With `--host`, only flags name the socket: this computer's environment says nothing about the remote machine. */
-function remoteSocketOf(flags: FlagValues): string | undefined {
+export function remoteSocketOf(flags: FlagValues): string | undefined {
   const root = flags.text('root')
   return flags.text('socket') ?? (root === undefined ? undefined : join(root, defaultSocket))
 }

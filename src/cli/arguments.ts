@@ -17,26 +17,26 @@ const helpFlag: Flag = { type: 'boolean', short: 'h', summary: 'show this help' 
 
 /** All flags of a command, `--help` included. */
 export function flagsOf(command: Command): Readonly<Record<string, Flag>> {
-  return { ...command.flags, ...(command.subject && { host: hostFlag }), help: helpFlag }
+  const host = command.takesHosts ? { ...hostFlag, multiple: true } : hostFlag
+  return { ...command.flags, ...(command.subject && { host }), help: helpFlag }
 }
 
 /**
- * Takes `--host` out of a command line: it may stand before the command or anywhere after it, up to a `--`. Throws
+ * Takes each `--host` out of a command line: it may stand before the command or anywhere after it, up to a `--`. Throws
  * ERR_USAGE.
  */
-export function takeHost(argv: readonly string[]): {
-  readonly host: string | undefined
+export function takeHosts(argv: readonly string[]): {
+  readonly hosts: readonly string[]
   readonly rest: readonly string[]
 } {
   const end = argv.includes('--') ? argv.indexOf('--') : argv.length
   const at = argv.findIndex((word, index) => index < end && /^--host(=|$)/.test(word))
-  if (at === -1) return { host: undefined, rest: argv }
+  if (at === -1) return { hosts: [], rest: argv }
   const [, joined] = argv[at]?.split(/=(.*)/s) ?? []
   const host = joined ?? (at + 1 < end ? argv[at + 1] : undefined)
   if (host === undefined || host === '') throw usage(`--host needs a value (${hostFlag.value})`)
-  const rest = argv.toSpliced(at, joined === undefined ? 2 : 1)
-  if (takeHost(rest).host !== undefined) throw usage('--host is given twice')
-  return { host, rest }
+  const { hosts, rest } = takeHosts(argv.toSpliced(at, joined === undefined ? 2 : 1))
+  return { hosts: [host, ...hosts], rest }
 }
 
 /**

@@ -47,6 +47,8 @@ export interface Command {
   readonly subject?: 'agent' | 'machine'
   /** With this flag, a command about the machine is about the agent: it applies to every node. */
   readonly agentFlag?: string
+  /** `--host` may be repeated. */
+  readonly takesHosts?: true
   /** Other names, for example those of Kairos. */
   readonly aliases?: readonly (readonly string[])[]
   /** Only muster itself calls it. It works and has its own help, but no list of commands shows it. */
@@ -78,6 +80,8 @@ export interface Invocation {
   readonly signal: AbortSignal
   /** `--host` or $MUSTER_HOST, for a command that talks to a remote agent. */
   readonly host?: string
+  /** All of them, if `--host` is repeated. */
+  readonly hosts?: readonly string[]
   /** All commands, for `completion`. */
   readonly commands: readonly Command[]
 }

@@ -6,6 +6,7 @@ import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
+import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
@@ -49,7 +50,7 @@ function section(title: string, ...members: readonly Command[]): Section {
 
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
-  section('Inspect the cluster', ...statusCommands, ...getCommands, waitCommand, kubeconfigCommand),
+  section('Inspect the cluster', ...statusCommands, ...getCommands, dashboardCommand, waitCommand, kubeconfigCommand),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),
@@ -63,7 +64,7 @@ export const sections: readonly Section[] = [
     ...imageCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
-  section('Run a lab on this computer', ...labCommands, ...labHostCommands, ...labImageCommands),
+  section('Run a lab on this computer', ...labCommands, labDashboardCommand, ...labHostCommands, ...labImageCommands),
   section('Run a lab of virtual machines', ...vmCommands, ...vmMachineCommands),
   section('Other commands', ...aboutCommands),
 ]

@@ -13,6 +13,7 @@ Usage: muster COMMAND [FLAGS]
 
 Inspect the cluster:
   status, why   Show this node's state; explain what blocks it, and what to do
+  dashboard     Watch the whole site, in the terminal or in a browser
   get           List nodes, peers, conditions or addresses, or show the plan
   plan, role    Show which node has which role, and why
   wait          Wait until this node reaches a state
@@ -39,8 +40,7 @@ Control access:
 
 Set up a site:
   config        Create, validate, show or roll out the configuration
-  token         Create, inspect, show or rotate the network token
-  key           Create operator keys and change their passphrases
+  token, key    Create, show or rotate the network token; manage operator keys
   image         Build or inspect the OS image and its ISO
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 

@@ -1,6 +1,6 @@
 import { type ExitCode, MusterError } from '../errors/index.ts'
 import { closeClientOf } from './agent-access.ts'
-import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
+import { findCommand, parseCommand, takeHosts, usage } from './arguments.ts'
 import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
@@ -14,7 +14,7 @@ export async function runCommandLine(
 ): Promise<ExitCode> {
   let commandName = 'COMMAND'
   try {
-    const { host: named, rest: argv } = takeHost(commandLine)
+    const { hosts, rest: argv } = takeHosts(commandLine)
     const spelled = argv[0] === '--version' || argv[0] === '-V' ? ['version', ...argv.slice(1)] : argv
     const words = spelled[0] === 'help' ? [...spelled.slice(1), '--help'] : spelled
     const found = findCommand(commands, words)
@@ -34,7 +34,9 @@ export async function runCommandLine(
       return 0
     }
     const invocation = { command: found.command, words: given, flags, terminal, signal, commands }
-    const host = hostOf(found.command, given, named, terminal)
+    if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
+    if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
+    const host = hostOf(found.command, given, hosts[0], terminal)
     if (host === undefined) return await runCommand(invocation)
     if (subjectOf(found.command, flags) === 'agent') return await runCommand({ ...invocation, host })
     const { runRemote } = await import('./remote.ts')

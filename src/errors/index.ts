@@ -226,6 +226,16 @@ const catalogue = {
     hint: 'Show it with `muster lab status --name {name}`, remove it with `muster lab down --name {name}`, or start another one with `lab up --name`.',
     exitCode: 1,
   },
+  ERR_DASHBOARD_PORT: {
+    message: 'The dashboard cannot listen on 127.0.0.1:{port}: {detail}.',
+    hint: 'Choose another --port, or leave it out to use a free one.',
+    exitCode: 1,
+  },
+  ERR_SIMULATION: {
+    message: 'The scenario cannot be shown: {detail}.',
+    hint: 'Run the command in a checkout of muster, with a file as described in docs/scenarios.md.',
+    exitCode: 1,
+  },
   ERR_LAB_ABSENT: {
     message: 'There is no lab named {name}. Labs on this machine: {labs}.',
     hint: 'Start one with `muster lab up`.',

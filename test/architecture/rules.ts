@@ -57,6 +57,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   config: ['core', 'config'],
   adapters: ['core', 'adapters'],
   api: ['core', 'config', 'api'],
+  'site-view': ['core', 'api', 'site-view'],
+  dashboard: ['core', 'site-view', 'client', 'lab', 'dashboard'],
   components: [
     'core',
     'config',
@@ -105,6 +107,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'config',
     'api',
     'site-config',
+    'site-view',
     'os/model',
     'os/ports',
     'os/wiring',
@@ -131,6 +134,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'client',
     'agent',
     'lab',
+    'site-view',
+    'dashboard',
     'os/model',
     'os/ports',
     'os/install',
@@ -143,7 +148,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** What the simulations may import of `src`. */
-const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'client', 'lab']
+const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'client', 'lab', 'site-view', 'dashboard']
 /** What scenario files need besides: they are read as strictly as a configuration, by the same reader. */
 const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config']
 
@@ -180,13 +185,13 @@ function checkFile(file: SourceFile): Violation[] {
   const broken = (rule: RuleName, detail: string): void => {
     found.push({ rule, file: file.path, detail })
   }
-  if (!/^[a-z0-9]+(-[a-z0-9]+)*(\.(spec|lab|vm|config|d))?\.ts$/.test(file.path.split('/').at(-1) ?? '')) {
+  if (!/^[a-z0-9]+(-[a-z0-9]+)*(\.(spec|lab|vm|config|d))?\.tsx?$/.test(file.path.split('/').at(-1) ?? '')) {
     broken('file-name', 'file names are kebab-case')
   }
   for (const each of file.imports) {
     // Bundles of released versions are JavaScript.
     const isRelease = each.target?.startsWith('simulations/releases/') === true
-    if (each.target !== undefined && !/\.(ts|json)$/.test(each.target) && !isRelease) {
+    if (each.target !== undefined && !/\.(tsx?|json)$/.test(each.target) && !isRelease) {
       broken('import-extension', `\`${each.specifier}\` has no extension`)
     }
     if (

@@ -29,7 +29,7 @@ export function readTree(top: string, folders: readonly string[]): SourceTree {
     for (const entry of listing(`${top}/${folder}`)) {
       const path = `${folder}/${entry.name}`
       if (entry.isDirectory()) visit(path)
-      else if (entry.name.endsWith('.ts')) tree.set(path, readFileSync(`${top}/${path}`, 'utf8'))
+      else if (/\.tsx?$/.test(entry.name)) tree.set(path, readFileSync(`${top}/${path}`, 'utf8'))
     }
   }
   for (const folder of folders) visit(folder)
@@ -107,7 +107,7 @@ export function parseSource(path: string, text: string): SourceFile {
     for (const [name, child] of children) visit(child, name, value)
     if (isErased(value.type)) findTypeImports(value, addImport)
   }
-  visit(parseAst(text, { lang: 'ts' }, path), '', undefined)
+  visit(parseAst(text, { lang: path.endsWith('x') ? 'tsx' : 'ts' }, path), '', undefined)
   return {
     path,
     imports,

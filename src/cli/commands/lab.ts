@@ -16,7 +16,7 @@ import { k3sFile } from '../k3s-release.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, resourceText } from '../render.ts'
 import { labHints } from './lab-hints.ts'
-import { labNameFlag, refuseBesideConfig, reportOutcome } from './lab-outcome.ts'
+import { labNameFlag, refuseBesideConfig, reportOutcome, spelledCommand } from './lab-outcome.ts'
 
 /** The lab that `--name` names. Throws ERR_LAB_ABSENT. */
 export async function labOf({ flags }: Invocation): Promise<Lab> {
@@ -204,6 +204,7 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   terminal.stderr.write(
     `${nodes} ${nodes === 1 ? 'host' : 'hosts'} started from one cloud-config in ${lab.state.directory}\n`,
   )
+  terminal.stderr.write(`Watch it in a browser: ${spelledCommand('lab', lab.name)('dashboard')}\n`)
   return goal === 'none' ? 0 : waitAndReport(invocation, lab, goal as LabGoal)
 }
 

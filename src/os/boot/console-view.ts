@@ -1,4 +1,6 @@
-import type { StatusResource } from '../../api/resources.ts'
+import type { MemberItem, StatusResource } from '../../api/resources.ts'
+import { memberRows } from '../../site-view/members.ts'
+import { nodeTable, plainLine } from '../../site-view/screen.ts'
 import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
@@ -15,6 +17,8 @@ export interface ConsoleView {
   readonly addresses: readonly string[]
   /** Status of the agent; undefined if it does not answer. */
   readonly agent: StatusResource | undefined
+  /** The nodes of its cluster, once that is active. */
+  readonly members?: readonly MemberItem[] | undefined
   /** Fingerprint that tells machines with one image apart before they have a key; empty: none. */
   readonly fingerprint: string
   /** How far an installation is; undefined: there is none. */
@@ -72,6 +76,9 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
   }
   const foot = [rule, 'Log in: Alt+F2, SSH or serial console. Then run: muster status, muster why']
   const room = rows - 1 - foot.length
+  // The site gets only the rows that the machine itself does not need.
+  const site = nodeTable(memberRows(view.members ?? []), columns - 1, room - lines.length - 1)
+  if (site.length > 1) lines.push('', ...site.map((line) => plainLine(line, columns - 1)))
   const shown = lines.length <= room ? lines : [...lines.slice(0, room - 1), '...']
   return [...shown, ...Array.from({ length: room - shown.length }, () => ''), ...foot].map((line) =>
     line.slice(0),

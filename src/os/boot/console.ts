@@ -62,6 +62,11 @@ async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView>
   const agent = await callRoute(socketPath, 'GET /v1/status', undefined, {
     timeoutMs: 5_000,
   }).catch(() => undefined)
+  // Not `GET /v1/site`: with a screen on every machine, each node would keep asking all the others.
+  const members =
+    agent?.plan?.phase === 'active'
+      ? await callRoute(socketPath, 'GET /v1/members', undefined, { timeoutMs: 5_000 }).catch(() => undefined)
+      : undefined
   const receipt = jsonAt<{ fingerprint?: string }>(root, `${systemPaths.config}/${configPaths.receipt}`)
   const facts = readFacts(root)
   return {
@@ -70,6 +75,7 @@ async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView>
     partition: readBoot(root)?.partition ?? '',
     addresses: addressesOf(networkInterfaces()),
     agent,
+    members: members?.items,
     fingerprint: receipt?.fingerprint ?? '',
     install: jsonAt<InstallProgress>(root, systemPaths.progress),
     missing: facts.mode === 'installed' ? await missingPartitions(root) : [],

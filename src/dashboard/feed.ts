@@ -1,0 +1,70 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fingerprint } from '../client/admission.ts'
+import type { MusterClient } from '../client/client.ts'
+import type { RequestOptions } from '../client/types.ts'
+import { eventsShownMax, presentView, type SiteFacts } from '../site-view/present.ts'
+import type { Board } from './board.ts'
+
+const retryMs = 2_000
+
+/** The list of backups is read again after this time, even if the newest one is the same. */
+const backupsEveryMs = 60_000
+
+/**
+ * Keeps one site of a board up to date until the signal aborts. Every failure is shown, and retried.
+ * @param onFailure may throw, to end the feed
+ */
+export async function feedSite(
+  board: Board,
+  name: string,
+  client: MusterClient,
+  signal: AbortSignal,
+  onFailure: (error: unknown) => void = () => undefined,
+): Promise<void> {
+  while (!signal.aborted) {
+    const attempt = new AbortController()
+    const options: RequestOptions = {
+      signal: AbortSignal.any([signal, attempt.signal]),
+      // Both streams start again, so that neither shows its old data as new.
+      onEvent: (event) => event.type === 'unreachable' && attempt.abort(event.error),
+    }
+    try {
+      await follow(client, options, (facts) => board.updateSite(name, { view: presentView(facts), error: '' }))
+    } catch (error) {
+      if (signal.aborted) return
+      const cause: unknown = attempt.signal.reason ?? error
+      attempt.abort()
+      onFailure(cause)
+      board.updateSite(name, { error: cause instanceof Error ? cause.message : String(cause) })
+    }
+    await sleep(retryMs, undefined, { signal }).catch(() => undefined)
+  }
+}
+
+async function follow(client: MusterClient, options: RequestOptions, show: (facts: SiteFacts) => void): Promise<void> {
+  let facts: Partial<SiteFacts> & Omit<SiteFacts, 'site'> = { events: [], plans: [], backups: [] }
+  const update = (change: Partial<SiteFacts>): void => {
+    facts = { ...facts, ...change }
+    if (facts.site !== undefined && options.signal?.aborted !== true) show({ ...facts, site: facts.site })
+  }
+  const followSite = async (): Promise<void> => {
+    let backupsKey = ''
+    for await (const site of client.watchSite(options)) {
+      // The operator compares the fingerprint before admitting the id, so it must not come from the node.
+      const pending = site.pending.map((one) => ({ ...one, fingerprint: fingerprint(one.nodeId) }))
+      update({ site: { ...site, pending } })
+      const key = JSON.stringify([site.backups?.latest, Math.floor(site.now / backupsEveryMs)])
+      if (key === backupsKey || site.backups === null) continue
+      backupsKey = key
+      // It asks other nodes, which must not delay the site. After a failure, the previous list stays.
+      client.backups(options).then(({ items }) => update({ backups: items })).catch(() => undefined)
+    }
+  }
+  const followEvents = async (): Promise<void> => {
+    for await (const { items } of client.watchEvents({ limit: eventsShownMax }, options)) {
+      const events = [...facts.events, ...items].toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
+      update({ events: events.slice(-eventsShownMax), plans: (await client.plans(options)).items })
+    }
+  }
+  await Promise.all([followSite(), followEvents()])
+}

@@ -1,0 +1,174 @@
+import type { BackupItem } from '../api/resources.ts'
+import type { PlanChange, SiteEvent, SiteResource, SiteRollout } from '../api/site-resources.ts'
+import { are, counted } from '../core/status/phrases.ts'
+import { type RolloutProgress, rolloutStatusText } from '../core/status/rollout-machine.ts'
+import { nodesOf, pathsOf } from './nodes.ts'
+import { problemsOf } from './problems.ts'
+import type { Figure, NodeView, PlanView, Problem, RolloutView, SiteView, Tone } from './view.ts'
+import { agoText } from './view.ts'
+
+/** What a view is made of. Events and plans have the oldest first, as the API returns them. */
+export interface SiteFacts {
+  readonly site: SiteResource
+  readonly events: readonly SiteEvent[]
+  readonly plans: readonly PlanChange[]
+  readonly backups: readonly BackupItem[]
+}
+
+export const eventsShownMax = 200
+const plansShownMax = 50
+
+/** The site as both dashboards show it. Pure. It copies named fields only, so a node cannot add anything to a view. */
+export function presentView({ site, events, plans, backups }: SiteFacts): SiteView {
+  const nodes = nodesOf(site)
+  const problems = problemsOf(site)
+  const nowMs = Date.parse(site.time)
+  const age = (timeMs: number): number => Math.max(0, nowMs - timeMs)
+  const nameOf = (id: string): string => nodes.find((node) => node.id === id)?.name ?? id.slice(-6)
+  return {
+    ...verdict(site, nodes, problems),
+    viewpoint: site.via.name,
+    cluster: site.plan?.clusterId.slice(0, 12) ?? '',
+    generation: site.plan?.generation ?? -1,
+    figures: [nodeFigure(nodes), quorumFigure(site), planFigure(site), backupFigure(site, age)],
+    nodes,
+    paths: pathsOf(site),
+    problems,
+    pending: site.pending.map(({ nodeId, hostname, fingerprint, since }) => ({
+      id: nodeId,
+      hostname,
+      fingerprint,
+      ageMs: site.now - since,
+    })),
+    rollout: site.rollout && rolloutOf(site.rollout),
+    events: events
+      .slice(-eventsShownMax)
+      .toReversed()
+      .map(({ id, level, code, message, seenBy, time }) => ({
+        id,
+        tone: ({ info: 'unknown', warn: 'warn', error: 'bad' } as const)[level],
+        code,
+        message,
+        node: seenBy.length > 2 ? `${seenBy[0]} and others` : seenBy.join(', '),
+        ageMs: age(Date.parse(time)),
+      })),
+    plans: plans
+      .slice(-plansShownMax)
+      .toReversed()
+      .map((plan) => planOf(plan, age)),
+    backups: backups.map(({ id, takenAt, bytes, revision, holders }) => ({
+      id: id.slice(0, 12),
+      ageMs: age(takenAt * 1_000),
+      size: bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`,
+      revision,
+      holders: holders.map(nameOf),
+    })),
+  }
+}
+
+function verdict(
+  { plan, quorum, rollout }: SiteResource,
+  nodes: readonly NodeView[],
+  problems: readonly Problem[],
+): Pick<SiteView, 'tone' | 'headline'> {
+  const who = (tone: Tone): string | undefined => {
+    const some = nodes.filter((node) => node.tone === tone)
+    if (some.length === 0) return undefined
+    return `${some.length <= 2 ? some.map(({ name }) => name).join(' and ') : `${some.length} nodes`} ${are(some.length)}`
+  }
+  const worst = (tone: Tone): string | undefined => problems.find((one) => one.tone === tone)?.title
+  const cases: readonly (readonly [Tone, string | false | undefined])[] = [
+    ['bad', quorum !== null && quorum.alive < quorum.need && 'The cluster has lost quorum'],
+    ['bad', plan?.phase === 'active' && worst('bad')],
+    ['bad', rollout?.state === 'halted' && 'The rollout has halted'],
+    ['warn', who('bad') && `${who('bad')} unreachable`],
+    ['warn', plan?.phase !== 'active' && who('warn') && 'The bootstrap is stuck'],
+    ['busy', plan === null && 'The nodes are discovering each other'],
+    ['busy', plan?.phase !== 'active' && 'The cluster is bootstrapping'],
+    ['unknown', who('unknown') && `${who('unknown')} not reporting`],
+    ['warn', rollout?.state === 'paused' && 'The rollout is paused'],
+    ['busy', (rollout?.state === 'going' || rollout?.state === 'waiting') && !who('warn') && `Rolling out ${rollout.target}`],
+    ['warn', worst('warn')],
+    ['busy', who('busy') && `${who('busy')} not ready yet`],
+  ]
+  const [tone, headline] = cases.find(([, text]) => text) ?? ['good']
+  return { tone, headline: headline || (nodes.length === 1 ? 'The node is ready' : `All ${nodes.length} nodes are ready`) }
+}
+
+function nodeFigure(nodes: readonly NodeView[]): Figure {
+  const online = nodes.filter(({ isOnline }) => isOnline).length
+  const roles = ['server', 'worker', 'witness'].flatMap((role) => {
+    const count = nodes.filter((node) => node.role === role).length
+    return count === 0 ? [] : counted(count, role).replace('witnesss', 'witnesses')
+  })
+  const value = `${online} of ${nodes.length}`
+  return online < nodes.length
+    ? { label: 'Nodes online', value, detail: `${nodes.length - online} unreachable`, tone: 'bad' }
+    : { label: 'Nodes online', value, detail: roles.join(', ') || 'No roles yet', tone: 'good' }
+}
+
+function quorumFigure({ quorum }: SiteResource): Figure {
+  const label = 'Voters online'
+  if (quorum === null) return { label, value: 'None', detail: 'Not chosen yet', tone: 'unknown' }
+  const value = `${quorum.alive} of ${quorum.voters}`
+  const spare = quorum.alive - quorum.need
+  if (spare < 0) return { label, value, detail: `No quorum: ${quorum.need} needed`, tone: 'bad' }
+  if (spare > 0) return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
+  return { label, value, detail: 'Tolerates no failure', tone: quorum.alive < quorum.voters ? 'warn' : 'good' }
+}
+
+function planFigure({ plan, nodes }: SiteResource): Figure {
+  if (plan === null) return { label: 'Plan', value: 'None', detail: 'Not agreed yet', tone: 'unknown' }
+  const have = nodes.filter(({ generation }) => generation >= plan.generation).length
+  const detail = have === nodes.length ? 'On every node' : `On ${have} of ${nodes.length} nodes`
+  return { label: 'Plan', value: `#${plan.generation}`, detail, tone: 'good' }
+}
+
+function backupFigure({ backups }: SiteResource, age: (timeMs: number) => number): Figure {
+  const label = 'Last backup'
+  const tone = backups?.status === 'false' ? 'warn' : 'good'
+  if (!backups?.latest) return { label, value: 'None', detail: 'No node has one', tone }
+  const { takenAt, holders } = backups.latest
+  return { label, value: agoText(age(takenAt * 1_000)), detail: `On ${counted(holders.length, 'node')}`, tone }
+}
+
+const progressTones: Readonly<Partial<Record<RolloutProgress, Tone>>> = {
+  done: 'good',
+  getting: 'busy',
+  restarting: 'busy',
+  trial: 'busy',
+  refused: 'bad',
+  unable: 'bad',
+}
+
+function rolloutOf({ target, state, message, hint, nodes }: SiteRollout): RolloutView | null {
+  if (state === 'none') return null
+  return {
+    target,
+    state: state === 'going' || state === 'waiting' ? 'running' : state,
+    message,
+    hint,
+    nodes: nodes.map((node) => ({
+      name: node.name,
+      tone: progressTones[node.progress] ?? 'unknown',
+      status: rolloutStatusText(node),
+    })),
+  }
+}
+
+function planOf({ epoch, generation, phase, voters, time, changes }: PlanChange, age: (timeMs: number) => number): PlanView {
+  const stage = phase === 'active' ? 'Active' : 'Bootstrap'
+  return {
+    id: `${epoch}/${generation}`,
+    generation,
+    summary: `${stage}, with voters ${voters.join(', ')}`,
+    signer: [...new Set(changes.flatMap(({ fields }) => fields['signer']?.slice(0, 12) || []))].join(', '),
+    ageMs: time === null ? null : age(Date.parse(time)),
+    changes: changes.map(({ code, message }) => ({ sign: signOf(code), text: message })),
+  }
+}
+
+function signOf(code: string): '+' | '-' | '~' {
+  if (/Joined|Added|Admitted|Bootstrapped/.test(code)) return '+'
+  return /Removed|Banned|Left|Retired/.test(code) ? '-' : '~'
+}
