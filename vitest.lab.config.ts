@@ -47,6 +47,7 @@ const long = [
   'clocks',
   'dockerfile',
   'channel',
+  'dashboard',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

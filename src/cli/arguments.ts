@@ -25,7 +25,7 @@ export function flagsOf(command: Command): Readonly<Record<string, Flag>> {
  * Takes each `--host` out of a command line: it may stand before the command or anywhere after it, up to a `--`. Throws
  * ERR_USAGE.
  */
-export function takeHosts(argv: readonly string[]): {
+export function takeHost(argv: readonly string[]): {
   readonly hosts: readonly string[]
   readonly rest: readonly string[]
 } {
@@ -35,7 +35,7 @@ export function takeHosts(argv: readonly string[]): {
   const [, joined] = argv[at]?.split(/=(.*)/s) ?? []
   const host = joined ?? (at + 1 < end ? argv[at + 1] : undefined)
   if (host === undefined || host === '') throw usage(`--host needs a value (${hostFlag.value})`)
-  const { hosts, rest } = takeHosts(argv.toSpliced(at, joined === undefined ? 2 : 1))
+  const { hosts, rest } = takeHost(argv.toSpliced(at, joined === undefined ? 2 : 1))
   return { hosts: [host, ...hosts], rest }
 }
 

@@ -1,6 +1,6 @@
 import { type ExitCode, MusterError } from '../errors/index.ts'
 import { closeClientOf } from './agent-access.ts'
-import { findCommand, parseCommand, takeHosts, usage } from './arguments.ts'
+import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
@@ -14,7 +14,7 @@ export async function runCommandLine(
 ): Promise<ExitCode> {
   let commandName = 'COMMAND'
   try {
-    const { hosts, rest: argv } = takeHosts(commandLine)
+    const { hosts, rest: argv } = takeHost(commandLine)
     const spelled = argv[0] === '--version' || argv[0] === '-V' ? ['version', ...argv.slice(1)] : argv
     const words = spelled[0] === 'help' ? [...spelled.slice(1), '--help'] : spelled
     const found = findCommand(commands, words)

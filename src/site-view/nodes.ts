@@ -18,7 +18,8 @@ export const patienceMs = 300_000
 
 export function nodesOf(site: SiteResource): readonly NodeView[] {
   const order = new Intl.Collator('en', { numeric: true })
-  return site.nodes.map(nodeOf).toSorted((a, b) => order.compare(a.zone, b.zone) || order.compare(a.name, b.name))
+  const rebooting = site.rollout?.nodes.flatMap(({ nodeId, progress }) => (progress === 'restarting' ? nodeId : [])) ?? []
+  return site.nodes.map((node) => nodeOf(node, rebooting.includes(node.nodeId))).toSorted((a, b) => order.compare(a.zone, b.zone) || order.compare(a.name, b.name))
 }
 
 export function roleOf({ role, witness }: { readonly role: string; readonly witness?: boolean }): string {
@@ -27,7 +28,7 @@ export function roleOf({ role, witness }: { readonly role: string; readonly witn
   return role === 'control-plane' ? 'server' : 'worker'
 }
 
-function nodeOf(node: SiteNode): NodeView {
+function nodeOf(node: SiteNode, isRebooting: boolean): NodeView {
   const usage = node.knowledge === 'current' ? node.report?.usage : undefined
   const used = (available = 0, total = 0): number | null => (total > 0 ? 1 - available / total : null)
   return {
@@ -35,7 +36,7 @@ function nodeOf(node: SiteNode): NodeView {
     name: node.name,
     role: roleOf(node),
     zone: node.zone,
-    ...stateOf(node),
+    ...(isRebooting && (node.ageMs ?? 0) < patienceMs ? { tone: 'busy', state: 'Rebooting' } : stateOf(node)),
     note: node.summary,
     isOnline: node.liveness === 'alive',
     isViewpoint: node.self,

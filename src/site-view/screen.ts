@@ -63,7 +63,7 @@ interface Page {
 function sitePage(site: SiteEntry, { page }: Position, width: number, room: number): Page {
   const { tone, headline } = verdictOf(site)
   const view = site.view && site.error !== '' ? outdated(site.view) : site.view
-  const lost = site.error === '' ? [] : [...paragraph(`${site.error} Retrying.`, width, 'warn'), []]
+  const lost = site.error === '' ? [] : [...paragraph(`${site.error} Retrying.${view === null ? '' : ' This is the last known state.'}`, width, 'warn'), []]
   const bodies = {
     Overview: (shown: SiteView) => overview(shown, width, room - lost.length),
     Nodes: (shown: SiteView) => nodeTable(shown.nodes, width, Infinity),
@@ -124,7 +124,7 @@ function attentionLines(view: SiteView, width: number): readonly Line[] {
     ...(rollout === null || rollout.state === 'done'
       ? []
       : item('busy', `Rollout ${rollout.state}, ${done}/${rollout.nodes.length} done. ${rollout.message}`)),
-    ...problems.flatMap(({ tone, message, nodeIds }) => item(tone, `${message} (${namesText(view, nodeIds)})`)),
+    ...problems.flatMap(({ tone, message, nodeIds }) => item(tone, nodeIds.length > 2 ? message : `${namesText(view, nodeIds)}: ${message}`)),
   ]
 }
 

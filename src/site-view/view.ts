@@ -143,7 +143,7 @@ export function bySeverity(a: { readonly tone: Tone }, b: { readonly tone: Tone 
 
 /** The state of a site in one line. A site that cannot be reached is never good. */
 export function verdictOf({ view, error }: SiteEntry): Pick<SiteView, 'tone' | 'headline'> {
-  if (error !== '') return { tone: 'unknown', headline: 'Unreachable' }
+  if (error !== '') return { tone: 'bad', headline: 'Unreachable' }
   return view ?? { tone: 'unknown', headline: 'Connecting' }
 }
 
@@ -158,7 +158,7 @@ export function outdated(view: SiteView): SiteView {
     tone: 'unknown',
     headline: 'State unknown',
     figures: view.figures.map((figure) => ({ ...figure, tone: 'unknown' })),
-    nodes: view.nodes.map((node) => ({ ...node, tone: 'unknown', state: 'Unknown', note: '' })),
+    nodes: view.nodes.map((node) => ({ ...node, tone: 'unknown', state: 'Unknown', note: '', load: null, memory: null, disk: null, ageMs: null })),
     paths: [],
   }
 }

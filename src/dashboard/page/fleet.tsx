@@ -2,8 +2,6 @@ import type { VNode } from 'preact'
 import { bySeverity, type SiteEntry, verdictOf, worstFirst } from '../../site-view/view.ts'
 import { Mark } from './parts.tsx'
 
-const dotsMax = 24
-
 /** One line for each site, the worst first. */
 export function Fleet(props: {
   readonly sites: readonly SiteEntry[]
@@ -39,13 +37,10 @@ export function Fleet(props: {
                   {headline}
                   <small>{error || view?.problems[0]?.message}</small>
                 </span>
-                <span class="dots" aria-hidden="true">
-                  {shown
-                    .toSorted(bySeverity)
-                    .slice(0, dotsMax)
-                    .map((node) => (
-                      <i key={node.id} class={node.tone} />
-                    ))}
+                <span class="steps" aria-hidden="true">
+                  {[...Map.groupBy(shown.toSorted(bySeverity).toReversed(), (node) => node.tone)].map(([each, same]) => (
+                    <i key={each} class={each} style={{ flex: same.length }} />
+                  ))}
                 </span>
                 <span class="faint number">
                   {shown.length > 0 && `${shown.filter(({ isOnline }) => isOnline).length} of ${shown.length} online`}

@@ -10,7 +10,7 @@ export function LabHosts({ hosts }: { readonly hosts: readonly LabHostView[] }):
     <div class="buttons">
       {hosts.some(({ isCutOff }) => isCutOff) && (
         <ActionButton look="primary" action={{ verb: 'heal' }}>
-          Heal the network
+          Heal
         </ActionButton>
       )}
       <ActionButton action={{ verb: 'add' }}>Add a host</ActionButton>

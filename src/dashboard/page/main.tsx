@@ -32,7 +32,7 @@ function App(): VNode {
   const { link, board } = known
   const route = new URLSearchParams(location.hash.slice(1))
   const isFleet = known.sites.length > 1
-  const sites = known.sites.map((one) => (link === 'live' ? one : { ...one, error: 'The dashboard is disconnected.' }))
+  const sites = known.sites.map((one) => (link === 'live' ? one : { ...one, error: 'The page is disconnected.' }))
   const site = isFleet ? sites.find(({ name }) => name === route.get('site')) : sites[0]
   const latest = frame ?? site?.view ?? null
   const view = latest !== null && site?.error !== '' ? outdated(latest) : latest

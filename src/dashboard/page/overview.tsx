@@ -17,6 +17,12 @@ export function Overview(props: {
 }): VNode {
   const { view, lab } = props
   const more = view.problems.slice(problemsShown)
+  const isCrowded = lab !== null || view.problems.length > 1 || view.pending.length > 0 || (view.rollout?.state ?? 'done') !== 'done'
+  const events = (
+    <Card title="Recent events" aside={<a href={props.eventsLink}>All events</a>}>
+      <EventList events={view.events.slice(0, view.problems.length > 0 ? 5 : 8)} isBrief />
+    </Card>
+  )
   return (
     <>
       <dl class="figures">
@@ -33,9 +39,10 @@ export function Overview(props: {
       <div class="columns">
         <div class="wide">
           <SiteMap view={view} />
-          {lab !== null && <LabHosts hosts={lab} />}
+          {isCrowded && events}
         </div>
         <div class="narrow">
+          {lab !== null && <LabHosts hosts={lab} />}
           {view.pending.length > 0 && <Pending machines={view.pending} />}
           {view.problems.length > 0 && (
             <Card title="Waiting and warnings" aside={<span class="count">{view.problems.length}</span>}>
@@ -49,9 +56,7 @@ export function Overview(props: {
             </Card>
           )}
           {view.rollout !== null && view.rollout.state !== 'done' && <Rollout rollout={view.rollout} />}
-          <Card title="Recent events" aside={<a href={props.eventsLink}>All events</a>}>
-            <EventList events={view.events.slice(0, view.problems.length > 0 ? 4 : 7)} isBrief />
-          </Card>
+          {!isCrowded && events}
         </div>
       </div>
     </>
@@ -70,7 +75,7 @@ export function Problems(props: { readonly problems: readonly Problem[]; readonl
               {progress !== null && <span class="count">{`${progress.have} of ${progress.need}`}</span>}
             </h3>
             {message !== '' && <p>{withCode(message)}</p>}
-            {nodeIds.length > 0 && <small>{namesText(props.view, nodeIds)}</small>}
+            {nodeIds.length > 0 && <small>Reported by {namesText(props.view, nodeIds)}</small>}
             {hint !== '' && (
               <details>
                 <summary>What to do</summary>

@@ -22,7 +22,7 @@ const drawings = {
   machine: 'M4 5.5h16v10H4zM9 19.5h6M12 15.5v4',
   good: 'M6 12.5l4 4 8-9',
   busy: 'M12 5a7 7 0 1 1-7 7',
-  warn: 'M12 6.5v7M12 17.5h.01',
+  warn: 'M12 5.5v8M12 18.5h.01',
   bad: 'M7.5 7.5l9 9M16.5 7.5l-9 9',
   unknown: 'M9 9.5a3 3 0 1 1 4.5 2.6c-1 .6-1.5 1.1-1.5 2M12 17.5h.01',
   close: 'M6 6l12 12M18 6 6 18',

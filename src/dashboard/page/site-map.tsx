@@ -23,7 +23,7 @@ export function SiteMap({ view }: { readonly view: SiteView }): VNode {
   const drawn =
     layout.shape === 'ring'
       ? view.paths
-      : (focus === '' ? betweenOnline(unusual, view) : view.paths.filter(touches)).slice(0, gridPathsMax)
+      : (focus === '' ? betweenOnline(unusual, view) : unusual.filter(touches)).slice(0, gridPathsMax)
   return (
     <Card title="Network" aside={<Legend />}>
       <div ref={frame} class={`map ${layout.shape}`} style={{ height: `${layout.height}px` }}>
@@ -52,8 +52,8 @@ export function SiteMap({ view }: { readonly view: SiteView }): VNode {
         )}
       </div>
       <footer>
-        <span>Seen from {view.viewpoint}</span>
-        <span>{pathsText(view)}</span>
+        <span>{layout.shape === 'ring' ? 'Select a node for its details' : 'Direct paths are not drawn'}</span>
+        <span>{pathsText(layout.shape === 'ring' ? unusual : betweenOnline(unusual, view))}</span>
       </footer>
     </Card>
   )
@@ -65,7 +65,7 @@ function betweenOnline(paths: readonly PathView[], { nodes }: SiteView): readonl
   return paths.filter(({ from, to }) => online.has(from) && online.has(to))
 }
 
-function pathsText({ paths }: SiteView): string {
+function pathsText(paths: readonly PathView[]): string {
   const counts = (['relayed', 'broken'] as const).flatMap((kind) => {
     const count = paths.filter((path) => path.kind === kind).length
     return count === 0 ? [] : [`${count} ${kind} ${count === 1 ? 'path' : 'paths'}`]
@@ -118,7 +118,7 @@ function MapNode(props: {
   const status = `${node.role} ${node.state}`
   const first = useRef(status)
   if (first.current !== status) first.current = ''
-  const caption = node.tone === 'good' ? [node.role, node.zone] : [node.role, node.state.toLowerCase()]
+  const caption = node.tone === 'good' ? [node.role, node.zone] : [node.state.toLowerCase()]
   return (
     <button
       class={`node ${node.tone} ${node.role} ${labelSide(place, layout)} ${node.isOnline ? '' : 'offline'}`}
