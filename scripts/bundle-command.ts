@@ -1,7 +1,7 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
-import { embedPage } from './embed-page.ts'
+import { embedPage, pageLibrary } from './embed-page.ts'
 import { embedTexts } from './embed-texts.ts'
 import { asciiOnly, leanStart } from './lean-bundle.ts'
 
@@ -20,6 +20,6 @@ export async function bundleCommand(file: string): Promise<readonly string[]> {
   })
   writeFileSync(file, asciiOnly(readFileSync(file, 'utf8')))
   chmodSync(file, 0o755)
-  const modules = output.flatMap((chunk) => (chunk.type === 'chunk' ? chunk.moduleIds : []))
+  const modules = [...output.flatMap((chunk) => (chunk.type === 'chunk' ? chunk.moduleIds : [])), pageLibrary]
   return [...new Set(modules.flatMap((id) => /^\/(.*\/)?node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []))]
 }

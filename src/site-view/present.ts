@@ -169,6 +169,6 @@ function planOf({ epoch, generation, phase, voters, time, changes }: PlanChange,
 }
 
 function signOf(code: string): '+' | '-' | '~' {
-  if (/Joined|Added|Admitted|Bootstrapped/.test(code)) return '+'
-  return /Removed|Banned|Left|Retired/.test(code) ? '-' : '~'
+  if (['InitialPlanAgreed', 'NodeJoined', 'NodeAdmitted', 'ServerReplaced'].includes(code)) return '+'
+  return ['NodeRemoved', 'NodeBanned', 'ServerLost'].includes(code) ? '-' : '~'
 }

@@ -67,7 +67,7 @@ const signed = (): readonly object[] =>
 describe('the server of the page', () => {
   it('refuses a wrong Host, Origin or token, and signs nothing for them', async () => {
     await start('--key', site.key)
-    site.change({ image: release })
+    site.change({ image: release, level: 3 })
     const pause = { verb: 'pause', site: (await firstSite()).name }
     const other = `rebound.example:${link.port}`
     const cases: readonly (readonly [number, ...Parameters<typeof open>])[] = [
@@ -128,7 +128,7 @@ describe('the server of the page', () => {
       running.messages = ''
       const outcome = send('/api/action', ban)
       await expect.poll(() => running.messages, patiently).toContain('Sign this?')
-      expect(running.messages).toContain(`edge-3\\u{1b}[2K: fingerprint ${fingerprint(node)}, id ${node}\n  blocks 192.0.2.3`)
+      expect(running.messages).toContain(`edge-3?[2K: fingerprint ${fingerprint(node)}, id ${node}\n  blocks 192.0.2.3`)
       expect((await send('/api/action', ban)).body).toContain('still in progress')
       running.stdin.write(answer)
       return (await outcome).body

@@ -59,7 +59,7 @@ describe('the dashboard in a terminal', () => {
     const nodes = siteFixture(3).nodes.map((node) => ({ ...node, name: hostile, summary: hostile }))
     routes.facts = { ...factsFixture({ ...siteFixture(3), nodes }), events: [eventFixture(1, 'Code', hostile)] }
     await using running = start()
-    await untilShown(/RECENT EVENTS\n.*a\?\]0;title\?\[2J\?31m\?b/)
+    await untilShown(/RECENT EVENTS\n.*a\?\]0;title\?+\[2J\?31m\?+b/)
     // oxlint-disable-next-line no-control-regex -- the sequences that the dashboard itself uses.
     expect(running.output.replaceAll(/\u001B\[[\d;?]*[HKhlm]/g, '')).toMatch(/^[ -~]*$/)
   })

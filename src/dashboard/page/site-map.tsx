@@ -42,7 +42,7 @@ export function SiteMap({ view }: { readonly view: SiteView }): VNode {
             </svg>
             {layout.zones.map(({ name, x, y }) => (
               <span key={name} class="zone" style={{ left: `${x}px`, top: `${y}px` }}>
-                {name}
+                <span>{name}</span>
               </span>
             ))}
             {view.nodes.map((node) => (
@@ -123,7 +123,6 @@ function MapNode(props: {
     <button
       class={`node ${node.tone} ${node.role} ${labelSide(place, layout)} ${node.isOnline ? '' : 'offline'}`}
       style={{ translate: `${place.x.toFixed(0)}px ${place.y.toFixed(0)}px` }}
-      aria-label={[node.name, node.role, node.state].filter(Boolean).join(', ')}
       onClick={() => select(node.id)}
       onPointerEnter={() => onFocus(node.id)}
       onPointerLeave={() => onFocus('')}
@@ -135,8 +134,9 @@ function MapNode(props: {
       {(layout.shape === 'ring' || node.tone !== 'good') && <Mark tone={node.tone} />}
       <span class="label" style={{ maxWidth: `${layout.labelWidth}px` }}>
         <b>{node.name}</b>
-        {layout.shape === 'ring' && <small>{caption.filter(Boolean).join(' · ')}</small>}
+        {layout.shape === 'ring' && <small aria-hidden="true">{caption.filter(Boolean).join(' · ')}</small>}
       </span>
+      <span class="spoken">{status}</span>
     </button>
   )
 }

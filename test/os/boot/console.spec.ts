@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
-import type { StatusResource } from '../../../src/api/resources.ts'
+import type { MemberItem, StatusResource } from '../../../src/api/resources.ts'
 import { addressesOf, runConsole } from '../../../src/os/boot/console.ts'
 import type { ConsoleView } from '../../../src/os/boot/console-view.ts'
 import { consoleMarkers, consoleScreen } from '../../../src/os/boot/console-view.ts'
@@ -61,6 +61,22 @@ const view: ConsoleView = {
 }
 
 describe('the screen', () => {
+  it('shows the nodes, the worst first, in the rows that the machine itself does not need', () => {
+    const members = Array.from({ length: 100 }, (_, index) => ({
+      name: `n${index}\u001B`,
+      role: 'worker',
+      address4: `10.144.0.${index}`,
+      liveness: index === 70 ? 'dead' : 'alive',
+      phase: 'k3s-ready',
+    })) as unknown as MemberItem[]
+    expect(consoleScreen({ ...view, members }).join('\n')).toMatch(/one is missing\n\n.*\nx +n70\? +Unreachable[^]*and \d+ ready/)
+    for (const errors of [[], ['one'], ['one', 'two', 'three'].map((word) => `${word} `.repeat(40))]) {
+      const screen = consoleScreen({ ...view, errors, members })
+      expect(screen).toHaveLength(24)
+      expect(consoleScreen({ ...view, errors }).filter((line, row) => line !== '' && line !== screen[row])).toEqual([])
+    }
+  })
+
   it('shows an installed machine and what its agent waits for', () => {
     const screen = consoleScreen(view).join('\n')
     for (const text of [
