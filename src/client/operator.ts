@@ -182,7 +182,11 @@ export class KeyFile {
         detail: `${this.path} is not an operator key of this cluster`,
       })
     }
-    this.#key ??= stored.open(this.#passphrase)
+    this.#key ??= stored.open(this.#passphrase).catch((error: unknown) => {
+      // A client that keeps running asks again after a mistyped passphrase.
+      this.#key = undefined
+      throw error
+    })
     return this.#key
   }
 }

@@ -5,7 +5,8 @@ import type { RequestOptions } from '../client/types.ts'
 import { eventsShownMax, presentView, type SiteFacts } from '../site-view/present.ts'
 import type { Board } from './board.ts'
 
-const retryMs = 2_000
+/** Each attempt is an SSH login, and a server may lock out a client that retries too fast. */
+const retryMs = { first: 1_000, max: 30_000 }
 
 /** The list of backups is read again after this time, even if the newest one is the same. */
 const backupsEveryMs = 60_000
@@ -21,6 +22,11 @@ export async function feedSite(
   signal: AbortSignal,
   onFailure: (error: unknown) => void = () => undefined,
 ): Promise<void> {
+  let pauseMs = retryMs.first
+  const show = (facts: SiteFacts): void => {
+    board.updateSite(name, { view: presentView(facts), error: '' })
+    pauseMs = retryMs.first
+  }
   while (!signal.aborted) {
     const attempt = new AbortController()
     const options: RequestOptions = {
@@ -29,7 +35,7 @@ export async function feedSite(
       onEvent: (event) => event.type === 'unreachable' && attempt.abort(event.error),
     }
     try {
-      await follow(client, options, (facts) => board.updateSite(name, { view: presentView(facts), error: '' }))
+      await follow(client, options, show)
     } catch (error) {
       if (signal.aborted) return
       const cause: unknown = attempt.signal.reason ?? error
@@ -37,7 +43,8 @@ export async function feedSite(
       onFailure(cause)
       board.updateSite(name, { error: cause instanceof Error ? cause.message : String(cause) })
     }
-    await sleep(retryMs, undefined, { signal }).catch(() => undefined)
+    await sleep(pauseMs, undefined, { signal }).catch(() => undefined)
+    pauseMs = Math.min(pauseMs * 1.5, retryMs.max)
   }
 }
 

@@ -58,7 +58,7 @@ export async function showInTerminal(board: Board, { stdin, stdout, hasColour }:
   const unlisten = board.listen(draw)
   emitKeypressEvents(stdin)
   stdin.setRawMode?.(true)
-  stdin.on('keypress', onKey).on('end', stop).on('error', stop).resume()
+  stdin.on('keypress', onKey).on('error', stop).resume()
   stdout.on('resize', redraw).write(enter)
   signal.addEventListener('abort', stop)
   try {

@@ -19,7 +19,7 @@ export interface Layout {
 }
 
 export function layoutOf(nodes: readonly NodeView[], width: number): Layout {
-  const fitsRing = nodes.length <= (width < 560 ? 6 : meshNodesMax)
+  const fitsRing = nodes.length <= (width < 560 ? 6 : width < 740 ? 12 : meshNodesMax)
   return fitsRing ? ring(nodes, width) : grid(nodes, width)
 }
 

@@ -111,9 +111,9 @@ export function NodeDetails({ node, view }: { readonly node: NodeView; readonly 
             [
               ['Activity', node.note],
               ['Last heard', <Ago ms={node.ageMs} />],
-              ['Load', <Meter share={node.load} />],
-              ['Memory', <Meter share={node.memory} />],
-              ['Disk', <Meter share={node.disk} />],
+              ['Load', node.load === null ? '' : <Meter share={node.load} />],
+              ['Memory', node.memory === null ? '' : <Meter share={node.memory} />],
+              ['Disk', node.disk === null ? '' : <Meter share={node.disk} />],
               ...node.facts,
             ] as const
           )
