@@ -25,6 +25,7 @@ const scenarios = [
   'outsiders',
   'disasters',
   'two-machines',
+  'two-places',
   'witness',
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
@@ -33,12 +34,14 @@ const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 const long = [
   'rollout',
   'installation',
+  'network-id',
   'access',
   'crash-points',
   'changing',
   'losses',
   'departures',
   'networks',
+  'nat',
   'leavers',
   'scenarios',
   'initialiser',
@@ -47,6 +50,7 @@ const long = [
   'clocks',
   'dockerfile',
   'channel',
+  'token-alone',
   'dashboard',
 ].map((name) => `test/lab/${name}.lab.ts`)
 

@@ -1,9 +1,10 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|pieces|roll-out|backups|recovery|registry|image|machines]
-//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH]
-// Measured only on request, as root: `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|overlay|nat|pieces|roll-out|backups|recovery|registry|image|machines|large]
+//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
+// Measured only on request, as root: `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
 // `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools; `registry`, which needs docker-registry and skopeo.
+// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula;
+// `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
@@ -18,7 +19,9 @@ import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures } from './bench/figures.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
+import { measureLargeSite } from './bench/large-site.ts'
 import { measureMachines } from './bench/machines.ts'
+import { measureNat } from './bench/nat.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
@@ -31,6 +34,7 @@ const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as 
 const measurements = [
   ...always,
   'overlay',
+  'nat',
   'pieces',
   'roll-out',
   'backups',
@@ -38,6 +42,7 @@ const measurements = [
   'registry',
   'image',
   'machines',
+  'large',
 ] as const
 
 const { values: flags } = parseArgs({
@@ -46,6 +51,7 @@ const { values: flags } = parseArgs({
     runs: { type: 'string', default: '5' },
     idle: { type: 'string', default: '300' },
     k3s: { type: 'string' },
+    nodes: { type: 'string', default: '60' },
     etcd: { type: 'string', default: '100' },
     'wireguard-go': { type: 'string', multiple: true, default: [] },
   },
@@ -70,6 +76,7 @@ if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
+if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
@@ -77,6 +84,8 @@ if (isWanted('backups'))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
+if (isWanted('large'))
+  figures.push(...(await measureLargeSite(bundle, wholeNumber('nodes', flags.nodes), idleSeconds)))
 if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
 process.stdout.write(`\n${formatFigures(figures)}\n`)
 process.stdout.write(`took ${((performance.now() - begin) / 60_000).toFixed(1)} min, ${load()}\n`)

@@ -25,9 +25,15 @@ import { ApiServer } from './api/server.ts'
 import { BackupController } from './backups/controller.ts'
 import type { ClockController } from './clock/controller.ts'
 import { createTimekeeping } from './clock/index.ts'
+import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
+import { createNameService } from '../components/names.ts'
+import { NameController } from './names.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
+import type { Observing } from './observing.ts'
+import { createObserving } from './observing.ts'
+import { operatorGate } from './operator-gate.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
 import { imageKeysOf, shownSystemOf, watchTrial } from './own-image.ts'
@@ -86,8 +92,10 @@ async function run(
   signal: AbortSignal,
   failedStarts: FailedStarts,
 ): Promise<void> {
+  const startedAt = performance.now()
   const config = configOf(own, options)
-  const logger = createLogger(config.logLevel, options.logFormat)
+  const tap = new LogTap(createLogger(config.logLevel, options.logFormat))
+  const { logger } = tap
   if (own.note !== '') logger.info({ reason: 'SiteConfig' }, own.note)
   const restart = new AbortController()
   const token = loadToken(config, options.root)
@@ -120,7 +128,8 @@ async function run(
       operatorKey: token.operatorKey,
       bootstrap: bootstrapOf(config, token),
       isBootstrapInToken: token.bootstrap !== undefined,
-      bootstrapDelayMs: config.bootstrapDelayMs,
+      bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork.listenMs),
+      ignoredNetworkId: components.subnetwork.ignored,
       admission: config.admission,
       ...(config.voucher === undefined
         ? {}
@@ -191,24 +200,59 @@ async function run(
     const poller: ChannelPoller = channelPollerOf({ agent, glance: view, open, logger })
     if (components.installations !== undefined) void poller.run(ended.signal)
     if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, signal)
+    const isEnabled = config.hasNames !== false
+    void new NameController({ service: createNameService(options.root), isEnabled, view, logger }).run(
+      ended.signal,
+    )
+    components.subnetwork.watch(
+      { hasPlan: () => node.generation >= 0, restart: () => restart.abort() },
+      ended.signal,
+    )
     const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
-    const api = new ApiServer(
+    const observing = await createObserving({
+      ...options,
+      agent,
+      glance: view,
+      status: () => api.status(),
+      components,
+      config,
+      keys,
+      time,
+      tap,
+      startedAt,
+      logger,
+    })
+    const socketPath = join(options.root, config.socket)
+    components.operators.serveOperators(
+      operatorGate({
+        networkId: keys.networkId,
+        tokenKey: token.operatorKey,
+        crypto: components.crypto,
+        view,
+        socketPath,
+      }),
+    )
+    const api: ApiServer = new ApiServer(
       {
         agent,
         network,
+        inspectNetwork: () => components.inspectNetwork(),
+        publicDht: components.publicDht,
         distribution,
         keeper: nodeController,
         apiAddress,
         backups,
+        site: observing.site,
+        recording: observing,
         time: time.k3s,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
       },
       {
-        socketPath: join(options.root, config.socket),
+        socketPath,
         token,
         imageKeys,
         namedPeers: [...config.discovery.staticPeers, ...token.bootstrapPeers],
@@ -233,6 +277,7 @@ async function run(
         backups,
         components,
         logger,
+        observing,
         clock: time.clock,
         failedStarts,
         evaluateTrial,
@@ -255,6 +300,7 @@ interface Running {
   readonly backups: BackupController
   readonly components: Components
   readonly logger: Logger
+  readonly observing: Observing
   readonly clock: ClockController
   readonly failedStarts: FailedStarts
   readonly root: string
@@ -282,6 +328,7 @@ async function serve(
   process.removeAllListeners('uncaughtException').on('uncaughtException', onUncaught)
   try {
     await api.start()
+    await running.observing.start()
     await agent.start()
     running.clock.start()
     nodeController.start()
@@ -316,6 +363,7 @@ async function serve(
     nodeController.stop()
     apiAddress?.stop()
     await running.backups.stop()
+    await running.observing.stop(ending.aborted)
     await agent.stop()
     await api.stop()
   }

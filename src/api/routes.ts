@@ -18,6 +18,7 @@ import type {
   KubeconfigResource,
   LeaveRequest,
   MemberList,
+  NetcheckResource,
   PeerList,
   PlanResource,
   RecoveryResource,
@@ -36,7 +37,14 @@ import type {
   TokenResource,
   WhyResource,
 } from './resources.ts'
-import type { EventList, EventQuery, PlanHistory, SiteResource } from './site-resources.ts'
+import type {
+  EventList,
+  EventQuery,
+  PlanHistory,
+  SiteResource,
+  SupportQuery,
+  SupportResource,
+} from './site-resources.ts'
 
 /** A route that responds with one JSON value. */
 interface Call<Response, Request = undefined> {
@@ -75,12 +83,16 @@ export interface Routes {
   'GET /v1/events/watch': Stream<EventList, EventQuery>
   /** The latest plans, and how each differs from the one before. */
   'GET /v1/plans': Call<PlanHistory>
+  /** The status, configuration and logs of any node of the site, without secrets. */
+  'GET /v1/support': Call<SupportResource, SupportQuery>
   /** What blocks this node, and what to do about it. */
   'GET /v1/why': Call<WhyResource>
   /** The nodes that this node knows, with their state and role. */
   'GET /v1/members': Call<MemberList>
   /** This node's connections to its peers. */
   'GET /v1/peers': Call<PeerList>
+  /** What this machine's network allows. It asks the router, which takes about 3 seconds. */
+  'GET /v1/netcheck': Call<NetcheckResource>
   /** This node's conditions. */
   'GET /v1/conditions': Call<ConditionList>
   /** The overlay addresses and their nodes. */

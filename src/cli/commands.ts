@@ -6,6 +6,7 @@ import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
+import { connectCommands } from './commands/connect.ts'
 import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
@@ -16,8 +17,11 @@ import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
+import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
+import { observingCommands } from './commands/observing.ts'
 import { recoveryCommands } from './commands/recovery.ts'
+import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
@@ -50,7 +54,17 @@ function section(title: string, ...members: readonly Command[]): Section {
 
 /** Every command, by topic. */
 export const sections: readonly Section[] = [
-  section('Inspect the cluster', ...statusCommands, ...getCommands, dashboardCommand, waitCommand, kubeconfigCommand),
+  section(
+    'Inspect the cluster',
+    ...statusCommands,
+    dashboardCommand,
+    ...observingCommands,
+    ...getCommands,
+    netcheckCommand,
+    waitCommand,
+    kubeconfigCommand,
+    ...connectCommands,
+  ),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
   section('Back up and recover', ...backupCommands),
   section('Control access', ...accessCommands),
@@ -62,6 +76,7 @@ export const sections: readonly Section[] = [
     ...keyCommands,
     ...configCommands,
     ...imageCommands,
+    ...relayCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
   section('Run a lab on this computer', ...labCommands, labDashboardCommand, ...labHostCommands, ...labImageCommands),

@@ -7,6 +7,7 @@ import type {
   ConditionList,
   ExplainResource,
   MemberList,
+  NetcheckResource,
   PeerList,
   PlanResource,
   RolloutResource,
@@ -17,6 +18,7 @@ import type {
 import type { EventList, EventQuery, PlanHistory, SiteResource } from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
+import { agentThrough } from './connect/local-socket.ts'
 import { usage } from './input.ts'
 import type { KeyFile } from './operator.ts'
 import { type Connection, Session } from './session.ts'
@@ -49,6 +51,7 @@ import type {
   SpecOptions,
   SpecResult,
   StrategyOptions,
+  SupportResult,
   VoucherOptions,
   WaitOptions,
 } from './types.ts'
@@ -70,9 +73,15 @@ export class MusterClient {
     const { host, socket, onSshOutput = () => undefined } = options
     const destination = host === undefined ? undefined : readDestination(host)
     this.#options = options
-    this.#remote = destination && new RemoteAgent(destination, socket ?? '', onSshOutput)
+    const through = destination?.through
+    this.#remote =
+      destination && !through ? new RemoteAgent(destination, socket ?? '', onSshOutput) : undefined
     this.#connection = {
-      socket: this.#remote ?? socket ?? '/run/muster/agent.sock',
+      socket:
+        (through && agentThrough(through.directory, through.host)) ??
+        this.#remote ??
+        socket ??
+        '/run/muster/agent.sock',
       destination,
       key: () => (this.#key ??= this.#loadKey()),
       confirm: (review) => this.#confirm(review),
@@ -105,6 +114,11 @@ export class MusterClient {
   /** The node's connections to its peers. */
   peers(options?: RequestOptions): Promise<PeerList> {
     return this.#session(options).call('GET /v1/peers')
+  }
+
+  /** What the node's network allows: UDP, the kind of NAT, public addresses, port mapping, relays. */
+  netcheck(options?: RequestOptions): Promise<NetcheckResource> {
+    return this.#session(options).call('GET /v1/netcheck')
   }
 
   /** The node's conditions. */
@@ -159,10 +173,7 @@ export class MusterClient {
     return this.#session(options).call('GET /v1/events', query).catch(explainOlderAgent)
   }
 
-  /**
-   * Yields the events so far, then each batch of new ones, and every event only once, also across reconnects. A node that was
-   * unreachable delivers its events late: sort by `time` to place them.
-   */
+  /** Yields the events so far, then each new batch; none twice, also across reconnects. Late ones have an earlier `time`. */
   async *watchEvents(query: EventQuery = {}, options?: RequestOptions): AsyncGenerator<EventList> {
     const { watchEvents } = await import('./site.ts')
     yield* watchEvents(this.#session(options), query)
@@ -172,6 +183,12 @@ export class MusterClient {
   async plans(options?: RequestOptions): Promise<PlanHistory> {
     const { explainOlderAgent } = await import('./site.ts')
     return this.#session(options).call('GET /v1/plans').catch(explainOlderAgent)
+  }
+
+  /** Writes the status, events, logs, plans and configuration of all nodes to a `.tar.gz` file, without secrets. */
+  async saveSupport(path: string, options?: RequestOptions): Promise<SupportResult> {
+    const { saveSupport } = await import('./support.ts')
+    return saveSupport(this.#session(options), path)
   }
 
   // Control access

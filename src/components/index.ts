@@ -12,6 +12,7 @@ import { createK3s } from '../adapters/k3s/k3s.ts'
 import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
 import { createNetwork } from '../adapters/libp2p/index.ts'
+import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
 import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
 import { processServices } from '../adapters/service/processes.ts'
@@ -19,7 +20,8 @@ import { systemdServices } from '../adapters/service/systemd.ts'
 import { openState } from '../adapters/store/open-state.ts'
 import { createServiceNotifier } from '../adapters/systemd/notify.ts'
 import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
-import { createOverlayDevice } from '../adapters/tun/overlay-device.ts'
+import { createOverlayDevice, kernelEnds } from '../adapters/tun/overlay-device.ts'
+import { kernelDialer } from '../adapters/tun/relay-dialer.ts'
 import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
 import { sharedApiAddress } from './api-address.ts'
@@ -27,7 +29,10 @@ import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
+import { createOutreach, type Outreach } from './outreach.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
+import type { Subnetwork } from './subnetwork.ts'
+import { openSubnetwork } from './subnetwork.ts'
 import { k3sWhereAllowed } from './without-k3s.ts'
 import { judgeK3sFiles } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
@@ -35,6 +40,7 @@ import { birthDigest } from '../core/identity/birth.ts'
 import { bootCodec, nextBoot } from '../core/identity/boot.ts'
 import type { BootRecord } from '../core/identity/boot.ts'
 import { machineMarks } from '../system/machine-marks.ts'
+import type { Environment } from '../system/proxy.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import type { Crypto } from '../core/model/crypto.ts'
 import { decodeTree, list, struct, text } from '../core/model/codec.ts'
@@ -42,8 +48,10 @@ import type { Hash, NodeId } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelOf } from '../core/model/level.ts'
+import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 import { splitRelays } from '../core/model/relay.ts'
+import type { SiteExchange } from '../core/model/site-ports.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
 import type {
@@ -56,6 +64,7 @@ import type {
   Network,
   OverlayDevice,
   PeerAddress,
+  Reach,
   RunProgram,
   Store,
   StoredState,
@@ -93,17 +102,29 @@ export interface ComponentsInit {
   readonly logger: Logger
 }
 
+export interface NetworkInspection {
+  readonly links: Reach
+  readonly overlay: OverlayState
+  readonly portMapping: { readonly protocols: readonly string[]; readonly isBehindNat: boolean }
+}
+
 /** The ports that the agent runs with, and what was read at its start. */
 export interface Components {
   readonly clock: Clock
   readonly wallClock: WallClock
   readonly clocks: ClockExchange
+  readonly site: SiteExchange
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
   /** The two ways out of quarantine: keep the identity, or move it aside. */
   readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
   readonly network: Network
+  readonly subnetwork: Subnetwork
+  /** What is known of this machine's network. It asks the router, which takes a few seconds. */
+  inspectNetwork(): Promise<NetworkInspection>
+  readonly publicDht: Outreach['publicDht']
+  readonly operators: Pick<NetworkHooks, 'serveOperators'>
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
   readonly kubeNodes: KubeNodes
@@ -132,9 +153,12 @@ export interface Components {
 }
 
 export { tokenPrimitives } from '../adapters/crypto.ts'
+export type { OperatorGate } from '../adapters/libp2p/index.ts'
 export { isStreamFault } from '../adapters/libp2p/index.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat, Logger } from '../adapters/log.ts'
+
+const portMappingProbeMs = 4_000
 
 const rememberedCodec = struct({
   peers: list(struct({ id: text(64), endpoints: list(text(256), 16) }), 64),
@@ -197,13 +221,14 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         ? processServices({ directory: join(root, 'var/lib/muster-services'), host })
         : { ...systemdServices({ exec: runProgram }), close: () => undefined }
     closers.push(async () => services.close())
+    const relayKey = relayKeyOf(keys, tokenPrimitives)
     // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
     const links = createLinks({ run: runProgram })
     const overlay = createOverlayDevice(
-      { links, clock },
+      { links, clock, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
       {
         psk: keys.overlayKey,
-        relayKey: relayKeyOf(keys, tokenPrimitives),
+        relayKey,
         relayBytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : undefined,
         self,
         port: config.listen.overlayPort,
@@ -217,21 +242,53 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     )
     closers.push(() => overlay.stop())
     const { port: overlayPort, publicKey: overlayKey } = await overlay.start()
+    const networkInit: NetworkInit = {
+      identitySeed: opened.seed,
+      secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
+      keysOf: (secret) => linkKeys(secret, keys.networkId),
+      listenPort: config.listen.port,
+      staticPeers: [...config.discovery.staticPeers, ...splitRelays(init.tokenPeers).peers],
+      remembered,
+      discovery: config.discovery,
+      protocolVersion,
+      excludeDevices: [overlayDeviceName],
+      sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
+    }
+    const subnetwork = await openSubnetwork({
+      configured: config.subnetwork,
+      networkId: keys.networkId,
+      stateDirectory,
+      hasPlan: stored.values.plan !== undefined,
+      createScout: (identitySeed) =>
+        createNetwork({ logger }, { ...networkInit, identitySeed, listenPort: 0, remembered: [] }),
+      logger,
+    })
     const network = await createNetwork(
       { logger },
       {
-        identitySeed: opened.seed,
-        secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),
-        keysOf: (secret) => linkKeys(secret, keys.networkId),
-        listenPort: config.listen.port,
-        staticPeers: [...config.discovery.staticPeers, ...splitRelays(init.tokenPeers).peers],
-        remembered,
-        discovery: config.discovery,
-        protocolVersion,
-        excludeDevices: [overlayDeviceName],
-        sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
+        ...networkInit,
+        keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)),
+        announce: config.listen.announce,
+        relaying: {
+          relayKey,
+          relays: [...config.discovery.relays, ...splitRelays(init.tokenPeers).relays],
+          environment: proxyEnvironment(config),
+          bytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : 0,
+        },
       },
     )
+    network.watchRelays((relays) => overlay.setRelays(relays))
+    const outreach = await createOutreach({
+      config,
+      network,
+      overlay,
+      overlayPort,
+      relayKey,
+      identitySeed: opened.seed,
+      self,
+      logger,
+    })
+    closers.push(() => outreach.stop())
     const dateRepair = new K3sDateRepair(root, () => Date.now())
     const beforeStart = (): Promise<void> => dateRepair.beforeStart()
     const k3s = createK3s(
@@ -270,6 +327,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       clock,
       wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
       clocks: network.clocks,
+      site: network.site,
       dateRepair,
       crypto,
       store: opened.store,
@@ -278,8 +336,16 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         abandon: () => opened.store.abandon(),
       },
       network,
+      subnetwork,
+      inspectNetwork: async () => {
+        const { probePortMapping } = await import('../adapters/port-mapping/index.ts')
+        const { protocols, isBehindNat } = await probePortMapping(AbortSignal.timeout(portMappingProbeMs))
+        return { links: network.reach(), overlay: overlay.state(), portMapping: { protocols, isBehindNat } }
+      },
+      operators: network,
       overlay,
       distribution,
+      publicDht: outreach.publicDht,
       kubeNodes: createKubeNodes(root),
       installations: await installationsOf(init),
       pieces: network.pieces,
@@ -302,6 +368,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       close,
     }
   }
+}
+
+/** The proxy variables for reaching relays: the agent's own, or else those that the configuration gives to k3s. */
+function proxyEnvironment({ k3s }: AgentConfig): Environment {
+  return { ...k3s.agentEnvironment, ...k3s.serverEnvironment, ...process.env }
 }
 
 /** The images and configurations of this node; undefined unless it runs an installed muster image. */

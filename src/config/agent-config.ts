@@ -4,6 +4,7 @@ import type { RelayAddress } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
 import type { BackupConfig } from './backup.ts'
+import type { MetricsConfig } from './metrics.ts'
 import type { LogLevel } from './schema/muster.ts'
 import type { InstallBlock } from './schema/install.ts'
 import type { StageStep } from './schema/stages.ts'
@@ -29,6 +30,10 @@ export interface AgentConfig {
   readonly isWitness?: boolean
   /** It may be a server or a voter although it is on another network than the others. */
   readonly mayStretch?: boolean
+  /** Whether `NODE.muster.internal` resolves. Left out: it does. */
+  readonly hasNames?: boolean
+  /** Kairos' name for one of several clusters that share a token. Left out: the default one. */
+  readonly subnetwork?: string
   /** The spec that this node proposes if it bootstraps a cluster. */
   readonly spec: ClusterSpec
   /** Undefined: the token's setting, or else `auto`. */
@@ -41,6 +46,8 @@ export interface AgentConfig {
     readonly port: number
     readonly overlayPort: number
     readonly announce: readonly string[]
+    /** Whether the router is asked to forward the ports. */
+    readonly portMapping: boolean
   }
   /** Whether this node relays for others, and how much for each sender. */
   readonly relay: { readonly enabled: boolean; readonly bytesPerSecond: number }
@@ -49,6 +56,8 @@ export interface AgentConfig {
   readonly k3s: K3sConfig
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
+  /** Left out: no metrics are served. */
+  readonly metrics?: MetricsConfig
   /** Whether the agent may set the clock. Left out: only on a muster image. */
   readonly setClock?: boolean
   readonly stateDirectory: string
@@ -72,6 +81,8 @@ export interface DiscoveryConfig {
   readonly mdns: boolean
   readonly beacon: boolean
   readonly dht: boolean
+  /** Undefined: the public DHT is not used. `bootstrap`: multiaddrs of its servers. */
+  readonly publicDht: { readonly bootstrap: readonly string[] } | undefined
   /** Multiaddrs to dial first, in the order of the configuration. */
   readonly staticPeers: readonly string[]
   /** In addition to those of the token. */

@@ -1,7 +1,20 @@
 import type { NodeId } from './ids.ts'
 
 /** How a peer was found. */
-export type DiscoveredVia = 'mdns' | 'beacon' | 'dht' | 'static' | 'remembered' | 'membership' | 'inbound'
+export type DiscoveredVia =
+  | 'mdns'
+  | 'beacon'
+  | 'dht'
+  | 'static'
+  | 'remembered'
+  | 'membership'
+  | 'inbound'
+  | 'relay'
+
+/** The result of the last search in the public DHT. `searching`: the first one has not ended. */
+export type PublicDhtState =
+  | { readonly kind: 'searching' | 'unreachable' | 'nothing' }
+  | { readonly kind: 'found'; readonly addresses: number }
 
 /** A peer to stay connected to, and the addresses to dial. */
 export interface PeerAddress {

@@ -1,0 +1,120 @@
+// Proves with real agents behind real routers that one reachable machine is enough for every pair to talk, whatever kind
+// of network the others are in, and that a TCP connection outlives what routers and relays do.
+// (two-places.lab.ts follows the manual's page, and mixes the kinds in one site.)
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { describe, expect, it } from 'vitest'
+import type { PlaceLayout } from '../../src/lab/places.ts'
+import { rolesOf, until, withLab } from '../support/site.ts'
+import { isReady } from './support/kubernetes.ts'
+import { isSkipped, skipNote } from './support/obstacle.ts'
+import { converse, everyPairPings, inOverlay, netcheck, pathBecomes, pathOf } from './support/paths.ts'
+import { releasedProgram } from './support/release.ts'
+
+const either = fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))
+const lan = '192.168.1'
+
+describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
+  it.each([
+    ['public', 'nat', /^direct \(udp\)/, { udp: 'works', nat: 'easy' }],
+    ['public', 'symmetric-nat', /^relayed by h1 \(udp\)/, { udp: 'works', nat: 'unclear' }],
+    ['public', 'no-udp', /^relayed by h1 \(tcp\)/, { udp: 'blocked', nat: 'unknown' }],
+    ['cloud', 'cloud', /^direct \(udp\)/, { udp: 'works', nat: 'easy' }],
+    ['forwarded', 'strict-nat', /^direct \(udp\)/, { udp: 'works', nat: 'easy' }],
+  ] as const)('h1 is %s, and h2 and h3 are behind %s', async (first, kind, path, network) => {
+    const sameLan = (one: PlaceLayout['kind']): PlaceLayout =>
+      one === 'public' || one === 'cloud' ? { kind: one } : { kind: one, lan }
+    await withLab({ name: `nat-${kind}`, places: [first, kind, kind].map(sameLan), k3s: '' }, async (lab) => {
+      const said = await inOverlay(lab)
+      await everyPairPings(lab, said)
+      await pathBecomes(lab, said, 'h2', 'h3', path)
+      await everyPairPings(lab, said)
+      const address = lab.locate('h2').publicAddress
+      expect(await netcheck(lab, 'h2')).toMatchObject({ ...network, publicAddresses: [{ address }] })
+      // In a cloud, all reach each other directly.
+      if (first !== 'cloud') expect(said.get('h1')?.assignment?.role).toBe('control-plane')
+    })
+  })
+
+  it('a connection outlives routers that forget and move, and a bad line', async () => {
+    const places = [{ kind: 'public' }, { kind: 'nat' }, { name: 'shop', kind: 'nat' }] as const
+    await withLab({ name: 'nat-luck', places, k3s: '' }, async (lab) => {
+      const said = await inOverlay(lab)
+      const conversation = await converse(lab, said, 'h2', 'h3')
+      for (const fault of [
+        () => lab.forgetMappings('shop'),
+        () => lab.changeAddress('shop'),
+        () => lab.setUplink('shop', { delayMs: 50, lossPercent: 2 }),
+      ]) {
+        await pathBecomes(lab, said, 'h2', 'h3', /^direct/)
+        await fault()
+        await conversation.goesOn()
+      }
+      await lab.cutPower('h3')
+      await lab.start('h3')
+      await everyPairPings(lab, await inOverlay(lab))
+      await pathBecomes(lab, said, 'h2', 'h3', /^direct/)
+    })
+  })
+
+  it('a connection outlives the node that relays it', async () => {
+    const places = [{ kind: 'public', hosts: 3 }, { kind: 'symmetric-nat' }, { kind: 'no-udp' }] as const
+    await withLab({ name: 'nat-relays', places, k3s: '' }, async (lab) => {
+      const said = await inOverlay(lab)
+      const conversation = await converse(lab, said, 'h4', 'h5')
+      const relay = async (): Promise<string> => /by (h\d)/.exec(await pathOf(lab, 'h4', 'h5'))?.[1] ?? ''
+      await lab.restart(await relay(), 'SIGKILL')
+      await conversation.goesOn()
+      await pathBecomes(lab, said, 'h4', 'h5', /^relayed/)
+      await lab.cutPower(await relay())
+      await conversation.goesOn()
+    })
+  })
+
+  it('nodes of 0.2.0 stay in their cluster while a place behind NAT joins it', async () => {
+    expect(releasedProgram('0.2.0'), 'this checkout lacks the history').toBeDefined()
+    const places = [{ kind: 'public', hosts: 2 }, { kind: 'nat' }, { kind: 'symmetric-nat' }] as const
+    const options = { name: 'nat-released', places, expect: 2, controlPlane: 1, startAgents: false }
+    await withLab({ ...options, peers: ['h1', 'h2'], program: [process.execPath, either] }, async (lab) => {
+      const markOf = (index: number): string => join(lab.hosts[index]!.root, 'old-release')
+      for (const index of [0, 1]) writeFileSync(markOf(index), '0.2.0')
+      await Promise.all([lab.start('h1'), lab.start('h2')])
+      const before = await until(
+        lab,
+        'two are ready',
+        300,
+        (said) => said.size === 2 && [...said.values()].every(isReady),
+      )
+      rmSync(markOf(0))
+      await lab.restart('h1')
+      await Promise.all([lab.start('h3'), lab.start('h4')])
+      const said = await until(
+        lab,
+        'four are ready',
+        300,
+        (all) => all.size === 4 && [...all.values()].every(isReady),
+      )
+      expect(said.get('h2')?.version).toMatch(/^0\.2\.0/)
+      expect([...rolesOf(said)].slice(0, 2)).toEqual([...rolesOf(before)])
+      await everyPairPings(lab, said)
+      await pathBecomes(lab, said, 'h3', 'h4', /^relayed by h1/)
+    })
+  })
+
+  it('if the reachable machine does not relay, `why` names the pair and the remedy', async () => {
+    const places = [{ kind: 'public' }, { kind: 'nat' }, { kind: 'nat' }] as const
+    const moreConfig = '  relay:\n    enabled: false\n'
+    await withLab({ name: 'nat-no-relay', places, moreConfig, k3s: '' }, async (lab) => {
+      await until(lab, 'h2 misses its path', 120, (said) =>
+        (said.get('h2')?.conditions ?? []).some(
+          ({ type, status }) => type === 'PeersReachable' && status === 'false',
+        ),
+      )
+      const { stdout } = await lab.exec('h2', ['muster', 'why'])
+      expect(stdout).toContain('h2 cannot connect to h3')
+      expect(stdout).toContain(lab.locate('h3').address)
+      expect(stdout).toContain('muster relay')
+    })
+  })
+})
