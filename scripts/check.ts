@@ -19,7 +19,13 @@ const folders = ['src', 'test', 'simulations', 'scripts'].filter((folder) => exi
 const checks: readonly Check[] = [
   { name: 'format', commands: [['oxfmt', '--check', ...folders]] },
   { name: 'lint', commands: [['oxlint', '--type-aware', '--deny-warnings', ...folders]] },
-  { name: 'types', commands: [['tsc', '-p', '.'], ['tsc', '-p', 'src/dashboard/page']] },
+  {
+    name: 'types',
+    commands: [
+      ['tsc', '-p', '.'],
+      ['tsc', '-p', 'src/dashboard/page'],
+    ],
+  },
   { name: 'architecture', commands: [['vitest', 'run', 'test/architecture.spec.ts']] },
   { name: 'dead code', commands: [['knip']] },
   { name: 'docs', commands: [['node', 'scripts/generate-docs.ts', '--check']] },

@@ -66,7 +66,9 @@ function stringsOf(path: string, source: string): readonly Passage[] {
       quasis?: { value: { cooked: string } }[]
     }
     const text =
-      node.type === 'Literal' || node.type === 'JSXText' ? node.value : node.quasis?.map((part) => part.value.cooked).join('…')
+      node.type === 'Literal' || node.type === 'JSXText'
+        ? node.value
+        : node.quasis?.map((part) => part.value.cooked).join('…')
     if (typeof text === 'string' && text.includes(' ')) passages.push({ offset: node.start, text })
     for (const child of Object.values(value)) visit(child)
   }

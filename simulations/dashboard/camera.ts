@@ -44,8 +44,12 @@ export class Camera {
     const timeMs = world.timeline.now
     const heard = (id: NodeId): Heard => {
       const machine = running.find((one) => one.id === id)
-      if (machine?.core === undefined || !world.network.reaches(viewpoint.index, machine.index)) return { outcome: 'silent' }
-      return { outcome: 'answered', last: { report: nodeReport(machine.core.view(), this.#statusOf(machine.core), null), at: view.now } }
+      if (machine?.core === undefined || !world.network.reaches(viewpoint.index, machine.index))
+        return { outcome: 'silent' }
+      return {
+        outcome: 'answered',
+        last: { report: nodeReport(machine.core.view(), this.#statusOf(machine.core), null), at: view.now },
+      }
     }
     const recorded = (id: NodeId) => ({
       outcome: 'answered' as const,
@@ -80,7 +84,11 @@ export class Camera {
   #statusOf(core: Core): NodeStatus {
     const log = this.#logs.get(core) ?? new ConditionLog()
     this.#logs.set(core, log)
-    return nodeStatus(core.view(), { bootstrapInToken: false, storeFailure: undefined, nextCallInMs: undefined }, log)
+    return nodeStatus(
+      core.view(),
+      { bootstrapInToken: false, storeFailure: undefined, nextCallInMs: undefined },
+      log,
+    )
   }
 }
 
@@ -90,5 +98,7 @@ function runningIn({ machines }: World): readonly Machine[] {
 
 /** The simulator's `host0` is a scenario's `h1`. */
 function withScenarioNames(view: SiteView): SiteView {
-  return JSON.parse(JSON.stringify(view).replaceAll(/\bhost(\d+)/g, (_, index) => nameOf(Number(index)))) as SiteView
+  return JSON.parse(
+    JSON.stringify(view).replaceAll(/\bhost(\d+)/g, (_, index) => nameOf(Number(index))),
+  ) as SiteView
 }

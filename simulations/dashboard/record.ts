@@ -24,7 +24,10 @@ export function record(scenario: Scenario, seed: number, framesMax = 300): Recor
   const { violations } = simulate(plan, { look: { everyMs: 1_000, at } }).result
   const marks = [
     ...(scenario.timeline ?? []).flatMap(marksOf),
-    ...violations.map(({ at: atMs, invariant, text }) => ({ atMs, text: `${invariant} was broken: ${text}` })),
+    ...violations.map(({ at: atMs, invariant, text }) => ({
+      atMs,
+      text: `${invariant} was broken: ${text}`,
+    })),
   ]
   const joined = [...Map.groupBy(marks, ({ atMs }) => atMs)].map(([atMs, same]) => ({
     atMs,
@@ -34,7 +37,12 @@ export function record(scenario: Scenario, seed: number, framesMax = 300): Recor
 }
 
 function marksOf(event: ScenarioEvent): Recording['marks'] {
-  const text = kindsOf(event).map((kind) => `${kind.replace('_', ' ')} ${event[kind]}`).join()
+  const text = kindsOf(event)
+    .map((kind) => `${kind.replace('_', ' ')} ${event[kind]}`)
+    .join()
   const atMs = spanMs(event.at)
-  return [{ atMs, text }, ...(event.for === undefined ? [] : [{ atMs: atMs + spanMs(event.for), text: `end of ${text}` }])]
+  return [
+    { atMs, text },
+    ...(event.for === undefined ? [] : [{ atMs: atMs + spanMs(event.for), text: `end of ${text}` }]),
+  ]
 }

@@ -79,7 +79,13 @@ export const sections: readonly Section[] = [
     ...relayCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
-  section('Run a lab on this computer', ...labCommands, labDashboardCommand, ...labHostCommands, ...labImageCommands),
+  section(
+    'Run a lab on this computer',
+    ...labCommands,
+    labDashboardCommand,
+    ...labHostCommands,
+    ...labImageCommands,
+  ),
   section('Run a lab of virtual machines', ...vmCommands, ...vmMachineCommands),
   section('Other commands', ...aboutCommands),
 ]

@@ -17,7 +17,10 @@ export class Board {
 
   /** The messages that bring a new listener up to date. */
   get snapshot(): readonly Message[] {
-    return [{ kind: 'board', ...this.#state }, ...this.sites.map((site) => ({ kind: 'site', ...site }) as const)]
+    return [
+      { kind: 'board', ...this.#state },
+      ...this.sites.map((site) => ({ kind: 'site', ...site }) as const),
+    ]
   }
 
   update(change: Partial<BoardState>): void {

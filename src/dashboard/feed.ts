@@ -48,7 +48,11 @@ export async function feedSite(
   }
 }
 
-async function follow(client: MusterClient, options: RequestOptions, show: (facts: SiteFacts) => void): Promise<void> {
+async function follow(
+  client: MusterClient,
+  options: RequestOptions,
+  show: (facts: SiteFacts) => void,
+): Promise<void> {
   let facts: Partial<SiteFacts> & Omit<SiteFacts, 'site'> = { events: [], plans: [], backups: [] }
   const update = (change: Partial<SiteFacts>): void => {
     facts = { ...facts, ...change }
@@ -64,7 +68,10 @@ async function follow(client: MusterClient, options: RequestOptions, show: (fact
       if (key === backupsKey || site.backups === null) continue
       backupsKey = key
       // It asks other nodes, which must not delay the site. After a failure, the previous list stays.
-      client.backups(options).then(({ items }) => update({ backups: items })).catch(() => undefined)
+      client
+        .backups(options)
+        .then(({ items }) => update({ backups: items }))
+        .catch(() => undefined)
     }
   }
   const followEvents = async (): Promise<void> => {

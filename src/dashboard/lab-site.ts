@@ -16,7 +16,9 @@ export class LabSite {
   readonly #clientAt: (socket: string) => MusterClient
   /** The host that the operator has chosen. It stays the viewpoint while it is cut off. */
   #chosen = ''
-  #viewpoint: { readonly host: string; readonly client: MusterClient; readonly end: AbortController } | undefined
+  #viewpoint:
+    | { readonly host: string; readonly client: MusterClient; readonly end: AbortController }
+    | undefined
 
   constructor(lab: Lab, board: Board, name: string, clientAt: (socket: string) => MusterClient) {
     this.#lab = lab

@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
+/** Later ones override earlier ones. */
+const styles = ['base', 'frame', 'overview', 'map', 'lists', 'details', 'replay', 'motion', 'narrow']
+
 /**
  * Builds the page from its source, which only a checkout does. In a bundle, `scripts/embed-page.ts` has replaced this module
  * with the result.
@@ -16,5 +19,6 @@ export async function pageTexts(): Promise<Readonly<Record<'html' | 'script' | '
     write: false,
     output: { format: 'esm', minify: true },
   })
-  return { html: read('index.html'), script: output[0].code, style: read('page.css'), icon: read('icon.svg') }
+  const style = styles.map((name) => read(`styles/${name}.css`)).join('\n')
+  return { html: read('index.html'), script: output[0].code, style, icon: read('icon.svg') }
 }

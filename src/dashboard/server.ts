@@ -64,7 +64,8 @@ export async function servePage(options: PageOptions, signal: AbortSignal): Prom
     const file = method === 'GET' ? files.get(url) : undefined
     if (file !== undefined) return void response.writeHead(200, { 'content-type': file.type }).end(file.text)
     if (method === 'POST' && url === '/api/session') {
-      if (!isSame((await readJson(request))['code'], code)) throw new Refusal(401, 'This link is no longer valid.')
+      if (!isSame((await readJson(request))['code'], code))
+        throw new Refusal(401, 'This link is no longer valid.')
       tokens.push(newSecret())
       renewCode()
       return reply(response, 200, { token: tokens.at(-1) })
@@ -98,7 +99,8 @@ export async function servePage(options: PageOptions, signal: AbortSignal): Prom
 function checkSender({ method, url, headers }: IncomingMessage, host: string, origin: string): void {
   if (headers.host !== host) throw new Refusal(421, `This dashboard responds only at ${origin}.`)
   const isForeign = headers.origin === undefined ? method !== 'GET' : headers.origin !== origin
-  const isCrossSite = url?.startsWith('/api/') && (headers['sec-fetch-site'] ?? 'same-origin') !== 'same-origin'
+  const isCrossSite =
+    url?.startsWith('/api/') && (headers['sec-fetch-site'] ?? 'same-origin') !== 'same-origin'
   if (isForeign || isCrossSite) throw new Refusal(403, 'The request does not come from the dashboard.')
 }
 
@@ -119,7 +121,8 @@ function stream(board: Board, response: ServerResponse): void {
 
 async function readJson(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
   if (request.headers['content-type'] !== 'application/json') throw new Refusal(415, 'The body must be JSON.')
-  if (!(Number(request.headers['content-length']) <= bodyBytesMax)) throw new Refusal(413, 'The body is too long.')
+  if (!(Number(request.headers['content-length']) <= bodyBytesMax))
+    throw new Refusal(413, 'The body is too long.')
   const text = Buffer.concat(await request.toArray()).toString()
   try {
     return { ...(JSON.parse(text) as object) }

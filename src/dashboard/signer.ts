@@ -97,7 +97,10 @@ export class Signer {
           return (await client.remove(node.nodeId, options)).message
         }
         const addresses = addressesIn(node.endpoints)
-        await this.#require(action.site, 'ban a node permanently', [who, ...addresses.map((one) => `blocks ${one}`)])
+        await this.#require(action.site, 'ban a node permanently', [
+          who,
+          ...addresses.map((one) => `blocks ${one}`),
+        ])
         this.#approved = addresses
         return (await client.ban([node.nodeId], options)).applied ? `${name} is banned.` : accepted
       }
@@ -112,7 +115,7 @@ export class Signer {
 
   async #joins(client: MusterClient, id: string): Promise<boolean> {
     const signal = this.#signal
-    for (const giveUpAt = performance.now() + joinsWithinMs; performance.now() < giveUpAt; ) {
+    for (const giveUpAt = performance.now() + joinsWithinMs; performance.now() < giveUpAt;) {
       const { items } = await client.nodes({ signal })
       if (items.some(({ nodeId, role }) => nodeId === id && role !== '')) return true
       // Before the bootstrap, it may wait for other machines indefinitely.

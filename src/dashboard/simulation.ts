@@ -17,12 +17,17 @@ export interface Recording {
 /** Runs a scenario file in the simulator, which only a checkout has. Throws ERR_SIMULATION. */
 export async function recordScenario(file: string, seed: number, signal: AbortSignal): Promise<Recording> {
   const program = fileURLToPath(new URL('../../simulations/dashboard/main.ts', import.meta.url))
-  if (!existsSync(program)) throw new MusterError('ERR_SIMULATION', { detail: 'this muster has no simulator' })
-  const child = spawn(process.execPath, [program, file, String(seed)], { stdio: ['ignore', 'pipe', 'inherit'], signal })
+  if (!existsSync(program))
+    throw new MusterError('ERR_SIMULATION', { detail: 'this muster has no simulator' })
+  const child = spawn(process.execPath, [program, file, String(seed)], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    signal,
+  })
   const ended = once(child, 'close').catch(() => [null])
   // One line for the run, and one for each frame: a large run does not fit in one string.
   const lines: unknown[] = []
-  for await (const line of createInterface({ input: child.stdout })) if (!signal.aborted) lines.push(JSON.parse(line))
+  for await (const line of createInterface({ input: child.stdout }))
+    if (!signal.aborted) lines.push(JSON.parse(line))
   const [code] = await ended
   signal.throwIfAborted()
   if (code !== 0) throw new MusterError('ERR_SIMULATION', { detail: 'the simulator failed' })

@@ -27,17 +27,26 @@ const styleCodes: Readonly<Record<Style, string>> = {
 }
 
 /** Shows a board on the whole screen until the operator quits or the signal aborts. It rewrites only lines that changed. */
-export async function showInTerminal(board: Board, { stdin, stdout, hasColour }: Console, signal: AbortSignal): Promise<void> {
+export async function showInTerminal(
+  board: Board,
+  { stdin, stdout, hasColour }: Console,
+  signal: AbortSignal,
+): Promise<void> {
   const { promise: ended, resolve: end, reject: fail } = Promise.withResolvers<void>()
   let position: Position = { site: undefined, page: 'Overview', offset: 0 }
   let drawn: readonly string[] = []
-  const size = (): { columns: number; rows: number } => ({ columns: stdout.columns || 80, rows: stdout.rows || 24 })
+  const size = (): { columns: number; rows: number } => ({
+    columns: stdout.columns || 80,
+    rows: stdout.rows || 24,
+  })
   const draw = (): void => {
     try {
       const { lines, offsetMax } = screenOf(board.sites, position, size())
       position = { ...position, offset: Math.min(position.offset, offsetMax) }
       const texts = lines.map((line) => (hasColour ? coloured(line) : plainLine(line, Infinity)))
-      const changes = texts.map((text, row) => (text === drawn[row] ? '' : `${csi}${row + 1};1H${text}${csi}K`)).join('')
+      const changes = texts
+        .map((text, row) => (text === drawn[row] ? '' : `${csi}${row + 1};1H${text}${csi}K`))
+        .join('')
       if (changes !== '') stdout.write(changes)
       drawn = texts
     } catch (error) {
@@ -88,13 +97,18 @@ function moved(position: Position, key: string, { sites }: Board, pageRows: numb
   const step = steps[key]
   if (step !== undefined) return { ...position, offset: Math.max(position.offset + step, 0) }
   if (sites.length > 1 && position.site === undefined)
-    return key === 'return' ? { site: worstFirst(sites)[position.offset]?.name, page: 'Overview', offset: 0 } : position
+    return key === 'return'
+      ? { site: worstFirst(sites)[position.offset]?.name, page: 'Overview', offset: 0 }
+      : position
   if (key === 'escape' || key === 'backspace') return { site: undefined, page: 'Overview', offset: 0 }
   const turn = key === 'left' ? -1 : Number(key === 'right' || key === 'tab')
-  const page = turn === 0 ? pages[Number(key) - 1] : pages.at((pages.indexOf(position.page) + turn) % pages.length)
+  const page =
+    turn === 0 ? pages[Number(key) - 1] : pages.at((pages.indexOf(position.page) + turn) % pages.length)
   return page === undefined ? position : { ...position, page, offset: 0 }
 }
 
 function coloured(line: Line): string {
-  return line.map(([text, style]) => (style === 'plain' ? text : `${csi}${styleCodes[style]}m${text}${csi}0m`)).join('')
+  return line
+    .map(([text, style]) => (style === 'plain' ? text : `${csi}${styleCodes[style]}m${text}${csi}0m`))
+    .join('')
 }

@@ -7,11 +7,18 @@ export function memberRows(members: readonly MemberItem[]): readonly NodeRow[] {
   return members
     .filter(({ role }) => role !== '')
     .toSorted((a, b) => a.name.length - b.name.length || (a.name < b.name ? -1 : 1))
-    .map((member) => ({ name: member.name, role: roleOf(member), address: member.address4, ...stateOf(member) }))
+    .map((member) => ({
+      name: member.name,
+      role: roleOf(member),
+      address: member.address4,
+      ...stateOf(member),
+    }))
 }
 
 function stateOf({ liveness, phase }: MemberItem): Pick<NodeRow, 'tone' | 'state'> {
   if (liveness === 'dead' || liveness === 'unknown') return { tone: 'bad', state: 'Unreachable' }
   if (liveness !== 'alive') return { tone: 'unknown', state: liveness === 'left' ? 'Leaving' : 'Unknown' }
-  return phase === 'k3s-ready' || phase === 'k3s-outdated' ? { tone: 'good', state: 'Ready' } : { tone: 'busy', state: 'Not ready' }
+  return phase === 'k3s-ready' || phase === 'k3s-outdated'
+    ? { tone: 'good', state: 'Ready' }
+    : { tone: 'busy', state: 'Not ready' }
 }

@@ -18,8 +18,11 @@ export const patienceMs = 300_000
 
 export function nodesOf(site: SiteResource): readonly NodeView[] {
   const order = new Intl.Collator('en', { numeric: true })
-  const rebooting = site.rollout?.nodes.flatMap(({ nodeId, progress }) => (progress === 'restarting' ? nodeId : [])) ?? []
-  return site.nodes.map((node) => nodeOf(node, rebooting.includes(node.nodeId))).toSorted((a, b) => order.compare(a.zone, b.zone) || order.compare(a.name, b.name))
+  const rebooting =
+    site.rollout?.nodes.flatMap(({ nodeId, progress }) => (progress === 'restarting' ? nodeId : [])) ?? []
+  return site.nodes
+    .map((node) => nodeOf(node, rebooting.includes(node.nodeId)))
+    .toSorted((a, b) => order.compare(a.zone, b.zone) || order.compare(a.name, b.name))
 }
 
 export function roleOf({ role, witness }: { readonly role: string; readonly witness?: boolean }): string {
@@ -78,7 +81,9 @@ const pathRanks: readonly PathView['kind'][] = ['direct', 'relayed', 'broken']
 export function pathsOf({ nodes }: SiteResource): readonly PathView[] {
   const names = new Map(nodes.map(({ nodeId, name }) => [nodeId as string, name]))
   const detailOf = ({ relay, rttMs }: SitePath): string =>
-    [relay && `via ${names.get(relay) ?? relay}`, rttMs === null ? '' : `${rttMs} ms`].filter(Boolean).join(', ')
+    [relay && `via ${names.get(relay) ?? relay}`, rttMs === null ? '' : `${rttMs} ms`]
+      .filter(Boolean)
+      .join(', ')
   const paths = new Map<string, PathView>()
   for (const { nodeId, knowledge, report } of nodes)
     for (const path of knowledge === 'current' ? (report?.paths ?? []) : []) {

@@ -87,12 +87,20 @@ function verdict(
     ['busy', plan?.phase !== 'active' && 'The cluster is bootstrapping'],
     ['unknown', who('unknown') && `${who('unknown')} not reporting`],
     ['warn', rollout?.state === 'paused' && 'The rollout is paused'],
-    ['busy', (rollout?.state === 'going' || rollout?.state === 'waiting') && !who('warn') && `Rolling out ${rollout.target}`],
+    [
+      'busy',
+      (rollout?.state === 'going' || rollout?.state === 'waiting') &&
+        !who('warn') &&
+        `Rolling out ${rollout.target}`,
+    ],
     ['warn', worst('warn')],
     ['busy', who('busy') && `${who('busy')} not ready yet`],
   ]
   const [tone, headline] = cases.find(([, text]) => text) ?? ['good']
-  return { tone, headline: headline || (nodes.length === 1 ? 'The node is ready' : `All ${nodes.length} nodes are ready`) }
+  return {
+    tone,
+    headline: headline || (nodes.length === 1 ? 'The node is ready' : `All ${nodes.length} nodes are ready`),
+  }
 }
 
 function nodeFigure(nodes: readonly NodeView[]): Figure {
@@ -114,7 +122,12 @@ function quorumFigure({ quorum }: SiteResource): Figure {
   const spare = quorum.alive - quorum.need
   if (spare < 0) return { label, value, detail: `No quorum: ${quorum.need} needed`, tone: 'bad' }
   if (spare > 0) return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
-  return { label, value, detail: 'Tolerates no failure', tone: quorum.alive < quorum.voters ? 'warn' : 'good' }
+  return {
+    label,
+    value,
+    detail: 'Tolerates no failure',
+    tone: quorum.alive < quorum.voters ? 'warn' : 'good',
+  }
 }
 
 function planFigure({ plan, nodes }: SiteResource): Figure {
@@ -129,7 +142,12 @@ function backupFigure({ backups }: SiteResource, age: (timeMs: number) => number
   const tone = backups?.status === 'false' ? 'warn' : 'good'
   if (!backups?.latest) return { label, value: 'None', detail: 'No node has one', tone }
   const { takenAt, holders } = backups.latest
-  return { label, value: agoText(age(takenAt * 1_000)), detail: `On ${counted(holders.length, 'node')}`, tone }
+  return {
+    label,
+    value: agoText(age(takenAt * 1_000)),
+    detail: `On ${counted(holders.length, 'node')}`,
+    tone,
+  }
 }
 
 const progressTones: Readonly<Partial<Record<RolloutProgress, Tone>>> = {
@@ -156,7 +174,10 @@ function rolloutOf({ target, state, message, hint, nodes }: SiteRollout): Rollou
   }
 }
 
-function planOf({ epoch, generation, phase, voters, time, changes }: PlanChange, age: (timeMs: number) => number): PlanView {
+function planOf(
+  { epoch, generation, phase, voters, time, changes }: PlanChange,
+  age: (timeMs: number) => number,
+): PlanView {
   const stage = phase === 'active' ? 'Active' : 'Bootstrap'
   return {
     id: `${epoch}/${generation}`,

@@ -4,7 +4,13 @@ import { patienceMs } from './nodes.ts'
 import { bySeverity, type Problem } from './view.ts'
 
 /** If one of these is false, the cluster does not work. */
-const vital: ReadonlySet<string> = new Set(['VotersQuorum', 'EtcdQuorum', 'EtcdWritable', 'NoFork', 'StateWritable'])
+const vital: ReadonlySet<string> = new Set([
+  'VotersQuorum',
+  'EtcdQuorum',
+  'EtcdWritable',
+  'NoFork',
+  'StateWritable',
+])
 
 /** These are false on every node that is starting, and its wait says more. */
 const stages: ReadonlySet<string> = new Set([
@@ -35,28 +41,27 @@ function problemsAt({ nodeId, knowledge, report, summary }: SiteNode): readonly 
   if (knowledge === 'unsupported' || knowledge === 'refused')
     return [{ ...common, tone: 'unknown', title: 'No report', message: summary }]
   if (knowledge !== 'current' || report === null) return []
-  const waits = report.waiting.slice(0, 1).map(
-    (wait): Problem => ({
-      ...common,
-      tone: wait.forMs > patienceMs ? 'warn' : 'busy',
-      title: `Waiting for ${waitingLabel(wait)}`,
-      message: wait.message,
-      progress: wait.need > 1 ? { have: wait.have, need: wait.need } : null,
-    }),
-  )
+  const waits = report.waiting.slice(0, 1).map((wait): Problem => ({
+    ...common,
+    tone: wait.forMs > patienceMs ? 'warn' : 'busy',
+    title: `Waiting for ${waitingLabel(wait)}`,
+    message: wait.message,
+    progress: wait.need > 1 ? { have: wait.have, need: wait.need } : null,
+  }))
   const isStarting = !report.ready && waits[0]?.tone === 'busy'
   const conditions = report.problems
     .filter(({ type }) => !(isStarting && stages.has(type)))
-    .map(
-      ({ type, reason, message, hint }): Problem => ({
-        ...common,
-        tone: vital.has(type) ? 'bad' : 'warn',
-        title: titles[type] ?? wordsOf(reason),
-        message,
-        hint,
-      }),
-    )
-  return [...conditions, ...waits.filter((wait) => conditions.every(({ message }) => message !== wait.message))]
+    .map(({ type, reason, message, hint }): Problem => ({
+      ...common,
+      tone: vital.has(type) ? 'bad' : 'warn',
+      title: titles[type] ?? wordsOf(reason),
+      message,
+      hint,
+    }))
+  return [
+    ...conditions,
+    ...waits.filter((wait) => conditions.every(({ message }) => message !== wait.message)),
+  ]
 }
 
 /** Of conditions whose reasons mean little by themselves. */

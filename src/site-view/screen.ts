@@ -35,7 +35,9 @@ export function screenOf(sites: readonly SiteEntry[], position: Position, size: 
   const width = Math.max(size.columns - 1, 1)
   const room = Math.max(size.rows - 4, 1)
   const site = sites.length === 1 ? sites[0] : sites.find(({ name }) => name === position.site)
-  const { head, body, keys } = site ? sitePage(site, position, width, room) : fleetPage(sites, position, width)
+  const { head, body, keys } = site
+    ? sitePage(site, position, width, room)
+    : fleetPage(sites, position, width)
   const offsetMax = site ? Math.max(body.length - room, 0) : sites.length - 1
   const offset = Math.min(position.offset, offsetMax)
   const first = site ? offset : Math.max(offset + 2 - room, 0)
@@ -63,16 +65,34 @@ interface Page {
 function sitePage(site: SiteEntry, { page }: Position, width: number, room: number): Page {
   const { tone, headline } = verdictOf(site)
   const view = site.view && site.error !== '' ? outdated(site.view) : site.view
-  const lost = site.error === '' ? [] : [...paragraph(`${site.error} Retrying.${view === null ? '' : ' This is the last known state.'}`, width, 'warn'), []]
+  const lost =
+    site.error === ''
+      ? []
+      : [
+          ...paragraph(
+            `${site.error} Retrying.${view === null ? '' : ' This is the last known state.'}`,
+            width,
+            'warn',
+          ),
+          [],
+        ]
   const bodies = {
     Overview: (shown: SiteView) => overview(shown, width, room - lost.length),
     Nodes: (shown: SiteView) => nodeTable(shown.nodes, width, Infinity),
     Events: (shown: SiteView) => eventLines(shown, width),
     Plans: (shown: SiteView) => planLines(shown, width),
   }
-  const where = view === null || view.viewpoint === site.name ? site.name : `${site.name}, from ${view.viewpoint}`
+  const where =
+    view === null || view.viewpoint === site.name ? site.name : `${site.name}, from ${view.viewpoint}`
   return {
-    head: spread([[`${marks[tone]} `, tone], [headline, 'strong']], [[where, 'faint']], width),
+    head: spread(
+      [
+        [`${marks[tone]} `, tone],
+        [headline, 'strong'],
+      ],
+      [[where, 'faint']],
+      width,
+    ),
     body: [...lost, ...(view === null ? [] : bodies[page](view))],
     keys: pages.map((name, index) =>
       name === page ? [`[${index + 1} ${name}]`, 'strong'] : [` ${index + 1} ${name} `, 'faint'],
@@ -117,14 +137,21 @@ function overview(view: SiteView, width: number, room: number): readonly Line[] 
 function attentionLines(view: SiteView, width: number): readonly Line[] {
   const { pending, rollout, problems } = view
   const item = (tone: Tone, text: string): readonly Line[] =>
-    paragraph(text, width - 2, 'plain', 2).map((line, index) => [[index === 0 ? `${marks[tone]} ` : '  ', tone], ...line])
+    paragraph(text, width - 2, 'plain', 2).map((line, index) => [
+      [index === 0 ? `${marks[tone]} ` : '  ', tone],
+      ...line,
+    ])
   const done = rollout?.nodes.filter(({ tone }) => tone === 'good').length
   return [
-    ...pending.flatMap(({ hostname, fingerprint }) => item('busy', `Pending: ${fingerprint} (${hostname}) waits for \`muster admit\`.`)),
+    ...pending.flatMap(({ hostname, fingerprint }) =>
+      item('busy', `Pending: ${fingerprint} (${hostname}) waits for \`muster admit\`.`),
+    ),
     ...(rollout === null || rollout.state === 'done'
       ? []
       : item('busy', `Rollout ${rollout.state}, ${done}/${rollout.nodes.length} done. ${rollout.message}`)),
-    ...problems.flatMap(({ tone, message, nodeIds }) => item(tone, nodeIds.length > 2 ? message : `${namesText(view, nodeIds)}: ${message}`)),
+    ...problems.flatMap(({ tone, message, nodeIds }) =>
+      item(tone, nodeIds.length > 2 ? message : `${namesText(view, nodeIds)}: ${message}`),
+    ),
   ]
 }
 
@@ -148,16 +175,26 @@ export function nodeTable(nodes: readonly NodeRow[], width: number, room: number
     ['SEEN', 62, ({ ageMs = null }) => ageText(ageMs)],
     ['ACTIVITY', 130, ({ note = '' }) => note],
   ]
-  const shown = columns.filter(([, widthMin, of]) => width >= widthMin && nodes.some((node) => of(node) !== ''))
+  const shown = columns.filter(
+    ([, widthMin, of]) => width >= widthMin && nodes.some((node) => of(node) !== ''),
+  )
   const sorted = nodes.toSorted(bySeverity)
   const count = nodes.length < room ? nodes.length : room - 2
   const rows = sorted
     .slice(0, count)
-    .map((node) => shown.map(([title, , of]): Span => [of(node) || '-', title === '' || title === 'STATUS' ? node.tone : 'plain']))
+    .map((node) =>
+      shown.map(([title, , of]): Span => [
+        of(node) || '-',
+        title === '' || title === 'STATUS' ? node.tone : 'plain',
+      ]),
+    )
   const rest = [...Map.groupBy(sorted.slice(count), ({ state }) => state.toLowerCase())]
   const summary = rest.map(([state, same]) => `${same.length} ${state}`).join(', ')
   const titles = shown.map(([title]) => title)
-  return [...table(titles, rows, width), ...(rest.length === 0 ? [] : [[[`   and ${summary}`, 'faint']] as const])]
+  return [
+    ...table(titles, rows, width),
+    ...(rest.length === 0 ? [] : [[[`   and ${summary}`, 'faint']] as const]),
+  ]
 }
 
 function eventLines({ events }: SiteView, width: number, isBrief = false): readonly Line[] {
@@ -174,9 +211,19 @@ function eventLines({ events }: SiteView, width: number, isBrief = false): reado
 function planLines({ plans }: SiteView, width: number): readonly Line[] {
   if (plans.length === 0) return [[['The nodes have not agreed on a plan yet.', 'faint']]]
   return plans.flatMap(({ generation, summary, ageMs, changes }): readonly Line[] => [
-    spread([[`Plan ${generation}  `, 'strong'], [summary, 'faint']], [[ageText(ageMs), 'faint']], width),
+    spread(
+      [
+        [`Plan ${generation}  `, 'strong'],
+        [summary, 'faint'],
+      ],
+      [[ageText(ageMs), 'faint']],
+      width,
+    ),
     ...changes.flatMap(({ sign, text }) =>
-      paragraph(text, width - 4, 'plain').map((line, index): Line => [[index === 0 ? `  ${sign} ` : '    ', 'busy'], ...line]),
+      paragraph(text, width - 4, 'plain').map((line, index): Line => [
+        [index === 0 ? `  ${sign} ` : '    ', 'busy'],
+        ...line,
+      ]),
     ),
   ])
 }
@@ -198,14 +245,19 @@ function table(titles: readonly string[], rows: readonly Line[], width: number):
 function paragraph(text: string, width: number, style: Style, linesMax = Infinity): readonly Line[] {
   const room = Math.max(width, 8)
   const lines = ascii(text).match(new RegExp(String.raw`\S.{0,${room - 1}}(?= |$)|\S{${room}}`, 'g')) ?? []
-  const kept = lines.length <= linesMax ? lines : [...lines.slice(0, linesMax - 1), cut(lines.slice(linesMax - 1).join(' '), room)]
+  const kept =
+    lines.length <= linesMax
+      ? lines
+      : [...lines.slice(0, linesMax - 1), cut(lines.slice(linesMax - 1).join(' '), room)]
   return kept.map((line) => [[line, style]])
 }
 
 function shortened(lines: readonly Line[], most: number): readonly Line[] {
   if (lines.length <= most) return lines
   const hidden = lines.slice(most - 1).filter((line) => line[0]?.[0].trim() !== '').length
-  return hidden === 0 ? lines.slice(0, most) : [...lines.slice(0, most - 1), [[`  and ${hidden} more`, 'faint']]]
+  return hidden === 0
+    ? lines.slice(0, most)
+    : [...lines.slice(0, most - 1), [[`  and ${hidden} more`, 'faint']]]
 }
 
 function spread(left: Line, right: Line, width: number): Line {
@@ -224,7 +276,10 @@ function fitted(line: Line, width: number): Line {
 }
 
 export function plainLine(line: Line, width: number): string {
-  return fitted(line, width).map(([text]) => text).join('').trimEnd()
+  return fitted(line, width)
+    .map(([text]) => text)
+    .join('')
+    .trimEnd()
 }
 
 function cut(text: string, width: number): string {

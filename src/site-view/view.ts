@@ -158,7 +158,16 @@ export function outdated(view: SiteView): SiteView {
     tone: 'unknown',
     headline: 'State unknown',
     figures: view.figures.map((figure) => ({ ...figure, tone: 'unknown' })),
-    nodes: view.nodes.map((node) => ({ ...node, tone: 'unknown', state: 'Unknown', note: '', load: null, memory: null, disk: null, ageMs: null })),
+    nodes: view.nodes.map((node) => ({
+      ...node,
+      tone: 'unknown',
+      state: 'Unknown',
+      note: '',
+      load: null,
+      memory: null,
+      disk: null,
+      ageMs: null,
+    })),
     paths: [],
   }
 }

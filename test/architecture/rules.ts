@@ -148,7 +148,16 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** What the simulations may import of `src`. */
-const simulationsMayImport: readonly string[] = ['core', 'testing', 'api', 'agent', 'client', 'lab', 'site-view', 'dashboard']
+const simulationsMayImport: readonly string[] = [
+  'core',
+  'testing',
+  'api',
+  'agent',
+  'client',
+  'lab',
+  'site-view',
+  'dashboard',
+]
 /** What scenario files need besides: they are read as strictly as a configuration, by the same reader. */
 const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config']
 

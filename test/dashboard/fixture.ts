@@ -73,7 +73,11 @@ export function siteFixture(count: number, lost: readonly number[] = []): SiteRe
     via: { nodeId: idOf(0), name: 'edge-1' },
     networkId: 'network',
     plan: { clusterId: '3f9c0a7be512d4', generation: 7, hash: 'hash', phase: 'active', epoch: 0, level: 3 },
-    quorum: { voters: 3, alive: nodes.filter(({ voter, liveness }) => voter && liveness === 'alive').length, need: 2 },
+    quorum: {
+      voters: 3,
+      alive: nodes.filter(({ voter, liveness }) => voter && liveness === 'alive').length,
+      need: 2,
+    },
     health: lost.length === 0 ? 'ready' : 'degraded',
     summary: '',
     nodes,
@@ -94,7 +98,15 @@ export function siteFixture(count: number, lost: readonly number[] = []): SiteRe
 export function busy(site: SiteResource): SiteResource {
   return {
     ...site,
-    pending: [{ nodeId: idOf(500), hostname: 'edge-new', fingerprint: '12ab-34cd-56ef-7890', since: 960_000, fault: '' }],
+    pending: [
+      {
+        nodeId: idOf(500),
+        hostname: 'edge-new',
+        fingerprint: '12ab-34cd-56ef-7890',
+        since: 960_000,
+        fault: '',
+      },
+    ],
     rollout: {
       state: 'going',
       reason: 'NothingOrdered',
@@ -111,9 +123,24 @@ export function busy(site: SiteResource): SiteResource {
   }
 }
 
-export function eventFixture(secondsAgo: number, code: string, message: string, level: SiteEvent['level'] = 'info'): SiteEvent {
+export function eventFixture(
+  secondsAgo: number,
+  code: string,
+  message: string,
+  level: SiteEvent['level'] = 'info',
+): SiteEvent {
   const time = new Date(timeMs - secondsAgo * 1_000).toISOString()
-  return { id: `${code}${secondsAgo}`, time, level, code, message, subject: '', fields: {}, generation: 7, seenBy: ['edge-1'] }
+  return {
+    id: `${code}${secondsAgo}`,
+    time,
+    level,
+    code,
+    message,
+    subject: '',
+    fields: {},
+    generation: 7,
+    seenBy: ['edge-1'],
+  }
 }
 
 export function factsFixture(site: SiteResource): SiteFacts {
@@ -125,13 +152,25 @@ export function factsFixture(site: SiteResource): SiteFacts {
     eventFixture(700, 'NodeLost', 'edge-2 is unreachable: powered off or cut off from the network.', 'warn'),
     eventFixture(610, 'NodeBack', 'edge-2 is back after 90 seconds.'),
   ]
-  const plan = { epoch: 0, phase: 'active', voters: ['edge-1', 'edge-2', 'edge-3'], time: joined.time } as const
+  const plan = {
+    epoch: 0,
+    phase: 'active',
+    voters: ['edge-1', 'edge-2', 'edge-3'],
+    time: joined.time,
+  } as const
   return {
     site,
     events,
     plans: [
       { ...plan, generation: 6, changes: [joined] },
-      { ...plan, generation: 7, changes: [eventFixture(9, 'NodeRemoved', 'edge-0 was removed.'), eventFixture(9, 'SpecChanged', 'timers.dead_after: 5m to 1m.')] },
+      {
+        ...plan,
+        generation: 7,
+        changes: [
+          eventFixture(9, 'NodeRemoved', 'edge-0 was removed.'),
+          eventFixture(9, 'SpecChanged', 'timers.dead_after: 5m to 1m.'),
+        ],
+      },
     ],
     backups: [
       {

@@ -34,8 +34,10 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
     await site.agent.close()
   })
 
-  const web = (...words: readonly string[]): Running => new Running(['dashboard', '--web', '--socket', site.agent.socket, ...words])
-  const untilHeadline = (name: string | RegExp): Promise<void> => page.getByRole('heading', { level: 1, name }).waitFor()
+  const web = (...words: readonly string[]): Running =>
+    new Running(['dashboard', '--web', '--socket', site.agent.socket, ...words])
+  const untilHeadline = (name: string | RegExp): Promise<void> =>
+    page.getByRole('heading', { level: 1, name }).waitFor()
   const goTo = async (name: string): Promise<void> => {
     await page.getByRole('link', { name, exact: true }).click()
     await page.locator('[aria-current]', { hasText: name }).waitFor()
@@ -73,7 +75,10 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
     const { site: before } = routes.facts
     const nodes = before.nodes.map((node) => ({ ...node, name: hostile, zone: hostile, summary: hostile }))
     const pending = before.pending.map((one) => ({ ...one, hostname: hostile }))
-    routes.facts = { ...factsFixture({ ...before, nodes, pending }), events: [eventFixture(1, hostile, hostile)] }
+    routes.facts = {
+      ...factsFixture({ ...before, nodes, pending }),
+      events: [eventFixture(1, hostile, hostile)],
+    }
     await page.setViewportSize({ width: 360, height: 740 })
     await using running = web()
     await page.goto(await running.link())
@@ -112,7 +117,17 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
   it('moves through a simulated scenario with the slider', async () => {
     const file = join(site.agent.directory, 'scenario.yaml')
     const timeline = [{ at: '100s', power_cut: 'h3' }]
-    writeFileSync(file, JSON.stringify({ name: 'cut', machines: 3, bootstrap: { expect: 3 }, duration: '140s', timeline, expect: ['never two clusters'] }))
+    writeFileSync(
+      file,
+      JSON.stringify({
+        name: 'cut',
+        machines: 3,
+        bootstrap: { expect: 3 },
+        duration: '140s',
+        timeline,
+        expect: ['never two clusters'],
+      }),
+    )
     await using running = new Running(['lab', 'dashboard', '--scenario', file])
     await page.goto(await running.link())
     await untilHeadline('discovering')

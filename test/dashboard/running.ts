@@ -47,7 +47,11 @@ export class Running implements AsyncDisposable {
     isRaw: false,
     setRawMode: (isRaw: boolean) => (this.stdin.isRaw = isRaw),
   })
-  readonly stdout = Object.assign(new PassThrough({ encoding: 'utf8' }), { isTTY: true, columns: 80, rows: 25 })
+  readonly stdout = Object.assign(new PassThrough({ encoding: 'utf8' }), {
+    isTTY: true,
+    columns: 80,
+    rows: 25,
+  })
   output = ''
   messages = ''
   readonly ended: Promise<number>

@@ -35,23 +35,38 @@ async function start(...words: readonly string[]): Promise<void> {
   routes.show(Object.assign({ token: 'planted-secret' }, routes.facts.site))
   running = new Running(['dashboard', '--web', '--socket', site.agent.socket, ...words])
   link = new URL(await running.link())
-  token = (JSON.parse((await send('/api/session', { code: link.hash.slice(6) })).body) as { token: string }).token
+  token = (JSON.parse((await send('/api/session', { code: link.hash.slice(6) })).body) as { token: string })
+    .token
 }
 
-async function open(path: string, body?: object, change: Readonly<Record<string, string>> = {}): Promise<IncomingMessage> {
+async function open(
+  path: string,
+  body?: object,
+  change: Readonly<Record<string, string>> = {},
+): Promise<IncomingMessage> {
   const usual = { origin: link.origin, authorization: `Bearer ${token}`, 'content-type': 'application/json' }
-  const headers = Object.fromEntries(Object.entries({ ...usual, ...change }).filter(([, value]) => value !== ''))
-  const sent = request(`${link.origin}${path}`, { method: body === undefined ? 'GET' : 'POST', headers, agent: false })
+  const headers = Object.fromEntries(
+    Object.entries({ ...usual, ...change }).filter(([, value]) => value !== ''),
+  )
+  const sent = request(`${link.origin}${path}`, {
+    method: body === undefined ? 'GET' : 'POST',
+    headers,
+    agent: false,
+  })
   return ((await once(sent.end(JSON.stringify(body)), 'response')) as [IncomingMessage])[0]
 }
 
-async function send(...words: Parameters<typeof open>): Promise<{ status: number | undefined; body: string }> {
+async function send(
+  ...words: Parameters<typeof open>
+): Promise<{ status: number | undefined; body: string }> {
   const response = await open(...words)
   return { status: response.statusCode, body: await text(response) }
 }
 
 async function firstSite(): Promise<SiteEntry> {
-  for await (const line of createInterface({ input: (await open('/api/stream')).on('error', () => undefined) }).on('error', () => undefined)) {
+  for await (const line of createInterface({
+    input: (await open('/api/stream')).on('error', () => undefined),
+  }).on('error', () => undefined)) {
     const message = JSON.parse(line) as Message
     if (message.kind === 'site') return message
   }
@@ -82,7 +97,12 @@ describe('the server of the page', () => {
       [415, '/api/action', pause, { 'content-type': 'text/plain' }],
       [401, '/api/action', pause, { authorization: '' }],
       [401, '/api/stream', undefined, { authorization: `Bearer ${'x'.repeat(token.length)}` }],
-      [401, '/api/stream', undefined, { authorization: `Bearer ${new URL(await running.link()).hash.slice(6)}` }],
+      [
+        401,
+        '/api/stream',
+        undefined,
+        { authorization: `Bearer ${new URL(await running.link()).hash.slice(6)}` },
+      ],
       [401, '/api/session', { code: link.hash.slice(6) }],
       [401, '/api/session', {}],
       [400, '/api/action', { ...pause, signed: '00' }],
@@ -90,7 +110,8 @@ describe('the server of the page', () => {
       [413, '/api/action', { ...pause, site: 'x'.repeat(5_000) }],
       [404, '/v1/token'],
     ]
-    for (const [status, ...words] of cases) expect((await open(...words)).resume().statusCode, JSON.stringify(words)).toBe(status)
+    for (const [status, ...words] of cases)
+      expect((await open(...words)).resume().statusCode, JSON.stringify(words)).toBe(status)
     expect(signed()).toEqual([])
     expect(await send('/api/action', pause)).toEqual({ status: 200, body: expect.stringContaining('paused') })
     expect(signed()).toMatchObject([{ kind: 'rollout', isPaused: true }])
@@ -119,8 +140,15 @@ describe('the server of the page', () => {
     await start('--key', site.key)
     const node = idOf(2)
     site.agent.answer({
-      '/v1/access': () => ({ ...site.rollout, level: 3, admission: 'approve', banned: signed().map(() => ({ nodeId: node })) }),
-      '/v1/members': { items: [{ nodeId: node, name: 'edge-3\u001B[2K', endpoints: ['/ip4/192.0.2.3/tcp/1'] }] },
+      '/v1/access': () => ({
+        ...site.rollout,
+        level: 3,
+        admission: 'approve',
+        banned: signed().map(() => ({ nodeId: node })),
+      }),
+      '/v1/members': {
+        items: [{ nodeId: node, name: 'edge-3\u001B[2K', endpoints: ['/ip4/192.0.2.3/tcp/1'] }],
+      },
       '/v1/order': { accepted: true },
     })
     const ban = { verb: 'ban', site: (await firstSite()).name, node }
@@ -128,7 +156,9 @@ describe('the server of the page', () => {
       running.messages = ''
       const outcome = send('/api/action', ban)
       await expect.poll(() => running.messages, patiently).toContain('Sign this?')
-      expect(running.messages).toContain(`edge-3?[2K: fingerprint ${fingerprint(node)}, id ${node}\n  blocks 192.0.2.3`)
+      expect(running.messages).toContain(
+        `edge-3?[2K: fingerprint ${fingerprint(node)}, id ${node}\n  blocks 192.0.2.3`,
+      )
       expect((await send('/api/action', ban)).body).toContain('still in progress')
       running.stdin.write(answer)
       return (await outcome).body

@@ -27,7 +27,9 @@ function start(words: readonly string[] = [], environment: Readonly<Record<strin
 
 function screen(): string {
   const { active } = terminal.buffer
-  return Array.from({ length: terminal.rows }, (_, row) => active.getLine(row)?.translateToString(true)).join('\n')
+  return Array.from({ length: terminal.rows }, (_, row) => active.getLine(row)?.translateToString(true)).join(
+    '\n',
+  )
 }
 
 const untilShown = (text: string | RegExp): Promise<void> => expect.poll(screen, patiently).toMatch(text)
@@ -57,7 +59,10 @@ describe('the dashboard in a terminal', () => {
   it('shows the texts of nodes as text', async () => {
     const hostile = 'a\u001B]0;title\u0007\u001B[2J\u009B31m\r\n\u202Eb'
     const nodes = siteFixture(3).nodes.map((node) => ({ ...node, name: hostile, summary: hostile }))
-    routes.facts = { ...factsFixture({ ...siteFixture(3), nodes }), events: [eventFixture(1, 'Code', hostile)] }
+    routes.facts = {
+      ...factsFixture({ ...siteFixture(3), nodes }),
+      events: [eventFixture(1, 'Code', hostile)],
+    }
     await using running = start()
     await untilShown(/RECENT EVENTS\n.*a\?\]0;title\?+\[2J\?31m\?+b/)
     // oxlint-disable-next-line no-control-regex -- the sequences that the dashboard itself uses.
@@ -76,7 +81,12 @@ describe('the dashboard in a terminal', () => {
   })
 
   it('shows a fleet over SSH, the worst site first, and opens a site', async () => {
-    vi.stubEnv('PATH', site.ssh('case "$*" in *z-down*) echo "ssh: No route to host" >&2; exit 255;; esac; exec sh -c "$last"'))
+    vi.stubEnv(
+      'PATH',
+      site.ssh(
+        'case "$*" in *z-down*) echo "ssh: No route to host" >&2; exit 255;; esac; exec sh -c "$last"',
+      ),
+    )
     await using running = start(['--host', 'a-up', '--host', 'z-down'])
     await untilShown(/z-down +Unreachable: .*\n.* a-up +5\/5 +All 5 nodes are ready/)
     running.stdin.write('j\r')
@@ -85,7 +95,10 @@ describe('the dashboard in a terminal', () => {
 
   it('prints once into a pipe, and fails if there is no agent', async () => {
     const { code, stdout } = await site.agent.run('dashboard')
-    expect([code, stdout]).toEqual([0, expect.stringMatching(/^\+ All 5 nodes are ready[ -~\n]*edge-5[ -~\n]*$/)])
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringMatching(/^\+ All 5 nodes are ready[ -~\n]*edge-5[ -~\n]*$/),
+    ])
     routes.goDown()
     expect((await site.agent.run('dashboard')).stderr).toContain('ERR_AGENT_UNREACHABLE')
   })

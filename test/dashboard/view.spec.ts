@@ -23,11 +23,14 @@ describe('the view of a site', () => {
     expect(viewOf(site)).toMatchObject({ tone, headline })
   })
 
-  it.each(['pending', 'silent', 'unsupported', 'refused'] as const)('ignores the old report of a %s node', (knowledge) => {
-    const view = viewOf(withNode(siteFixture(3), 1, { knowledge, health: 'unknown' }))
-    expect(view.tone).toBe('unknown')
-    expect(view.nodes[1]).toMatchObject({ tone: 'unknown', load: null, disk: null })
-  })
+  it.each(['pending', 'silent', 'unsupported', 'refused'] as const)(
+    'ignores the old report of a %s node',
+    (knowledge) => {
+      const view = viewOf(withNode(siteFixture(3), 1, { knowledge, health: 'unknown' }))
+      expect(view.tone).toBe('unknown')
+      expect(view.nodes[1]).toMatchObject({ tone: 'unknown', load: null, disk: null })
+    },
+  )
 
   it('has nothing green once it is outdated', () => {
     expect(JSON.stringify(outdated(viewOf(siteFixture(3))))).not.toContain('"good"')
@@ -35,7 +38,9 @@ describe('the view of a site', () => {
 
   it('names a problem once, and blames only the node that is lost', () => {
     const { problems, nodes } = viewOf(siteFixture(12, [4]))
-    expect(problems.map(({ title, nodeIds }) => [title, nodeIds.length])).toEqual([['Nodes are unreachable', 11]])
+    expect(problems.map(({ title, nodeIds }) => [title, nodeIds.length])).toEqual([
+      ['Nodes are unreachable', 11],
+    ])
     expect(nodes.filter(({ tone }) => tone !== 'good').map(({ name }) => name)).toEqual(['edge-5'])
   })
 
@@ -62,7 +67,12 @@ describe('a fleet', () => {
 describe('the screen', () => {
   const sites = [{ name: 'site', view: viewOf(busy(siteFixture(100, [70]))), error: '' }]
 
-  it.each([[80, 25], [200, 60], [40, 10], [3, 2]])('fills exactly %i by %i', (columns, rows) => {
+  it.each([
+    [80, 25],
+    [200, 60],
+    [40, 10],
+    [3, 2],
+  ])('fills exactly %i by %i', (columns, rows) => {
     for (const page of ['Overview', 'Nodes', 'Events', 'Plans'] as const) {
       const { lines } = screenOf(sites, { site: undefined, page, offset: 999 }, { columns, rows })
       expect(lines).toHaveLength(rows)
@@ -71,8 +81,14 @@ describe('the screen', () => {
   })
 
   it('shows the one lost node of a hundred without scrolling', () => {
-    const { lines, offsetMax } = screenOf(sites, { site: undefined, page: 'Overview', offset: 0 }, { columns: 80, rows: 25 })
-    expect(lines.map((line) => plainLine(line, 80)).join('\n')).toMatch(/^x +edge-71 +Unreachable[^]*and \d+ ready/m)
+    const { lines, offsetMax } = screenOf(
+      sites,
+      { site: undefined, page: 'Overview', offset: 0 },
+      { columns: 80, rows: 25 },
+    )
+    expect(lines.map((line) => plainLine(line, 80)).join('\n')).toMatch(
+      /^x +edge-71 +Unreachable[^]*and \d+ ready/m,
+    )
     expect(offsetMax).toBe(0)
   })
 })

@@ -30,7 +30,8 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
   /** $MUSTER_TEST_PICTURES names a directory for a screenshot of each step. */
   const picture = async (name: string): Promise<void> => {
     const directory = process.env['MUSTER_TEST_PICTURES']
-    if (directory !== undefined) writeFileSync(join(directory, `${name}.png`), await page.screenshot({ fullPage: true }))
+    if (directory !== undefined)
+      writeFileSync(join(directory, `${name}.png`), await page.screenshot({ fullPage: true }))
   }
   const untilHeadline = async (name: RegExp, step: string): Promise<void> => {
     try {
@@ -45,7 +46,9 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
 
   it('sees a lab bootstrap, lose a server and heal, admits a machine, and survives a lost connection', () =>
     withLab({ name: 'dashboard', nodes: 3, admission: 'approve' }, async (lab) => {
-      const command = spawn(process.execPath, [bundle, 'lab', 'dashboard', '--name', lab.name], { stdio: ['ignore', 'pipe', 'ignore'] })
+      const command = spawn(process.execPath, [bundle, 'lab', 'dashboard', '--name', lab.name], {
+        stdio: ['ignore', 'pipe', 'ignore'],
+      })
       const exited = once(command, 'exit')
       try {
         const [link] = (await once(createInterface({ input: command.stdout }), 'line')) as [string]
@@ -90,7 +93,9 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
         const secrets = [
           await client.token(),
           readFileSync(operatorKeyOf(lab.state), 'utf8'),
-          readFileSync(join(lab.hosts[0]!.root, 'var/lib/rancher/k3s/server/token'), 'utf8').split(':').at(-1)!,
+          readFileSync(join(lab.hosts[0]!.root, 'var/lib/rancher/k3s/server/token'), 'utf8')
+            .split(':')
+            .at(-1)!,
         ].map((secret) => secret.trim().slice(-24))
         expect(streamed()).toContain(nodeId)
         expect(secrets.filter((secret) => streamed().includes(secret))).toEqual([])
@@ -103,16 +108,24 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
 
   it('keeps a hundred simulated nodes readable, on a desk and on a phone', async () => {
     const timeline = [{ at: '150s', power_cut: 'h42, h77' }]
-    const { frames } = record({ name: 'large', machines: 100, bootstrap: { expect: 100 }, duration: '200s', timeline, expect: [] }, 1, 1)
+    const { frames } = record(
+      { name: 'large', machines: 100, bootstrap: { expect: 100 }, duration: '200s', timeline, expect: [] },
+      1,
+      1,
+    )
     const board = new Board(['large'])
     board.updateSite('large', { view: frames[0]?.view ?? null })
     const finished = new AbortController()
     try {
-      await page.goto(await new Promise((onLink) => void servePage({ board, port: 0, onLink }, finished.signal)))
+      await page.goto(
+        await new Promise((onLink) => void servePage({ board, port: 0, onLink }, finished.signal)),
+      )
       for (const width of [1_360, 390]) {
         await page.setViewportSize({ width, height: 900 })
         await untilHeadline(/h42 and h77 are unreachable/, `hundred-${width}`)
-        await expect.poll(() => page.evaluate(unreadableLabels), { timeout: 20_000 * timeFactor }).toEqual({ labels: 100, unreadable: [] })
+        await expect
+          .poll(() => page.evaluate(unreadableLabels), { timeout: 20_000 * timeFactor })
+          .toEqual({ labels: 100, unreadable: [] })
       }
       expect(await accessibilityViolations(page)).toEqual([])
     } finally {
@@ -137,6 +150,8 @@ const unreadableLabels = `{
 async function recordStream(page: Page): Promise<() => string> {
   let text = ''
   await page.exposeFunction('onStreamed', (line: string) => void (text += line))
-  await page.addInitScript('{ const { parse } = JSON; JSON.parse = (line) => (window.onStreamed(line), parse(line)) }')
+  await page.addInitScript(
+    '{ const { parse } = JSON; JSON.parse = (line) => (window.onStreamed(line), parse(line)) }',
+  )
   return () => text
 }

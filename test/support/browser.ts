@@ -11,7 +11,12 @@ export const chromiumPath: string | undefined = (process.env['PATH'] ?? '')
 
 /** Starts a Chromium that makes no requests of its own. */
 export function launchBrowser(): Promise<Browser> {
-  const quiet = ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run']
+  const quiet = [
+    '--disable-background-networking',
+    '--disable-component-update',
+    '--disable-sync',
+    '--no-first-run',
+  ]
   return chromium.launch({
     executablePath: chromiumPath ?? 'chromium',
     args: ['--disable-gpu', '--disable-quic', ...quiet],

@@ -12,7 +12,7 @@ import type { EventSource } from '../events/placement.ts'
 import { runOf } from '../events/recorder.ts'
 import { knowledgeOf, siteNodeIds } from './present-site.ts'
 import { nodeNames } from './report.ts'
-import type { Survey } from './survey.ts'
+import type { Known, Survey } from './survey.ts'
 
 const limitDefault = 1_000
 /** A list of so many events fits into one response of the API. */
@@ -24,7 +24,7 @@ export interface SiteEventsInit {
   readonly view: () => NodeView
   readonly timeMs: () => number
   readonly own: () => readonly Entry[]
-  readonly survey: Pick<Survey, 'heard' | 'revision'>
+  readonly survey: Pick<Survey, 'revision'> & { heard(id: NodeId): Pick<Known, 'outcome' | 'last' | 'events'> | undefined }
 }
 
 const gapTexts: Readonly<Record<Exclude<EventGap['reason'], 'dropped'>, string>> = {

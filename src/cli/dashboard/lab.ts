@@ -24,7 +24,12 @@ export async function showLab(invocation: Invocation): Promise<void> {
   const board = new Board([name])
   const signer = new Signer(board, operatorOf(invocation), signal)
   const key = [operatorKeyOf(lab.state)].find(existsSync)
-  const site = new LabSite(lab, board, name, (socket) => new MusterClient({ socket, key, confirm: signer.confirm }))
+  const site = new LabSite(
+    lab,
+    board,
+    name,
+    (socket) => new MusterClient({ socket, key, confirm: signer.confirm }),
+  )
   const perform = (action: Action): Promise<string> => {
     if (!('site' in action)) return site.perform(action)
     if (site.client === undefined) throw usage('no agent is running')

@@ -25,7 +25,8 @@ export function operatorOf({ terminal: { stdin, stderr }, signal }: Invocation):
   return {
     tell: (line) => void stderr.write(`${line}\n`),
     ask: async (text) => {
-      if (stdin.isTTY !== true) throw usage('this request must be confirmed, and the dashboard has no terminal')
+      if (stdin.isTTY !== true)
+        throw usage('this request must be confirmed, and the dashboard has no terminal')
       const lines = createInterface({ input: stdin, terminal: false, signal })
       const timer = setTimeout(() => lines.close(), answerWithinMs)
       const closed = new Promise<string>((resolve) => lines.once('close', () => resolve('')))

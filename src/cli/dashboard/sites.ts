@@ -35,7 +35,11 @@ export async function showSites(invocation: Invocation): Promise<void> {
         key,
         passphrase: (path) => signer.atTerminal(() => passphraseOf(invocation, path)),
         confirm: signer.confirm,
-        onSshOutput: (text) => void (ownsScreen || terminal.stderr.write(text.replaceAll(/[^\n]+/g, (line) => printable(line.trimEnd())))),
+        onSshOutput: (text) =>
+          void (
+            ownsScreen ||
+            terminal.stderr.write(text.replaceAll(/[^\n]+/g, (line) => printable(line.trimEnd())))
+          ),
       }),
     ]),
   )
@@ -43,10 +47,15 @@ export async function showSites(invocation: Invocation): Promise<void> {
   const onFailure = (error: unknown): void => {
     if (clients.size === 1 && board.sites[0]?.view === null) throw error
   }
-  const feeds = Promise.all([...clients].map(([name, client]) => feedSite(board, name, client, signal, onFailure)))
+  const feeds = Promise.all(
+    [...clients].map(([name, client]) => feedSite(board, name, client, signal, onFailure)),
+  )
   try {
     // ssh may ask for a password first. In a fleet, one site that is down must not delay the others.
-    await Promise.race([feeds, heard(board, terminal.stdout.isTTY === true || flags.isSet('web') ? 'some' : 'every')])
+    await Promise.race([
+      feeds,
+      heard(board, terminal.stdout.isTTY === true || flags.isSet('web') ? 'some' : 'every'),
+    ])
     if (signal.aborted) return
     if (flags.isSet('web')) {
       const perform = (action: Action): Promise<string> => {

@@ -34,7 +34,8 @@ export async function follow(onChange: (known: Known) => void): Promise<never> {
     } catch {
       update({ link: 'lost' })
     }
-    if (known.link === 'refused') await new Promise((done) => addEventListener('hashchange', done, { once: true }))
+    if (known.link === 'refused')
+      await new Promise((done) => addEventListener('hashchange', done, { once: true }))
     else await new Promise((done) => setTimeout(done, retryMs))
   }
 }

@@ -38,12 +38,15 @@ export function Fleet(props: {
                   <small>{error || view?.problems[0]?.message}</small>
                 </span>
                 <span class="steps" aria-hidden="true">
-                  {[...Map.groupBy(shown.toSorted(bySeverity).toReversed(), (node) => node.tone)].map(([each, same]) => (
-                    <i key={each} class={each} style={{ flex: same.length }} />
-                  ))}
+                  {[...Map.groupBy(shown.toSorted(bySeverity).toReversed(), (node) => node.tone)].map(
+                    ([each, same]) => (
+                      <i key={each} class={each} style={{ flex: same.length }} />
+                    ),
+                  )}
                 </span>
                 <span class="faint number">
-                  {shown.length > 0 && `${shown.filter(({ isOnline }) => isOnline).length} of ${shown.length} online`}
+                  {shown.length > 0 &&
+                    `${shown.filter(({ isOnline }) => isOnline).length} of ${shown.length} online`}
                 </span>
               </a>
             </li>

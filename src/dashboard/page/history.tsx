@@ -3,7 +3,10 @@ import { useState } from 'preact/hooks'
 import type { EventView, SiteView } from '../../site-view/view.ts'
 import { Ago, Card, Empty, matches, Search } from './parts.tsx'
 
-export function EventList(props: { readonly events: readonly EventView[]; readonly isBrief?: boolean }): VNode {
+export function EventList(props: {
+  readonly events: readonly EventView[]
+  readonly isBrief?: boolean
+}): VNode {
   if (props.events.length === 0) return <Empty>No events.</Empty>
   return (
     <ol class={`events ${props.isBrief === true ? 'brief' : ''}`}>
@@ -26,7 +29,9 @@ export function Events({ view }: { readonly view: SiteView }): VNode {
   const [search, setSearch] = useState('')
   return (
     <Card title="Events" aside={<Search label="Filter events" value={search} onChange={setSearch} />}>
-      <EventList events={view.events.filter(({ code, message, node }) => matches(search, code, message, node))} />
+      <EventList
+        events={view.events.filter(({ code, message, node }) => matches(search, code, message, node))}
+      />
     </Card>
   )
 }

@@ -2,7 +2,13 @@ import type { VNode } from 'preact'
 import type { LabHostView } from '../messages.ts'
 import { ActionButton, Badge, Card } from './parts.tsx'
 
-const agentWords = { starting: 'Starting', running: 'On', paused: 'Frozen', stopped: 'Agent stopped', off: 'Off' }
+const agentWords = {
+  starting: 'Starting',
+  running: 'On',
+  paused: 'Frozen',
+  stopped: 'Agent stopped',
+  off: 'Off',
+}
 
 /** The hosts of a lab, with the faults that can be injected. */
 export function LabHosts({ hosts }: { readonly hosts: readonly LabHostView[] }): VNode {

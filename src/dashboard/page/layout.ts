@@ -46,7 +46,10 @@ function grid(nodes: readonly NodeView[], width: number): Layout {
   const margin = 12
   const rowHeight = 58
   const longest = Math.max(...nodes.map(({ name }) => name.length))
-  const columns = Math.max(1, Math.floor((width - 2 * margin) / Math.min(Math.max(longest * 6.4 + 10, 56), 112)))
+  const columns = Math.max(
+    1,
+    Math.floor((width - 2 * margin) / Math.min(Math.max(longest * 6.4 + 10, 56), 112)),
+  )
   const cell = (width - 2 * margin) / columns
   const places = new Map<string, Point>()
   const zones: Layout['zones'][number][] = []
@@ -64,7 +67,14 @@ function grid(nodes: readonly NodeView[], width: number): Layout {
       })
     top += rowHeight * Math.ceil(members.length / columns) + 8
   }
-  return { shape: 'grid', height: top, labelWidth: cell - 4, places, centre: { x: width / 2, y: top / 2 }, zones }
+  return {
+    shape: 'grid',
+    height: top,
+    labelWidth: cell - 4,
+    places,
+    centre: { x: width / 2, y: top / 2 },
+    zones,
+  }
 }
 
 /** The SVG path between two places. */

@@ -32,7 +32,9 @@ function App(): VNode {
   const { link, board } = known
   const route = new URLSearchParams(location.hash.slice(1))
   const isFleet = known.sites.length > 1
-  const sites = known.sites.map((one) => (link === 'live' ? one : { ...one, error: 'The page is disconnected.' }))
+  const sites = known.sites.map((one) =>
+    link === 'live' ? one : { ...one, error: 'The page is disconnected.' },
+  )
   const site = isFleet ? sites.find(({ name }) => name === route.get('site')) : sites[0]
   const latest = frame ?? site?.view ?? null
   const view = latest !== null && site?.error !== '' ? outdated(latest) : latest
@@ -55,7 +57,8 @@ function App(): VNode {
       <main>
         {link === 'refused' && (
           <Notice tone="warn" title="This tab needs a new link">
-            Each link works once. Open the latest one that <code>muster dashboard</code> printed in its terminal.
+            Each link works once. Open the latest one that <code>muster dashboard</code> printed in its
+            terminal.
           </Notice>
         )}
         {link === 'lost' && (
@@ -128,7 +131,11 @@ function TopBar({ known, site }: { readonly known: Known; readonly site: string 
   )
 }
 
-function Notice(props: { readonly tone: Tone; readonly title: string; readonly children: ComponentChildren }): VNode {
+function Notice(props: {
+  readonly tone: Tone
+  readonly title: string
+  readonly children: ComponentChildren
+}): VNode {
   return (
     <div class={`notice ${props.tone}`} role="alert">
       <Mark tone={props.tone} />

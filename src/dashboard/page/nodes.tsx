@@ -3,13 +3,27 @@ import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { NodeView, SiteView } from '../../site-view/view.ts'
 import { bySeverity } from '../../site-view/view.ts'
 import { Problems } from './overview.tsx'
-import { ActionButton, Ago, Around, Badge, Card, Empty, Icon, matches, Meter, RoleIcon, Search } from './parts.tsx'
+import {
+  ActionButton,
+  Ago,
+  Around,
+  Badge,
+  Card,
+  Empty,
+  Icon,
+  matches,
+  Meter,
+  RoleIcon,
+  Search,
+} from './parts.tsx'
 
 export function Nodes({ view }: { readonly view: SiteView }): VNode {
   const { select } = useContext(Around)
   const [search, setSearch] = useState('')
   const nodes = view.nodes
-    .filter(({ name, role, zone, state, address, version }) => matches(search, name, role, zone, state, address, version))
+    .filter(({ name, role, zone, state, address, version }) =>
+      matches(search, name, role, zone, state, address, version),
+    )
     .toSorted(bySeverity)
   return (
     <Card title="Nodes" aside={<Search label="Filter nodes" value={search} onChange={setSearch} />}>
@@ -141,7 +155,9 @@ export function NodeDetails({ node, view }: { readonly node: NodeView; readonly 
           <footer>
             <span class="faint">You confirm these in the terminal.</span>
             <div class="buttons" onClick={close}>
-              {!node.isOnline && <ActionButton action={{ verb: 'remove', site, node: node.id }}>Remove…</ActionButton>}
+              {!node.isOnline && (
+                <ActionButton action={{ verb: 'remove', site, node: node.id }}>Remove…</ActionButton>
+              )}
               <ActionButton look="danger" action={{ verb: 'ban', site, node: node.id }}>
                 Ban…
               </ActionButton>

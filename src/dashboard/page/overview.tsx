@@ -17,7 +17,11 @@ export function Overview(props: {
 }): VNode {
   const { view, lab } = props
   const more = view.problems.slice(problemsShown)
-  const isCrowded = lab !== null || view.problems.length > 1 || view.pending.length > 0 || (view.rollout?.state ?? 'done') !== 'done'
+  const isCrowded =
+    lab !== null ||
+    view.problems.length > 1 ||
+    view.pending.length > 0 ||
+    (view.rollout?.state ?? 'done') !== 'done'
   const events = (
     <Card title="Recent events" aside={<a href={props.eventsLink}>All events</a>}>
       <EventList events={view.events.slice(0, view.problems.length > 0 ? 5 : 8)} isBrief />
@@ -108,7 +112,11 @@ function Pending({ machines }: { readonly machines: readonly PendingMachine[] })
               <code>{fingerprint}</code>
             </div>
             {canSign && (
-              <ActionButton look="primary" label={`Admit ${fingerprint}`} action={{ verb: 'admit', site, node: id }}>
+              <ActionButton
+                look="primary"
+                label={`Admit ${fingerprint}`}
+                action={{ verb: 'admit', site, node: id }}
+              >
                 Admit
               </ActionButton>
             )}

@@ -52,7 +52,13 @@ export function Mark({ tone }: { readonly tone: Tone }): VNode {
   )
 }
 
-export function Badge({ tone, children }: { readonly tone: Tone; readonly children: ComponentChildren }): VNode {
+export function Badge({
+  tone,
+  children,
+}: {
+  readonly tone: Tone
+  readonly children: ComponentChildren
+}): VNode {
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
@@ -109,7 +115,12 @@ export function ActionButton(props: {
     void act(props.action).finally(() => setBusy(false))
   }
   return (
-    <button class={`button ${props.look ?? ''}`} aria-label={props.label} aria-disabled={isBusy} onClick={send}>
+    <button
+      class={`button ${props.look ?? ''}`}
+      aria-label={props.label}
+      aria-disabled={isBusy}
+      onClick={send}
+    >
       {props.children}
     </button>
   )

@@ -29,7 +29,12 @@ export function SiteMap({ view }: { readonly view: SiteView }): VNode {
       <div ref={frame} class={`map ${layout.shape}`} style={{ height: `${layout.height}px` }}>
         {width > 0 && (
           <>
-            <svg width={width} height={layout.height} aria-hidden="true" class={view.nodes.length > 6 ? 'dense' : ''}>
+            <svg
+              width={width}
+              height={layout.height}
+              aria-hidden="true"
+              class={view.nodes.length > 6 ? 'dense' : ''}
+            >
               {drawn.map((path) => (
                 <Path
                   key={`${path.from} ${path.to}`}
@@ -52,7 +57,9 @@ export function SiteMap({ view }: { readonly view: SiteView }): VNode {
         )}
       </div>
       <footer>
-        <span>{layout.shape === 'ring' ? 'Select a node for its details' : 'Direct paths are not drawn'}</span>
+        <span>
+          {layout.shape === 'ring' ? 'Select a node for its details' : 'Direct paths are not drawn'}
+        </span>
         <span>{pathsText(layout.shape === 'ring' ? unusual : betweenOnline(unusual, view))}</span>
       </footer>
     </Card>

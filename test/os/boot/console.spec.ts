@@ -69,11 +69,15 @@ describe('the screen', () => {
       liveness: index === 70 ? 'dead' : 'alive',
       phase: 'k3s-ready',
     })) as unknown as MemberItem[]
-    expect(consoleScreen({ ...view, members }).join('\n')).toMatch(/one is missing\n\n.*\nx +n70\? +Unreachable[^]*and \d+ ready/)
+    expect(consoleScreen({ ...view, members }).join('\n')).toMatch(
+      /one is missing\n\n.*\nx +n70\? +Unreachable[^]*and \d+ ready/,
+    )
     for (const errors of [[], ['one'], ['one', 'two', 'three'].map((word) => `${word} `.repeat(40))]) {
       const screen = consoleScreen({ ...view, errors, members })
       expect(screen).toHaveLength(24)
-      expect(consoleScreen({ ...view, errors }).filter((line, row) => line !== '' && line !== screen[row])).toEqual([])
+      expect(
+        consoleScreen({ ...view, errors }).filter((line, row) => line !== '' && line !== screen[row]),
+      ).toEqual([])
     }
   })
 
