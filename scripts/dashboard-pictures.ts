@@ -52,7 +52,7 @@ try {
     await new Promise((onLink, fail) => servePage({ board, port: 0, onLink }, finished.signal).catch(fail)),
   )
   await page.locator('.node.bad').waitFor()
-  await page.screenshot({ path: pathOf('dashboard') })
+  await page.screenshot({ path: pathOf('dashboard'), fullPage: true })
   await page.goto('about:blank')
   await page.setContent(
     `<pre style="width:max-content;padding:16px;background:#16171b;font:13px/18px monospace">${terminal}</pre>`,

@@ -1,10 +1,10 @@
-import { fileURLToPath } from 'node:url'
+import { createRequire } from 'node:module'
 import { brotliCompressSync } from 'node:zlib'
 import type { Plugin } from 'rolldown'
 import { pageTexts } from '../src/dashboard/page-texts.ts'
 
 /** A file of the one npm package that the page contains. */
-export const pageLibrary: string = fileURLToPath(import.meta.resolve('preact'))
+export const pageLibrary: string = createRequire(import.meta.url).resolve('preact')
 
 /**
  * A rolldown plugin that replaces `src/dashboard/page-texts.ts` with the finished page. It is compressed, because every agent

@@ -1,5 +1,6 @@
 import type { BackupItem } from '../api/resources.ts'
 import type { PlanChange, SiteEvent, SiteResource, SiteRollout } from '../api/site-resources.ts'
+import { majorityOf } from '../core/model/majority.ts'
 import { are, counted } from '../core/status/phrases.ts'
 import { type RolloutProgress, rolloutStatusText } from '../core/status/rollout-machine.ts'
 import { nodesOf, pathsOf } from './nodes.ts'
@@ -11,15 +12,18 @@ import { agoText } from './view.ts'
 export interface SiteFacts {
   readonly site: SiteResource
   readonly events: readonly SiteEvent[]
+  /** Sentences about the events that are missing. */
+  readonly gaps?: readonly string[]
   readonly plans: readonly PlanChange[]
   readonly backups: readonly BackupItem[]
 }
 
 export const eventsShownMax = 200
 const plansShownMax = 50
+const gapsShownMax = 3
 
 /** The site as both dashboards show it. Pure. It copies named fields only, so a node cannot add anything to a view. */
-export function presentView({ site, events, plans, backups }: SiteFacts): SiteView {
+export function presentView({ site, events, gaps = [], plans, backups }: SiteFacts): SiteView {
   const nodes = nodesOf(site)
   const problems = problemsOf(site)
   const nowMs = Date.parse(site.time)
@@ -30,7 +34,7 @@ export function presentView({ site, events, plans, backups }: SiteFacts): SiteVi
     viewpoint: site.via.name,
     cluster: site.plan?.clusterId.slice(0, 12) ?? '',
     generation: site.plan?.generation ?? -1,
-    figures: [nodeFigure(nodes), quorumFigure(site), planFigure(site), backupFigure(site, age)],
+    figures: [nodeFigure(nodes), serverFigure(site), planFigure(site), backupFigure(site, age)],
     nodes,
     paths: pathsOf(site),
     problems,
@@ -52,6 +56,7 @@ export function presentView({ site, events, plans, backups }: SiteFacts): SiteVi
         node: seenBy.length > 2 ? `${seenBy[0]} and others` : seenBy.join(', '),
         ageMs: age(Date.parse(time)),
       })),
+    gaps: gaps.length <= gapsShownMax ? gaps : [...gaps.slice(0, gapsShownMax), 'Events of other nodes are missing too.'],
     plans: plans
       .slice(-plansShownMax)
       .toReversed()
@@ -67,7 +72,7 @@ export function presentView({ site, events, plans, backups }: SiteFacts): SiteVi
 }
 
 function verdict(
-  { plan, quorum, rollout }: SiteResource,
+  { plan, quorum, rollout, pending, via }: SiteResource,
   nodes: readonly NodeView[],
   problems: readonly Problem[],
 ): Pick<SiteView, 'tone' | 'headline'> {
@@ -78,7 +83,8 @@ function verdict(
   }
   const worst = (tone: Tone): string | undefined => problems.find((one) => one.tone === tone)?.title
   const cases: readonly (readonly [Tone, string | false | undefined])[] = [
-    ['bad', quorum !== null && quorum.alive < quorum.need && 'The cluster has lost quorum'],
+    // The node cannot tell whether the others are dead, or work without it.
+    ['bad', quorum !== null && quorum.alive < quorum.need && `${via.name} cannot reach a quorum`],
     ['bad', plan?.phase === 'active' && worst('bad')],
     ['bad', rollout?.state === 'halted' && 'The rollout has halted'],
     ['warn', who('bad') && `${who('bad')} unreachable`],
@@ -94,6 +100,7 @@ function verdict(
         `Rolling out ${rollout.target}`,
     ],
     ['warn', worst('warn')],
+    ['warn', pending.length > 0 && `${counted(pending.length, 'machine')} ${are(pending.length)} waiting to be admitted`],
     ['busy', who('busy') && `${who('busy')} not ready yet`],
   ]
   const [tone, headline] = cases.find(([, text]) => text) ?? ['good']
@@ -115,19 +122,22 @@ function nodeFigure(nodes: readonly NodeView[]): Figure {
     : { label: 'Nodes online', value, detail: roles.join(', ') || 'No roles yet', tone: 'good' }
 }
 
-function quorumFigure({ quorum }: SiteResource): Figure {
-  const label = 'Voters online'
-  if (quorum === null) return { label, value: 'None', detail: 'Not chosen yet', tone: 'unknown' }
-  const value = `${quorum.alive} of ${quorum.voters}`
-  const spare = quorum.alive - quorum.need
-  if (spare < 0) return { label, value, detail: `No quorum: ${quorum.need} needed`, tone: 'bad' }
-  if (spare > 0) return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
-  return {
-    label,
-    value,
-    detail: 'Tolerates no failure',
-    tone: quorum.alive < quorum.voters ? 'warn' : 'good',
-  }
+/** The cluster needs a majority of the servers for etcd, and one of the voters for its plans. */
+function serverFigure({ plan, quorum, nodes }: SiteResource): Figure {
+  const label = 'Servers online'
+  const servers = nodes.filter(({ role }) => role === 'control-plane')
+  if (quorum === null || servers.length === 0) return { label, value: 'None', detail: 'Not chosen yet', tone: 'unknown' }
+  const online = servers.filter(({ liveness }) => liveness === 'alive').length
+  const value = `${online} of ${servers.length}`
+  if (plan?.phase !== 'active') return { label, value, detail: 'Bootstrapping', tone: 'busy' }
+  const spare = Math.min(online - majorityOf(servers.length), quorum.alive - quorum.need)
+  if (spare < 0) return { label, value, detail: 'No quorum', tone: 'bad' }
+  const doubtsEtcd = servers.some(
+    ({ knowledge, report }) =>
+      knowledge === 'current' && report?.problems.some(({ type }) => type === 'EtcdRedundant' || type === 'EtcdQuorum'),
+  )
+  if (spare > 0 && !doubtsEtcd) return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
+  return { label, value, detail: 'Tolerates no failure', tone: servers.length > 2 || doubtsEtcd ? 'warn' : 'good' }
 }
 
 function planFigure({ plan, nodes }: SiteResource): Figure {

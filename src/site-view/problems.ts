@@ -23,8 +23,8 @@ const stages: ReadonlySet<string> = new Set([
 ])
 
 /** What the nodes wait for and warn of, each thing once, in the words of the viewpoint if it reports it too. */
-export function problemsOf({ nodes }: SiteResource): readonly Problem[] {
-  const all = nodes.toSorted((a, b) => Number(b.self) - Number(a.self)).flatMap(problemsAt)
+export function problemsOf({ nodes, pending }: SiteResource): readonly Problem[] {
+  const all = nodes.toSorted((a, b) => Number(b.self) - Number(a.self)).flatMap((node) => problemsAt(node, pending.length > 0))
   return [...Map.groupBy(all, ({ title }) => title).values()]
     .flatMap((same) =>
       same.slice(0, 1).map((first) => ({
@@ -36,7 +36,7 @@ export function problemsOf({ nodes }: SiteResource): readonly Problem[] {
     .toSorted(bySeverity)
 }
 
-function problemsAt({ nodeId, knowledge, report, summary }: SiteNode): readonly Problem[] {
+function problemsAt({ nodeId, knowledge, report, summary }: SiteNode, listsPending: boolean): readonly Problem[] {
   const common = { nodeIds: [nodeId], hint: '', progress: null }
   if (knowledge === 'unsupported' || knowledge === 'refused')
     return [{ ...common, tone: 'unknown', title: 'No report', message: summary }]
@@ -50,7 +50,7 @@ function problemsAt({ nodeId, knowledge, report, summary }: SiteNode): readonly 
   }))
   const isStarting = !report.ready && waits[0]?.tone === 'busy'
   const conditions = report.problems
-    .filter(({ type }) => !(isStarting && stages.has(type)))
+    .filter(({ type }) => !(isStarting && stages.has(type)) && !(listsPending && type === 'Admission'))
     .map(({ type, reason, message, hint }): Problem => ({
       ...common,
       tone: vital.has(type) ? 'bad' : 'warn',
@@ -67,6 +67,7 @@ function problemsAt({ nodeId, knowledge, report, summary }: SiteNode): readonly 
 /** Of conditions whose reasons mean little by themselves. */
 const titles: Readonly<Record<string, string>> = {
   MembersHeard: 'Nodes are unreachable',
+  Admission: 'Machines are waiting to be admitted',
   PeersFound: 'No peers',
   Chartered: 'No initial plan',
   ClusterActive: 'The cluster is not active',

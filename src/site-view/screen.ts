@@ -79,7 +79,7 @@ function sitePage(site: SiteEntry, { page }: Position, width: number, room: numb
   const bodies = {
     Overview: (shown: SiteView) => overview(shown, width, room - lost.length),
     Nodes: (shown: SiteView) => nodeTable(shown.nodes, width, Infinity),
-    Events: (shown: SiteView) => eventLines(shown, width),
+    Events: (shown: SiteView) => [...shown.gaps.flatMap((gap) => paragraph(gap, width, 'faint')), ...eventLines(shown, width)],
     Plans: (shown: SiteView) => planLines(shown, width),
   }
   const where =
@@ -198,7 +198,7 @@ export function nodeTable(nodes: readonly NodeRow[], width: number, room: number
 }
 
 function eventLines({ events }: SiteView, width: number, isBrief = false): readonly Line[] {
-  if (events.length === 0) return isBrief ? [] : [[['No events.', 'faint']]]
+  if (events.length === 0) return isBrief ? [] : [[['No events yet.', 'faint']]]
   return events.flatMap(({ ageMs, tone, message }) =>
     paragraph(message, width - 7, 'plain', isBrief ? 1 : Infinity).map((line, index): Line => [
       [(index === 0 ? ageText(ageMs) : '').padStart(4), 'faint'],

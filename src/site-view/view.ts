@@ -24,6 +24,8 @@ export interface SiteView {
   readonly rollout: RolloutView | null
   /** Events, plans and backups have the newest first. */
   readonly events: readonly EventView[]
+  /** Sentences about the events that are missing. */
+  readonly gaps: readonly string[]
   readonly plans: readonly PlanView[]
   readonly backups: readonly BackupView[]
 }

@@ -16,7 +16,7 @@ describe('the view of a site', () => {
   it.each([
     [siteFixture(3), 'good', 'All 3 nodes are ready'],
     [siteFixture(5, [4]), 'warn', 'edge-5 is unreachable'],
-    [siteFixture(5, [1, 2]), 'bad', 'The cluster has lost quorum'],
+    [siteFixture(5, [1, 2]), 'bad', 'edge-1 cannot reach a quorum'],
     [busy(siteFixture(5, [2])), 'busy', 'Rolling out image 1.5.0'],
     [{ ...siteFixture(2), plan: null, quorum: null }, 'busy', 'The nodes are discovering each other'],
   ])('has a headline: %#', (site, tone, headline) => {
@@ -31,6 +31,11 @@ describe('the view of a site', () => {
       expect(view.nodes[1]).toMatchObject({ tone: 'unknown', load: null, disk: null })
     },
   )
+
+  it('counts the failures that etcd tolerates, even if more nodes vote', () => {
+    const site = { ...siteFixture(7, [2]), quorum: { voters: 7, alive: 6, need: 4 } }
+    expect(viewOf(site).figures[1]).toMatchObject({ value: '2 of 3', detail: 'Tolerates no failure' })
+  })
 
   it('has nothing green once it is outdated', () => {
     expect(JSON.stringify(outdated(viewOf(siteFixture(3))))).not.toContain('"good"')

@@ -69,7 +69,7 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
         await click('Cut off h3')
         await untilHeadline(/h3 is unreachable/, 'lab-5-cut')
         await click('View from h3')
-        await untilHeadline(/lost quorum/, 'lab-6-other-side')
+        await untilHeadline(/h3 cannot reach a quorum/, 'lab-6-other-side')
         await click('Heal')
         await untilHeadline(/All 3 nodes are ready/, 'lab-7-healed')
 

@@ -20,7 +20,7 @@ const entriesMax = 20_000
 const entriesPerNodeMin = 50
 
 /** What is known of one other node. */
-interface Known extends Heard {
+export interface Known extends Heard {
   readonly askedAt: Instant
   /** Its record at that time. */
   readonly record: MemberRecord | undefined

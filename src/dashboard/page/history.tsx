@@ -7,7 +7,7 @@ export function EventList(props: {
   readonly events: readonly EventView[]
   readonly isBrief?: boolean
 }): VNode {
-  if (props.events.length === 0) return <Empty>No events.</Empty>
+  if (props.events.length === 0) return <Empty>No events yet.</Empty>
   return (
     <ol class={`events ${props.isBrief === true ? 'brief' : ''}`}>
       {props.events.map(({ id, tone, code, message, node, ageMs }) => (
@@ -32,6 +32,7 @@ export function Events({ view }: { readonly view: SiteView }): VNode {
       <EventList
         events={view.events.filter(({ code, message, node }) => matches(search, code, message, node))}
       />
+      {view.gaps.length > 0 && <footer>{view.gaps.join(' ')}</footer>}
     </Card>
   )
 }
@@ -52,7 +53,7 @@ export function Plans({ view }: { readonly view: SiteView }): VNode {
               </h3>
               {signer !== '' && (
                 <small>
-                  Signed by <code>{signer}</code>
+                  Requested by key <code>{signer}</code>
                 </small>
               )}
               {changes.length > 0 && (

@@ -25,7 +25,7 @@ export function layoutOf(nodes: readonly NodeView[], width: number): Layout {
 
 function ring(nodes: readonly NodeView[], width: number): Layout {
   const count = nodes.length
-  const height = count <= 2 ? 260 : count <= 6 ? (width < 560 ? 370 : 430) : 520
+  const height = count <= 2 ? 260 : count <= 6 ? (width < 560 ? 370 : 430) : count <= 8 ? 470 : 520
   const labelWidth = width < 560 ? 104 : 112
   const radiusY = height / 2 - 84
   // Beside a large ring, names stand to the left and to the right.

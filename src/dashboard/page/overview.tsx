@@ -19,12 +19,12 @@ export function Overview(props: {
   const more = view.problems.slice(problemsShown)
   const isCrowded =
     lab !== null ||
-    view.problems.length > 1 ||
+    view.problems.length > 2 ||
     view.pending.length > 0 ||
     (view.rollout?.state ?? 'done') !== 'done'
   const events = (
     <Card title="Recent events" aside={<a href={props.eventsLink}>All events</a>}>
-      <EventList events={view.events.slice(0, view.problems.length > 0 ? 5 : 8)} isBrief />
+      <EventList events={view.events.slice(0, isCrowded ? 6 : 7 - 2 * view.problems.length)} isBrief />
     </Card>
   )
   return (
