@@ -49,7 +49,9 @@ const browser = await launchBrowser()
 try {
   const page = await browser.newPage({ viewport: { width: 1_180, height: 900 }, reducedMotion: 'reduce' })
   await page.goto(
-    await new Promise((onLink, fail) => servePage({ board, port: 0, onLink }, finished.signal).catch(fail)),
+    await new Promise(
+      (onLink, fail) => void servePage({ board, port: 0, onLink }, finished.signal).catch(fail),
+    ),
   )
   await page.locator('.node.bad').waitFor()
   await page.screenshot({ path: pathOf('dashboard'), fullPage: true })

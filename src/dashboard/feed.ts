@@ -53,7 +53,12 @@ async function follow(
   options: RequestOptions,
   show: (facts: SiteFacts) => void,
 ): Promise<void> {
-  let facts: Partial<SiteFacts> & Omit<SiteFacts, 'site'> = { events: [], gaps: ['The events are loading.'], plans: [], backups: [] }
+  let facts: Partial<SiteFacts> & Omit<SiteFacts, 'site'> = {
+    events: [],
+    gaps: ['The events are loading.'],
+    plans: [],
+    backups: [],
+  }
   const update = (change: Partial<SiteFacts>): void => {
     facts = { ...facts, ...change }
     if (facts.site !== undefined && options.signal?.aborted !== true) show({ ...facts, site: facts.site })
@@ -77,7 +82,11 @@ async function follow(
   const followEvents = async (): Promise<void> => {
     for await (const { items, gaps } of client.watchEvents({ limit: eventsShownMax }, options)) {
       const events = [...facts.events, ...items].toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
-      update({ events: events.slice(-eventsShownMax), gaps: gaps.map(({ message }) => message), plans: (await client.plans(options)).items })
+      update({
+        events: events.slice(-eventsShownMax),
+        gaps: gaps.map(({ message }) => message),
+        plans: (await client.plans(options)).items,
+      })
     }
   }
   await Promise.all([followSite(), followEvents()])

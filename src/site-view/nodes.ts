@@ -79,7 +79,7 @@ const pathRanks: readonly PathView['kind'][] = ['direct', 'relayed', 'broken']
 
 /** One path for each pair, from current reports only. If the two ends disagree, the worse one counts. */
 export function pathsOf({ nodes }: SiteResource): readonly PathView[] {
-  const names = new Map(nodes.map(({ nodeId, name }) => [nodeId as string, name]))
+  const names = new Map(nodes.map(({ nodeId, name }) => [nodeId, name]))
   const detailOf = ({ relay, rttMs }: SitePath): string =>
     [relay && `via ${names.get(relay) ?? relay}`, rttMs === null ? '' : `${rttMs} ms`]
       .filter(Boolean)

@@ -56,7 +56,10 @@ export function presentView({ site, events, gaps = [], plans, backups }: SiteFac
         node: seenBy.length > 2 ? `${seenBy[0]} and others` : seenBy.join(', '),
         ageMs: age(Date.parse(time)),
       })),
-    gaps: gaps.length <= gapsShownMax ? gaps : [...gaps.slice(0, gapsShownMax), 'Events of other nodes are missing too.'],
+    gaps:
+      gaps.length <= gapsShownMax
+        ? gaps
+        : [...gaps.slice(0, gapsShownMax), 'Events of other nodes are missing too.'],
     plans: plans
       .slice(-plansShownMax)
       .toReversed()
@@ -100,7 +103,11 @@ function verdict(
         `Rolling out ${rollout.target}`,
     ],
     ['warn', worst('warn')],
-    ['warn', pending.length > 0 && `${counted(pending.length, 'machine')} ${are(pending.length)} waiting to be admitted`],
+    [
+      'warn',
+      pending.length > 0 &&
+        `${counted(pending.length, 'machine')} ${are(pending.length)} waiting to be admitted`,
+    ],
     ['busy', who('busy') && `${who('busy')} not ready yet`],
   ]
   const [tone, headline] = cases.find(([, text]) => text) ?? ['good']
@@ -126,7 +133,8 @@ function nodeFigure(nodes: readonly NodeView[]): Figure {
 function serverFigure({ plan, quorum, nodes }: SiteResource): Figure {
   const label = 'Servers online'
   const servers = nodes.filter(({ role }) => role === 'control-plane')
-  if (quorum === null || servers.length === 0) return { label, value: 'None', detail: 'Not chosen yet', tone: 'unknown' }
+  if (quorum === null || servers.length === 0)
+    return { label, value: 'None', detail: 'Not chosen yet', tone: 'unknown' }
   const online = servers.filter(({ liveness }) => liveness === 'alive').length
   const value = `${online} of ${servers.length}`
   if (plan?.phase !== 'active') return { label, value, detail: 'Bootstrapping', tone: 'busy' }
@@ -134,10 +142,17 @@ function serverFigure({ plan, quorum, nodes }: SiteResource): Figure {
   if (spare < 0) return { label, value, detail: 'No quorum', tone: 'bad' }
   const doubtsEtcd = servers.some(
     ({ knowledge, report }) =>
-      knowledge === 'current' && report?.problems.some(({ type }) => type === 'EtcdRedundant' || type === 'EtcdQuorum'),
+      knowledge === 'current' &&
+      report?.problems.some(({ type }) => type === 'EtcdRedundant' || type === 'EtcdQuorum'),
   )
-  if (spare > 0 && !doubtsEtcd) return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
-  return { label, value, detail: 'Tolerates no failure', tone: servers.length > 2 || doubtsEtcd ? 'warn' : 'good' }
+  if (spare > 0 && !doubtsEtcd)
+    return { label, value, detail: `Tolerates ${counted(spare, 'failure')}`, tone: 'good' }
+  return {
+    label,
+    value,
+    detail: 'Tolerates no failure',
+    tone: servers.length > 2 || doubtsEtcd ? 'warn' : 'good',
+  }
 }
 
 function planFigure({ plan, nodes }: SiteResource): Figure {

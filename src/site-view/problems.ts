@@ -24,7 +24,9 @@ const stages: ReadonlySet<string> = new Set([
 
 /** What the nodes wait for and warn of, each thing once, in the words of the viewpoint if it reports it too. */
 export function problemsOf({ nodes, pending }: SiteResource): readonly Problem[] {
-  const all = nodes.toSorted((a, b) => Number(b.self) - Number(a.self)).flatMap((node) => problemsAt(node, pending.length > 0))
+  const all = nodes
+    .toSorted((a, b) => Number(b.self) - Number(a.self))
+    .flatMap((node) => problemsAt(node, pending.length > 0))
   return [...Map.groupBy(all, ({ title }) => title).values()]
     .flatMap((same) =>
       same.slice(0, 1).map((first) => ({
@@ -36,7 +38,10 @@ export function problemsOf({ nodes, pending }: SiteResource): readonly Problem[]
     .toSorted(bySeverity)
 }
 
-function problemsAt({ nodeId, knowledge, report, summary }: SiteNode, listsPending: boolean): readonly Problem[] {
+function problemsAt(
+  { nodeId, knowledge, report, summary }: SiteNode,
+  listsPending: boolean,
+): readonly Problem[] {
   const common = { nodeIds: [nodeId], hint: '', progress: null }
   if (knowledge === 'unsupported' || knowledge === 'refused')
     return [{ ...common, tone: 'unknown', title: 'No report', message: summary }]

@@ -79,7 +79,10 @@ function sitePage(site: SiteEntry, { page }: Position, width: number, room: numb
   const bodies = {
     Overview: (shown: SiteView) => overview(shown, width, room - lost.length),
     Nodes: (shown: SiteView) => nodeTable(shown.nodes, width, Infinity),
-    Events: (shown: SiteView) => [...shown.gaps.flatMap((gap) => paragraph(gap, width, 'faint')), ...eventLines(shown, width)],
+    Events: (shown: SiteView) => [
+      ...shown.gaps.flatMap((gap) => paragraph(gap, width, 'faint')),
+      ...eventLines(shown, width),
+    ],
     Plans: (shown: SiteView) => planLines(shown, width),
   }
   const where =

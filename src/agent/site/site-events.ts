@@ -24,7 +24,9 @@ export interface SiteEventsInit {
   readonly view: () => NodeView
   readonly timeMs: () => number
   readonly own: () => readonly Entry[]
-  readonly survey: Pick<Survey, 'revision'> & { heard(id: NodeId): Pick<Known, 'outcome' | 'last' | 'events'> | undefined }
+  readonly survey: Pick<Survey, 'revision'> & {
+    heard(id: NodeId): Pick<Known, 'outcome' | 'last' | 'events'> | undefined
+  }
 }
 
 const gapTexts: Readonly<Record<Exclude<EventGap['reason'], 'dropped'>, string>> = {
