@@ -51,6 +51,7 @@ const long = [
   'dockerfile',
   'channel',
   'token-alone',
+  'dashboard',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
