@@ -27,7 +27,7 @@ const peerIds = new Map(views.map(({ self }, index) => [self, identityFromSeed(s
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }
 let requests = 0
 
-/** A full journal, which grows by one event every ten minutes. */
+/** A full journal, half of which every node shares. It grows by one event every ten minutes. */
 function journalOf(view: NodeView, index: number): () => readonly Entry[] {
   const entryOf = (sequence: number, at: number): Entry => ({
     run: runOf(view),
@@ -35,8 +35,8 @@ function journalOf(view: NodeView, index: number): () => readonly Entry[] {
     at,
     timeMs: Date.now(),
     generation: 2,
-    code: 'NodeReady',
-    text: 'is ready as a worker.',
+    code: sequence % 2 === 0 ? 'NodeJoined' : 'NodeReady',
+    text: sequence % 2 === 0 ? `host${sequence} joined the cluster.` : 'is ready as a worker.',
     subject: '',
     fields: {},
     key: '',

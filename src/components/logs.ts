@@ -21,7 +21,7 @@ export async function readLogs(
           endOf(k3s.map((name) => join(root, 'var/lib/muster-services', name, 'log'))),
         ],
   )
-  return { log: log!, k3sLog: k3sLog! }
+  return { log, k3sLog }
 }
 
 async function journalOf(names: readonly string[]): Promise<string> {

@@ -11,11 +11,12 @@ import { placeEntries } from './placement.ts'
 
 /** One event of the site, with the entries that it is made of. */
 export interface Merged {
-  readonly event: Omit<SiteEvent, 'time'>
   readonly at: Instant
+  readonly isEstimated: boolean
+  readonly generation: number
   /** For a difference between plans: the first digits of the hash of the later one. Otherwise empty. */
   readonly plan: string
-  readonly entries: readonly Entry[]
+  readonly records: readonly Placed[]
 }
 
 /** Nodes that see the same within this time have seen one event. */
@@ -25,40 +26,42 @@ const outlierMs = 10_000
 
 const seenByMax = 8
 
-/**
- * The events of all nodes, oldest first and without duplicates. Pure. The first source is the merging node. What a node says
- * begins with its name, and what it alone says about the cluster is marked, so no node can speak for another.
- */
+/** The events of all nodes, oldest first and without duplicates. Pure. The first source is the merging node. */
 export function mergeEvents(sources: readonly EventSource[], now: Instant): readonly Merged[] {
   const self = sources[0]?.nodeId ?? ''
   const placed = withoutRedundant(placeEntries(sources, now), self).toSorted((a, b) => a.at - b.at)
   const groups: Placed[][] = []
   const open = new Map<string, Placed[]>()
   for (const one of placed) {
-    const identity = identityOf(one)
-    const group = open.get(identity)
+    const { scope } = kindOf(one.entry.code)
+    const group = scope === 'node' ? undefined : open.get(contentOf(one.entry))
     const isRepeated = group?.some(({ source }) => source === one.source) === true
-    const isObserved = kindOf(one.entry.code).scope === 'observed'
-    if (group === undefined || (isObserved && (isRepeated || one.at - group[0]!.at > sameWithinMs))) {
+    if (
+      group === undefined ||
+      (scope === 'observed' && (isRepeated || one.at - group[0]!.at > sameWithinMs))
+    ) {
       groups.push([one])
-      open.set(identity, groups.at(-1)!)
+      if (scope !== 'node') open.set(contentOf(one.entry), groups.at(-1)!)
     } else if (!isRepeated) group.push(one)
   }
-  return groups
-    .map((group) => mergedOf(group, self))
-    .toSorted((a, b) => a.at - b.at || a.event.generation - b.event.generation)
+  return groups.map(mergedOf).toSorted((a, b) => a.at - b.at || a.generation - b.generation)
 }
 
-function identityOf({ source, entry }: Placed): string {
-  const { code, key, text, subject, fields, run, sequence } = entry
-  switch (kindOf(code).scope) {
-    case 'cluster':
-      return JSON.stringify([code, key, text, subject, fields])
-    case 'observed':
-      return JSON.stringify([code, text, subject, fields])
-    case 'node':
-      return `${source.nodeId} ${run} ${sequence}`
-  }
+const contents = new WeakMap<Entry, string>()
+
+/** The same for the entries of different nodes that say the same. */
+function contentOf(entry: Entry): string {
+  const { code, key, text, subject, fields } = entry
+  if (!contents.has(entry))
+    contents.set(
+      entry,
+      hash(
+        'sha256',
+        JSON.stringify([code, key, text, subject, Object.entries(fields).map(String).toSorted()]),
+        'base64',
+      ),
+    )
+  return contents.get(entry)!
 }
 
 /** Drops differences that span several plans if the single steps are known, and what others say of a plan that this node saw. */
@@ -67,49 +70,57 @@ function withoutRedundant(placed: readonly Placed[], self: NodeId): readonly Pla
   const steps = placed.filter(({ entry }) => isStep(entry))
   const known = new Set(steps.map(({ entry }) => entry.generation))
   const own = steps.filter(({ source }) => source.nodeId === self)
-  const [ownPlans, ownEvents] = [new Set(own.map(({ entry }) => entry.key)), new Set(own.map(identityOf))]
+  const [ownPlans, ownEvents] = [
+    new Set(own.map(({ entry }) => entry.key)),
+    new Set(own.map(({ entry }) => contentOf(entry))),
+  ]
   const isCovered = ({ base, generation }: Entry): boolean => {
     for (let step = base + 1; step <= generation; step++) if (!known.has(step)) return false
     return true
   }
-  return placed.filter((one) => {
-    const { entry } = one
+  return placed.filter(({ entry }) => {
     if (entry.base === noBase) return true
-    if (isStep(entry)) return !ownPlans.has(entry.key) || ownEvents.has(identityOf(one))
+    if (isStep(entry)) return !ownPlans.has(entry.key) || ownEvents.has(contentOf(entry))
     return !isCovered(entry)
   })
 }
 
-function mergedOf(group: readonly Placed[], self: NodeId): Merged {
-  const first = group[0]!
-  const { entry, source } = group.find((one) => one.source.nodeId === self) ?? first
+function mergedOf(records: readonly Placed[]): Merged {
+  const { entry } = records[0]!
+  const exact = records.filter(({ isEstimated }) => !isEstimated)
+  const { at, isEstimated } = timeOf(exact.length > 0 ? exact : records, entry.code)
+  const plan = entry.base === noBase || kindOf(entry.code).scope !== 'cluster' ? '' : entry.key
+  return { at, isEstimated, plan, generation: entry.generation, records }
+}
+
+/**
+ * An event as the API shows it. What a node says begins with its name, and what one other node alone says about the cluster is
+ * marked, so no node can speak for another.
+ * @param zeroMs the date of instant 0 on the merging clock
+ */
+export function presentEvent({ at, isEstimated, records }: Merged, self: NodeId, zeroMs: number): SiteEvent {
+  const first = records[0]!
+  const { entry, source } = records.find((one) => one.source.nodeId === self) ?? first
   const { scope, level } = kindOf(entry.code)
-  const names = group.map((one) => one.source.name).toSorted(compareNames)
-  const exact = group.filter(({ isEstimated }) => !isEstimated)
-  const timed = exact.length > 0 ? exact : group
-  const { at, isEstimated } = timeOf(timed, entry.code)
-  const isHearsay = scope === 'cluster' && group.length === 1 && source.nodeId !== self
+  const names = records.map((one) => one.source.name).toSorted(compareNames)
+  const isHearsay = scope === 'cluster' && records.length === 1 && source.nodeId !== self
   const identity =
     scope === 'cluster'
-      ? identityOf(first)
+      ? contentOf(first.entry)
       : `${first.source.nodeId} ${first.entry.run} ${first.entry.sequence}`
   const message = messageOf(entry, listed(names, 3))
-  const isAboutItself = scope === 'node' || (entry.code.startsWith('Condition') && group.length === 1)
+  const isAboutItself = scope === 'node' || (entry.code.startsWith('Condition') && records.length === 1)
   return {
-    at,
-    plan: entry.base === noBase || scope !== 'cluster' ? '' : entry.key,
-    entries: group.map((one) => one.entry),
-    event: {
-      id: hash('sha256', identity).slice(0, 16),
-      ...(isEstimated ? { isTimeEstimated: true } : {}),
-      level,
-      code: entry.code,
-      message: isHearsay ? `According to ${source.name}: ${message}` : message,
-      subject: isAboutItself ? source.nodeId : entry.subject,
-      fields: entry.fields,
-      generation: entry.generation,
-      seenBy: names.slice(0, seenByMax),
-    },
+    id: hash('sha256', identity).slice(0, 16),
+    time: new Date(zeroMs + at).toISOString(),
+    ...(isEstimated ? { isTimeEstimated: true } : {}),
+    level,
+    code: entry.code,
+    message: isHearsay ? `According to ${source.name}: ${message}` : message,
+    subject: isAboutItself ? source.nodeId : entry.subject,
+    fields: entry.fields,
+    generation: entry.generation,
+    seenBy: names.slice(0, seenByMax),
   }
 }
 

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { apiVersion } from '../../api/resources.ts'
-import type { EventGap, EventList, EventQuery, PlanHistory, SiteEvent } from '../../api/site-resources.ts'
+import type { EventGap, EventList, EventQuery, PlanHistory } from '../../api/site-resources.ts'
 import { hashAt } from '../../core/consensus/chain.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { NodeView } from '../../core/node.ts'
 import { counted } from '../../core/status/phrases.ts'
 import type { Entry } from '../events/entry.ts'
 import type { Merged } from '../events/merge.ts'
-import { mergeEvents } from '../events/merge.ts'
+import { mergeEvents, presentEvent } from '../events/merge.ts'
 import type { EventSource } from '../events/placement.ts'
 import { runOf } from '../events/recorder.ts'
 import { knowledgeOf, siteNodeIds } from './present-site.ts'
@@ -59,14 +59,14 @@ export class SiteEvents {
     const seen = name === this.#name ? Number(count) : 0
     const from = view.now - sinceMs
     const wanted = merged.filter(
-      ({ at, entries }) => at >= from && !entries.some((entry) => this.#arrivals.get(entry)! <= seen),
+      ({ at, records }) => at >= from && !records.some(({ entry }) => this.#arrivals.get(entry)! <= seen),
     )
     const shown = wanted.slice(-Math.min(limit, limitMax))
     return {
       apiVersion,
       kind: 'EventList',
       time: dateOf(zeroMs + view.now),
-      items: shown.map((one) => eventOf(one, zeroMs)),
+      items: shown.map((one) => presentEvent(one, view.self, zeroMs)),
       omitted: wanted.length - shown.length,
       gaps: this.#gaps(view, merged, from),
       cursor: `${this.#name}-${this.#merges}`,
@@ -82,7 +82,7 @@ export class SiteEvents {
       .slice(-plansMax)
       .map(({ header: { generation, epoch, phase, voters } }) => {
         const changes = (byPlan.get(hashAt(view.chain, generation)?.slice(0, 16) ?? '-') ?? []).map((one) =>
-          eventOf(one, zeroMs),
+          presentEvent(one, view.self, zeroMs),
         )
         return {
           generation,
@@ -128,7 +128,12 @@ export class SiteEvents {
     const name = nodeNames(view)
     const sources = new Map(this.#sources(view).map((source) => [source.nodeId, source]))
     // Events that were dropped before the wanted time are not missed.
-    const earlier = new Set(merged.flatMap(({ at, entries }) => (at < from ? entries : [])))
+    const earlier = new Map<NodeId, number>()
+    for (const { at, records } of merged) {
+      if (at >= from) break
+      for (const { source, entry } of records)
+        earlier.set(source.nodeId, Math.max(earlier.get(source.nodeId) ?? 0, entry.sequence))
+    }
     return siteNodeIds(view).flatMap((nodeId: NodeId): EventGap[] => {
       const gap = { nodeId, name: name(nodeId) }
       const entries = sources.get(nodeId)?.entries
@@ -139,7 +144,7 @@ export class SiteEvents {
         const what = entries === undefined ? 'its own events are missing' : 'its newest events may be missing'
         return [{ ...gap, reason, message: `${gap.name} ${gapTexts[reason]}: ${what}.` }]
       }
-      const start = entries!.findLastIndex((entry) => earlier.has(entry))
+      const start = entries!.findIndex(({ sequence }) => sequence === earlier.get(nodeId))
       const missing =
         (entries!.at(-1)?.sequence ?? 0) - (entries![start]?.sequence ?? 0) - (entries!.length - 1 - start)
       return missing > 0
@@ -153,10 +158,6 @@ export class SiteEvents {
         : []
     })
   }
-}
-
-function eventOf({ event: { id, ...event }, at }: Merged, zeroMs: number): SiteEvent {
-  return { id, time: dateOf(zeroMs + at), ...event }
 }
 
 function dateOf(ms: number): string {

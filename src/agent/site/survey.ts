@@ -16,7 +16,7 @@ const parallelMax = 8
 const soonestMs = 2_000
 
 /** The events of all nodes together, in memory. */
-const entriesMax = 20_000
+const entriesMax = 10_000
 const entriesPerNodeMin = 50
 
 /** What is known of one other node. */
