@@ -114,7 +114,7 @@ async function measure(seconds: number): Promise<SiteCost> {
   await sleep(seconds * 1_000)
   const { user, system } = process.cpuUsage(cpu)
   const cpuPercent = (user + system) / 10 / (performance.now() - startedAt)
-  return { cpuPercent, requests: requests - before, megabytes: process.memoryUsage.rss() / 1e6 }
+  return { cpuPercent, requests: requests - before }
 }
 
 const closing = new AbortController()

@@ -11,7 +11,6 @@ const program = fileURLToPath(new URL('site-host.ts', import.meta.url))
 export interface SiteCost {
   readonly cpuPercent: number
   readonly requests: number
-  readonly megabytes: number
 }
 
 /**
@@ -65,11 +64,6 @@ export async function measureSite(runs: number, seconds: number): Promise<readon
         unit: '',
         goal: { of: 'max', most: 0 },
         values: [closed.requests, closedAgain.requests],
-      },
-      {
-        what: 'site of 100: more memory, dashboard open',
-        unit: 'MB',
-        values: open.map((one) => one.megabytes - closed.megabytes),
       },
       {
         what: 'site of 100: until a new dashboard has all reports and events',

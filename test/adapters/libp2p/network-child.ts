@@ -22,6 +22,7 @@ export type Command =
   | { readonly do: 'map'; readonly endpoints: readonly string[] }
   | { readonly do: 'found'; readonly address: string }
   | { readonly do: 'add-relay'; readonly relay: RelayAddress }
+  | { readonly do: 'ask-site'; readonly peer: string }
   | { readonly do: 'memory' }
   | { readonly do: 'stop' }
 
@@ -78,6 +79,7 @@ const network = await createNetwork(
   },
 )
 if (pace !== undefined) network.setPace(pace)
+network.site.serve(async () => new Uint8Array(300_000))
 try {
   let received = 0
   await network.start((event) => {
@@ -122,6 +124,11 @@ function obey(line: string): void {
       break
     case 'peers':
       say({ peers: network.peers(), nextCallInMs: network.nextCallInMs(), reach: network.reach() })
+      break
+    case 'ask-site':
+      void network.site
+        .request(command.peer, Uint8Array.of(1), AbortSignal.timeout(60_000))
+        .then((response) => say({ site: typeof response === 'string' ? response : response.byteLength }))
       break
     case 'map':
       network.setMappedAddresses(command.endpoints)
