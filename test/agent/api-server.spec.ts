@@ -29,7 +29,12 @@ const note = 'x'.repeat(2_000_000)
 /** Server for an agent of which a test needs only these parts. */
 function serverAt(socketPath: string, agent: object, own: object = {}): ApiServer {
   const network = { peers: () => [], nextCallInMs: () => undefined }
-  const components = { agent, network, keeper: { own, drains: [] }, backups: {} }
+  const components = {
+    agent: { showUnreached: () => undefined, ...agent },
+    network,
+    keeper: { own, drains: [] },
+    backups: {},
+  }
   const init = { socketPath, token, imageKeys: [] }
   return new ApiServer(components as unknown as ApiComponents, init)
 }

@@ -44,7 +44,7 @@ export function mergeEvents(sources: readonly EventSource[], now: Instant): read
       if (scope !== 'node') open.set(contentOf(one.entry), groups.at(-1)!)
     } else if (!isRepeated) group.push(one)
   }
-  return groups.map(mergedOf).toSorted((a, b) => a.at - b.at || a.generation - b.generation)
+  return afterTheirPlans(groups.map(mergedOf)).toSorted((a, b) => a.at - b.at || a.generation - b.generation)
 }
 
 const contents = new WeakMap<Entry, string>()
@@ -133,4 +133,16 @@ function timeOf(records: readonly Placed[], code: string): Placed {
   const isOutlier =
     kindOf(code).scope === 'cluster' && third !== undefined && second!.at - first!.at > outlierMs
   return isOutlier ? second! : first!
+}
+
+/** An estimate can be a little early. It must not put an event before the plan under which it happened. */
+function afterTheirPlans(merged: readonly Merged[]): readonly Merged[] {
+  const plans = new Map(
+    merged.flatMap(({ plan, generation, at }) => (plan === '' ? [] : [[generation, at] as const])),
+  )
+  return merged.map((one) => {
+    const earlyMs = (plans.get(one.generation) ?? one.at) - one.at
+    const isEarly = one.isEstimated && one.plan === '' && earlyMs > 0 && earlyMs < outlierMs
+    return isEarly ? { ...one, at: one.at + earlyMs + 1 } : one
+  })
 }

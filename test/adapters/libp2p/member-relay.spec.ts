@@ -68,7 +68,9 @@ describe.skipIf(!canNetns)('members as relays (skipped without root and network 
     a.tell({ do: 'keep', peers: [{ id: b.id, endpoints: [`/ip4/${hosts[2]}/tcp/1`] }] })
     expect(await a.event('peer-up', ({ peer }) => peer === b.id)).toMatchObject({ path: 'relayed' })
     a.tell({ do: 'ask-site', peer: b.id })
-    expect(await a.process.until('the response', (line) => (line as { site?: unknown }).site, 60_000)).toBe(300_000)
+    expect(await a.process.until('the response', (line) => (line as { site?: unknown }).site, 60_000)).toBe(
+      300_000,
+    )
   })
 
   it('stop relaying for a banned node, which is told what was tried', async () => {
