@@ -190,7 +190,8 @@ async function* linesOf<R extends 'POST /v1/backups' | 'GET /v1/backups/download
 }
 
 function explainOldAgent(error: unknown): never {
-  const isUnknownRoute = hasCode(error, 'ERR_USAGE') && (error as Error).message.includes('has no route')
+  const isUnknownRoute =
+    hasCode(error, 'ERR_USAGE') && /has no (route|\/v1\/)|^no POST /.test((error as Error).message)
   throw isUnknownRoute ? new MusterError('ERR_BACKUP_UNSUPPORTED') : error
 }
 

@@ -12,8 +12,7 @@ const rememberedMax = 50_000
 
 /** Explains the failure of an agent that is too old to have these routes. */
 export function explainOlderAgent(error: unknown): never {
-  const isOlder =
-    error instanceof AgentError && /^the agent has no route|: the agent has no route/.test(error.message)
+  const isOlder = error instanceof AgentError && /^the agent has no (route|\/v1\/)/.test(error.message)
   throw isOlder ? new MusterError('ERR_USAGE', { detail: olderAgent }) : error
 }
 
