@@ -26,11 +26,14 @@ import { ApiServer } from './api/server.ts'
 import { BackupController } from './backups/controller.ts'
 import type { ClockController } from './clock/controller.ts'
 import { createTimekeeping } from './clock/index.ts'
+import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
+import type { Observing } from './observing.ts'
+import { createObserving } from './observing.ts'
 import { operatorGate } from './operator-gate.ts'
 import type { OwnConfig } from './own-config.ts'
 import { isMachine, openOwnConfig } from './own-config.ts'
@@ -90,8 +93,10 @@ async function run(
   signal: AbortSignal,
   failedStarts: FailedStarts,
 ): Promise<void> {
+  const startedAt = performance.now()
   const config = configOf(own, options)
-  const logger = createLogger(config.logLevel, options.logFormat)
+  const tap = new LogTap(createLogger(config.logLevel, options.logFormat))
+  const { logger } = tap
   if (own.note !== '') logger.info({ reason: 'SiteConfig' }, own.note)
   const restart = new AbortController()
   const token = loadToken(config, options.root)
@@ -208,6 +213,19 @@ async function run(
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
+    const observing = await createObserving({
+      ...options,
+      agent,
+      glance: view,
+      status: () => api.status(),
+      components,
+      config,
+      keys,
+      time,
+      tap,
+      startedAt,
+      logger,
+    })
     const socketPath = join(options.root, config.socket)
     components.operators.serveOperators(
       operatorGate({
@@ -218,7 +236,7 @@ async function run(
         socketPath,
       }),
     )
-    const api = new ApiServer(
+    const api: ApiServer = new ApiServer(
       {
         agent,
         network,
@@ -229,6 +247,8 @@ async function run(
         keeper: nodeController,
         apiAddress,
         backups,
+        site: observing.site,
+        recording: observing,
         time: time.k3s,
         siteConfig: own.site,
         intake: new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open),
@@ -259,6 +279,7 @@ async function run(
         backups,
         components,
         logger,
+        observing,
         clock: time.clock,
         failedStarts,
         evaluateTrial,
@@ -281,6 +302,7 @@ interface Running {
   readonly backups: BackupController
   readonly components: Components
   readonly logger: Logger
+  readonly observing: Observing
   readonly clock: ClockController
   readonly failedStarts: FailedStarts
   readonly root: string
@@ -308,6 +330,7 @@ async function serve(
   process.removeAllListeners('uncaughtException').on('uncaughtException', onUncaught)
   try {
     await api.start()
+    await running.observing.start()
     await agent.start()
     running.clock.start()
     nodeController.start()
@@ -342,6 +365,7 @@ async function serve(
     nodeController.stop()
     apiAddress?.stop()
     await running.backups.stop()
+    await running.observing.stop(ending.aborted)
     await agent.stop()
     await api.stop()
   }

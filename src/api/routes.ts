@@ -37,6 +37,14 @@ import type {
   TokenResource,
   WhyResource,
 } from './resources.ts'
+import type {
+  EventList,
+  EventQuery,
+  PlanHistory,
+  SiteResource,
+  SupportQuery,
+  SupportResource,
+} from './site-resources.ts'
 
 /** A route that responds with one JSON value. */
 interface Call<Response, Request = undefined> {
@@ -65,6 +73,18 @@ export interface Routes {
   'GET /v1/status': Call<StatusResource>
   /** The status now, and again after every change. */
   'GET /v1/watch': Stream<StatusResource>
+  /** Every node of the site with its report, as this node sees it. It waits a few seconds for the reports. */
+  'GET /v1/site': Call<SiteResource>
+  /** The site now, after every change, and at least every 10 s. */
+  'GET /v1/site/watch': Stream<SiteResource>
+  /** The events of all nodes, oldest first. */
+  'GET /v1/events': Call<EventList, EventQuery>
+  /** The same, then a list of the new events after every change, and at least every 10 s. */
+  'GET /v1/events/watch': Stream<EventList, EventQuery>
+  /** The latest plans, and how each differs from the one before. */
+  'GET /v1/plans': Call<PlanHistory>
+  /** The status, configuration and logs of any node of the site, without secrets. */
+  'GET /v1/support': Call<SupportResource, SupportQuery>
   /** What blocks this node, and what to do about it. */
   'GET /v1/why': Call<WhyResource>
   /** The nodes that this node knows, with their state and role. */

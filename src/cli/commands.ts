@@ -7,6 +7,7 @@ import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
 import { connectCommands } from './commands/connect.ts'
+import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
@@ -18,6 +19,7 @@ import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
 import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
+import { observingCommands } from './commands/observing.ts'
 import { recoveryCommands } from './commands/recovery.ts'
 import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
@@ -55,6 +57,8 @@ export const sections: readonly Section[] = [
   section(
     'Inspect the cluster',
     ...statusCommands,
+    dashboardCommand,
+    ...observingCommands,
     ...getCommands,
     netcheckCommand,
     waitCommand,
@@ -75,7 +79,13 @@ export const sections: readonly Section[] = [
     ...relayCommands,
   ),
   section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
-  section('Run a lab on this computer', ...labCommands, ...labHostCommands, ...labImageCommands),
+  section(
+    'Run a lab on this computer',
+    ...labCommands,
+    labDashboardCommand,
+    ...labHostCommands,
+    ...labImageCommands,
+  ),
   section('Run a lab of virtual machines', ...vmCommands, ...vmMachineCommands),
   section('Other commands', ...aboutCommands),
 ]

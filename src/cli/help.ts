@@ -15,9 +15,10 @@ Usage: muster COMMAND [FLAGS]
 
 Inspect the cluster:
   status, why   Show this node's state; explain what blocks it, and what to do
+  dashboard     Watch the whole site, in the terminal or in a browser
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
-  wait          Wait until this node reaches a state
+  events, wait  Show what has happened; wait until this node reaches a state
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
@@ -41,8 +42,7 @@ Control access:
 
 Set up a site:
   config        Create, validate, show or roll out the configuration
-  token         Create, inspect, show or rotate the network token
-  key           Create operator keys and change their passphrases
+  token, key    Create, show or rotate the network token; manage operator keys
   image         Build or inspect the OS image and its ISO
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 
@@ -55,7 +55,7 @@ Manage this machine:
   machine       Show how this machine booted
   agent         Run the agent in the foreground
 
-Other commands: connect, relay, version, completion.
+Other commands: connect, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.

@@ -15,6 +15,7 @@ import type {
   StatusResource,
   WhyResource,
 } from '../api/resources.ts'
+import type { EventList, EventQuery, PlanHistory, SiteResource } from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -50,6 +51,7 @@ import type {
   SpecOptions,
   SpecResult,
   StrategyOptions,
+  SupportResult,
   VoucherOptions,
   WaitOptions,
 } from './types.ts'
@@ -149,6 +151,44 @@ export class MusterClient {
   async kubeconfig(options: KubeconfigOptions = {}): Promise<KubeconfigResult> {
     const { readKubeconfig } = await import('./kubeconfig.ts')
     return readKubeconfig(this.#session(options), options)
+  }
+
+  // Observe the whole site
+
+  /** Every node with its conditions, load and paths, as the client's node sees them. */
+  async site(options?: RequestOptions): Promise<SiteResource> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/site').catch(explainOlderAgent)
+  }
+
+  /** Yields the site after every change. After a lost connection, it reports `unreachable` and reconnects. */
+  async *watchSite(options?: RequestOptions): AsyncGenerator<SiteResource> {
+    const { watchSite } = await import('./site.ts')
+    yield* watchSite(this.#session(options))
+  }
+
+  /** The events of all nodes, oldest first. */
+  async events(query: EventQuery = {}, options?: RequestOptions): Promise<EventList> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/events', query).catch(explainOlderAgent)
+  }
+
+  /** Yields the events so far, then each new batch; none twice, also across reconnects. Late ones have an earlier `time`. */
+  async *watchEvents(query: EventQuery = {}, options?: RequestOptions): AsyncGenerator<EventList> {
+    const { watchEvents } = await import('./site.ts')
+    yield* watchEvents(this.#session(options), query)
+  }
+
+  /** The latest plans, and how each differs from the one before. */
+  async plans(options?: RequestOptions): Promise<PlanHistory> {
+    const { explainOlderAgent } = await import('./site.ts')
+    return this.#session(options).call('GET /v1/plans').catch(explainOlderAgent)
+  }
+
+  /** Writes the status, events, logs, plans and configuration of all nodes to a `.tar.gz` file, without secrets. */
+  async saveSupport(path: string, options?: RequestOptions): Promise<SupportResult> {
+    const { saveSupport } = await import('./support.ts')
+    return saveSupport(this.#session(options), path)
   }
 
   // Control access

@@ -19,6 +19,7 @@ export type SigningLabel =
   | 'muster/admission/1'
   | 'muster/backup/1'
   | 'muster/release/1'
+  | 'muster/site/1'
   | 'muster/connect/1'
 
 /**
