@@ -24,7 +24,9 @@ export function peerMultiaddr(text: string, defaultPort: number): string | undef
 export function relayAddress(text: string): RelayAddress | undefined {
   const multiaddr = text.startsWith('/') ? undefined : peerMultiaddr(text, relayPortDefault)
   const [, host, port] = /^\/(?:ip4|ip6|dns)\/([^/]+)\/tcp\/(\d+)$/.exec(multiaddr ?? '') ?? []
-  return host === undefined ? undefined : { host, port: Number(port) }
+  // A URL takes a name that ends in a number for an IPv4 address.
+  if (host === undefined || (!isIPv6(host) && !URL.canParse(`wss://${host}`))) return undefined
+  return { host, port: Number(port) }
 }
 
 function toMultiaddr(host: string, port: number): string | undefined {

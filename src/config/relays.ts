@@ -1,5 +1,6 @@
 import type { RelayAddress } from '../core/model/relay.ts'
 import { relaysMax } from '../core/model/relay.ts'
+import { isRoutable, multiaddrHost } from '../core/overlay/path.ts'
 import type { AgentConfig } from './agent-config.ts'
 import { defaults } from './defaults.ts'
 import { peerMultiaddr, relayAddress } from './peers.ts'
@@ -34,8 +35,10 @@ export function readRelays({ discovery }: MusterBlock, statements: Statements): 
 /** Reads `muster.listen.announce` into multiaddrs. */
 export function readAnnounced({ listen }: MusterBlock, statements: Statements): readonly string[] {
   const port = listen?.port || defaults.port
-  const read = (text: string): string | undefined =>
-    /^\/|%/.test(text) ? undefined : peerMultiaddr(text, port)
+  const read = (text: string): string | undefined => {
+    const multiaddr = /^\/|%/.test(text) ? undefined : peerMultiaddr(text, port)
+    return isRoutable(multiaddrHost(multiaddr ?? '') ?? '') ? multiaddr : undefined
+  }
   return readAddresses('muster.listen.announce', listen?.announce, announcedMax, read, statements)
 }
 

@@ -33,6 +33,8 @@ describe('settings for relays', () => {
     ['{ relay: { rate: fast } }', 'is not a rate'],
     ['{ discovery: { relays: ["https://r.example.org"] } }', 'is not a valid address'],
     ['{ listen: { announce: ["fe80::1%eth0"] } }', 'is not a valid address'],
+    ['{ listen: { announce: [0.0.0.0] } }', 'is not a valid address'],
+    ['{ discovery: { relays: [relay.1] } }', 'is not a valid address'],
     ['{ listen: { announce: [a, b, c, d, e] } }', 'more than 4'],
   ])('refuse %s', (block, message) => {
     const { config, diagnostics } = read(block)
