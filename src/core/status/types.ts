@@ -85,6 +85,14 @@ export interface StatusInput {
   readonly dials?: readonly { readonly id: NodeId; readonly endpoint: string; readonly lastError: string }[]
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[]
+  /** The relays that the token or the configuration names. */
+  readonly relays?:
+    | readonly {
+        readonly name: string
+        readonly state: 'connecting' | 'connected' | 'failed'
+        readonly error: string
+      }[]
+    | undefined
   /** Undefined: it is not used. */
   readonly publicDht?: PublicDhtState | undefined
   /** The spec of the plan or, before there is one, of this machine's configuration. */
