@@ -13,7 +13,7 @@ const secretName = new RegExp(`^(?!${harmless})${secretWord}$`, 'i')
 /** The private half of an operator key, in any text. */
 export const operatorKeyPattern: RegExp = /muster-operator[a-z-]*\d*-\w{16,}/i
 
-const value = String.raw`(?:"[^"]*"|'[^']*'|[^\s"',\]}]+)`
+const value = String.raw`(?:\\?"[^"]*"|'[^']*'|[^\s"',\]}]+)`
 
 /** Secrets that are known by their form: tokens of k3s, Tailscale, GitHub and GitLab, JWTs, and hashes of passwords. */
 const knownForms =

@@ -37,8 +37,11 @@ export class Signer {
   }
 
   /** The `confirm` of each client. */
-  readonly confirm = async ({ action, addresses, text }: SigningReview): Promise<boolean> =>
-    (action === 'ban' && addresses.every((address) => this.#approved?.includes(address))) ||
+  readonly confirm = async ({ action, nodes, addresses, text }: SigningReview): Promise<boolean> =>
+    // A node in the review is one that the agent has put in the place of the id that the operator saw.
+    (action === 'ban' &&
+      nodes.length === 0 &&
+      addresses.every((address) => this.#approved?.includes(address))) ||
     this.atTerminal(() => this.#operator.ask(text))
 
   /** Tells the page to look at the terminal while a question is open there. */
@@ -84,7 +87,10 @@ export class Signer {
       case 'resume':
         return applied(await client.resumeRollout(options), 'The rollout has resumed.')
       case 'abort':
-        await this.#require(action.site, 'abort the rollout', ['Every node keeps what it runs.'])
+        await this.#require(action.site, 'abort the rollout', [
+          'Every node keeps what it runs.',
+          'The site stops following its channel, if it has one.',
+        ])
         return applied(await client.abortRollout(options), 'The rollout was aborted.')
       case 'ban':
       case 'remove': {

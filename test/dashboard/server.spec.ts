@@ -79,6 +79,13 @@ const signed = (): readonly object[] =>
     .map(({ body }) => Buffer.from((JSON.parse(body) as SignedRequestBody).signed, 'hex'))
     .map((bytes) => decodeStrict(signedStatementCodec, bytes).statement)
 
+/** Responds to the question at the terminal that has this text. */
+async function reply(question: string, answer: string): Promise<void> {
+  await expect.poll(() => running.messages, patiently).toContain(question)
+  running.messages = ''
+  running.stdin.write(`${answer}\n`)
+}
+
 describe('the server of the page', () => {
   it('refuses a wrong Host, Origin or token, and signs nothing for them', async () => {
     await start('--key', site.key)
@@ -169,5 +176,55 @@ describe('the server of the page', () => {
     expect(signed()).toEqual([])
     expect(await answering('y\n')).toContain('is banned')
     expect(signed()).toMatchObject([{ kind: 'ban', addresses: { [node]: ['192.0.2.3'] } }])
+  })
+
+  it('asks again if the node resolves the id of a ban to another node', async () => {
+    await start('--key', site.key)
+    const [decoy, victim] = ['A'.repeat(52), idOf(2)]
+    const items = [
+      { nodeId: decoy, name: 'decoy', endpoints: [] },
+      { nodeId: victim, name: decoy, endpoints: [] },
+    ]
+    site.agent.answer({
+      '/v1/access': () => ({
+        ...site.rollout,
+        guests: [],
+        banned: signed().map(() => ({ nodeId: victim })),
+      }),
+      '/v1/members': () => ({ items: items.splice(0, 1) }),
+      '/v1/order': { accepted: true },
+    })
+    const outcome = send('/api/action', { verb: 'ban', site: (await firstSite()).name, node: decoy })
+    await reply(`id ${decoy}`, 'y')
+    await Promise.race([outcome, reply(`id ${victim}`, 'n')])
+    expect([(await outcome).body, signed()]).toEqual([expect.stringContaining('not confirmed'), []])
+  })
+
+  it('resumes at once, and aborts or removes only after a yes at the terminal', async () => {
+    await start('--key', site.key)
+    site.change({ image: release, level: 3, isPaused: true })
+    const { name } = await firstSite()
+    expect((await send('/api/action', { verb: 'resume', site: name })).body).toContain('has resumed')
+    const aborted = send('/api/action', { verb: 'abort', site: name })
+    await reply('stops following its channel', 'y')
+    expect((await aborted).body).toContain('was aborted')
+    expect(site.orders).toMatchObject([{ image: release, isPaused: false }, { isPaused: false }])
+
+    const node = idOf(2)
+    site.agent.answer({
+      '/v1/spec': () => ({ ...site.rollout, spec: site.spec.spec }),
+      '/v1/members': { items: [{ nodeId: node, name: 'edge-3', incarnation: 4, lastHeard: null }] },
+      '/v1/status': { conditions: [] },
+      '/v1/order': { accepted: true, message: 'It will be removed.' },
+    })
+    for (const [answer, said, count] of [
+      ['n', 'not confirmed', 2],
+      ['y', 'will be removed', 3],
+    ] as const) {
+      const outcome = send('/api/action', { verb: 'remove', site: name, node })
+      await reply(`edge-3: fingerprint ${fingerprint(node)}`, answer)
+      expect([(await outcome).body, signed().length]).toEqual([expect.stringContaining(said), count])
+    }
+    expect(signed()[2]).toMatchObject({ kind: 'remove', subject: node, incarnation: 4 })
   })
 })

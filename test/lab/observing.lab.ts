@@ -215,7 +215,12 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
 
       const story = /^(Bootstrapped|NodeUnreachable|NodeReachable|AgentRecovered)$/
       for (const host of hosts) {
-        const { items, time } = await clientOn(lab, host).events()
+        // A busy node may miss one request for its events.
+        const { items, time } = await soon(async () => {
+          const list = await clientOn(lab, host).events()
+          expect(list.gaps.filter(({ reason }) => reason !== 'dropped')).toEqual([])
+          return list
+        })
         expect(items.filter(({ code }) => story.test(code)).map(({ message }) => message)).toEqual([
           'The cluster is bootstrapped, with 3 servers: h1, h2, h3.',
           'h1, h2 lost contact with h3.',

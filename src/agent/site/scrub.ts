@@ -32,8 +32,11 @@ export class Scrubber {
   /** For a sentence of muster, which may quote k3s or a configuration. */
   text(text: string): string {
     let shown = text
-    for (const secret of this.#secrets())
-      if (secret.length >= secretLengthMin) shown = shown.replaceAll(secret, '(hidden)')
+    for (const secret of this.#secrets()) {
+      if (secret.length < secretLengthMin) continue
+      // The logs of muster and k3s have their messages in quotes, with escapes.
+      shown = shown.replaceAll(secret, '(hidden)').replaceAll(JSON.stringify(secret).slice(1, -1), '(hidden)')
+    }
     return withoutCredentials(redact(shown))
       .replaceAll(/(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, '$1…')
       .replaceAll(/\b(Bearer|Basic) [\w+/=.~-]{8,}/g, '$1 …')

@@ -23,10 +23,13 @@ export function supportFiles(
     status: beginningOf(json(status)),
     peers: beginningOf(json(peers)),
     config: beginningOf(json(withoutSecrets(config))),
-    log: endOf(scrubber.log(plainText(endOf(log, 2 * supportLengthMax)))),
+    log: endOf(scrubber.log(plainText(endOf(log, 2 * supportLengthMax).replaceAll(journalHead, '')))),
     k3sLog: endOf(scrubber.log(endOf(k3sLog, 2 * supportLengthMax))),
   }
 }
+
+/** What the journal puts before a line of the agent, which has its own time. */
+const journalHead = /^\S+ \S+ \S+\[\d+\]: (?=\{"level":)/gm
 
 const cut = '[cut]\n'
 
