@@ -30,7 +30,7 @@ export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
   lines.push(
     header.voters.includes(node)
       ? `It is one of ${header.voters.length} voters that decide the next plan.`
-      : `It is not a voter; ${header.voters.length} other nodes decide the next plan.`,
+      : `It is not a voter; ${header.voters.length === 1 ? 'one other node decides' : `${header.voters.length} other nodes decide`} the next plan.`,
   )
   const place = header.grant?.team.indexOf(node) ?? -1
   if (place === 0) lines.push(`It was chosen as the first server in generation ${header.grant?.number}.`)
