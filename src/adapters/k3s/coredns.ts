@@ -1,4 +1,4 @@
-import { crc32 } from 'node:zlib'
+import { createHash } from 'node:crypto'
 import type { NodeName } from '../../core/model/node-names.ts'
 import { nodeDomain } from '../../core/model/node-names.ts'
 import type { KubeAnswer, KubeApi } from './kube-api.ts'
@@ -52,7 +52,8 @@ function dataOf(names: readonly NodeName[]): Readonly<Record<string, string | nu
   if (names.length === 0) return { [serverKey]: null, [zoneKey]: null }
   const records = names.map((one) => `${one.name} IN A ${one.address}\n`).join('')
   // CoreDNS reads the zone again when its serial differs.
-  const head = `$ORIGIN ${nodeDomain}.\n$TTL 30\n@ IN SOA @ hostmaster ${crc32(records)} 3600 600 86400 5\n`
+  const serial = createHash('sha256').update(records).digest().readUInt32BE()
+  const head = `$ORIGIN ${nodeDomain}.\n$TTL 30\n@ IN SOA @ hostmaster ${serial} 3600 600 86400 5\n`
   return { [serverKey]: serverBlock, [zoneKey]: `${head}${records}` }
 }
 
