@@ -383,7 +383,8 @@ export class History {
   #compare(from: NodeId, announced: { clusterId: string; generation: number; hash: Hash }): void {
     const mine = this.plan?.header
     this.#aside.delete(from)
-    if (announced.hash === this.#refused?.hash) return
+    // A voter's join ticket is in its record, which may come after the plan.
+    if (announced.hash === this.#refused?.hash && this.#refused.reason !== 'NotLetIn') return
     if (hashAt(this.#chain, announced.generation) === announced.hash) this.#rivals.forget(from)
     if (this.#rivals.claims(from, announced.hash)) return this.#askRivals()
     // A record adds the epoch to the id of the cluster.
