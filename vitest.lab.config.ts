@@ -52,6 +52,7 @@ const long = [
   'channel',
   'token-alone',
   'dashboard',
+  'observing',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it, vi } from 'vitest'
 import type { Mapped } from '../../src/adapters/port-mapping/index.ts'
 import type { Background } from '../../src/lab/background.ts'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
@@ -60,7 +60,7 @@ describe.skipIf(isSkipped).concurrent(`port mapping${skipNote}`, () => {
     })
     expect(await mapped(one)).toEqual({ protocol, address, linkPort: 4710, overlayPort: 4711 })
     const ofFirst = ['tcp 4710', 'tcp 4711', 'udp 4711'].map((port) => `${port} > ${lan}.2:${port.slice(4)}`)
-    expect(await mappingsOf(lab, offer)).toEqual(ofFirst)
+    await soon(async () => expect(await mappingsOf(lab, offer)).toEqual(ofFirst))
 
     // Its neighbour gets other ports, and the internet reaches it there.
     const [other, server] = await Promise.all([
@@ -68,21 +68,23 @@ describe.skipIf(isSkipped).concurrent(`port mapping${skipNote}`, () => {
       lab.spawn(second, [...fixture('network-probe'), 'serve', '4710', '4711']),
     ])
     const [{ linkPort, overlayPort }] = await Promise.all([mapped(other), server.printed('serving')])
-    const asked = [
-      ['tcp', `${address}:${linkPort}`, `${address}:${overlayPort}`],
-      ['udp', '0', `${address}:${overlayPort}`],
-    ].map((words) => lab.exec('server', [...fixture('network-probe'), ...words]))
-    const answers = (await Promise.all(asked)).map(({ stdout }) => stdout).join('')
-    expect(answers).toMatch(/^(198\.51\.100\.201:\d+\n){3}$/)
+    const ask = async (): Promise<string> => {
+      const asked = [
+        ['tcp', `${address}:${linkPort}`, `${address}:${overlayPort}`],
+        ['udp', '0', `${address}:${overlayPort}`],
+      ].map((words) => lab.exec('server', [...fixture('network-probe'), ...words]))
+      return (await Promise.all(asked)).map(({ stdout }) => stdout).join('')
+    }
+    await soon(async () => expect(await ask()).toMatch(/^(198\.51\.100\.201:\d+\n){3}$/))
     await other.stop()
-    expect(await mappingsOf(lab, offer)).toEqual(ofFirst)
+    await soon(async () => expect(await mappingsOf(lab, offer)).toEqual(ofFirst))
 
     // The router restarts, with another address and no mappings.
     await daemon.stop('SIGKILL')
     const changed = await lab.changeAddress(offer)
     await startMiniupnpd(lab, offer, offer, stun)
     await one.printed(changed, 60_000 * timeFactor)
-    expect(await mappingsOf(lab, offer)).toEqual(ofFirst)
+    await soon(async () => expect(await mappingsOf(lab, offer)).toEqual(ofFirst))
   })
 
   it('says so if the router offers nothing', async () => {
@@ -99,4 +101,9 @@ describe.skipIf(isSkipped).concurrent(`port mapping${skipNote}`, () => {
 async function mapped(mapper: Background): Promise<Mapped> {
   const output = await mapper.printed('"address"', 60_000 * timeFactor)
   return JSON.parse(output.trim().split('\n').at(-1)!) as Mapped
+}
+
+/** miniupnpd renews a mapping by deleting and adding it, and here that happens twice a second. */
+function soon(check: () => Promise<void>): Promise<void> {
+  return vi.waitFor(check, { timeout: 60_000 * timeFactor })
 }

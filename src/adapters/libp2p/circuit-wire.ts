@@ -1,8 +1,9 @@
 // The messages of libp2p's circuit relay v2, as far as muster uses them (docs/decisions/0033).
 // They are Protocol Buffers with a varint length.
+import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Stream } from '@libp2p/interface'
+import { peerIdFromPublicKey, peerIdFromString } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
-import { base58 } from '@scure/base'
 import type { NodeId } from '../../core/model/ids.ts'
 
 /** From a node to a relay. */
@@ -55,7 +56,7 @@ export function encodeCircuitMessage(kind: keyof typeof layouts, message: Circui
   return Uint8Array.from([
     ...field(typeField, (types as readonly string[]).indexOf(message.type)),
     ...(message.type === 'connect'
-      ? field(peerField, field(peerIdField, [...base58.decode(message.peer)]))
+      ? field(peerField, field(peerIdField, [...peerIdFromString(message.peer).toMultihash().bytes]))
       : []),
     ...(message.type === 'status' ? field(statusField, message.status) : []),
   ])
@@ -70,8 +71,8 @@ export function decodeCircuitMessage(kind: keyof typeof layouts, bytes: Uint8Arr
   const id = peer instanceof Uint8Array ? fieldsOf(peer).get(peerIdField) : undefined
   if (type === 'reserve') return { type }
   if (type === 'status' && typeof status === 'number') return { type, status }
-  if (type === 'connect' && id instanceof Uint8Array && id.length <= 64)
-    return { type, peer: base58.encode(id) }
+  if (type === 'connect' && id instanceof Uint8Array && isEd25519Id(id))
+    return { type, peer: peerIdFromPublicKey(publicKeyFromRaw(id.subarray(idPrefix.length))).toString() }
   throw new Error('not a message of a circuit relay')
 }
 
@@ -104,4 +105,11 @@ function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
     else throw new Error('not a message of a circuit relay')
   }
   return fields
+}
+
+/** A node's id is its Ed25519 key of 32 bytes, behind these. */
+const idPrefix = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]
+
+function isEd25519Id(id: Uint8Array): boolean {
+  return id.length === idPrefix.length + 32 && idPrefix.every((byte, index) => id[index] === byte)
 }
