@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { callRoute } from '../../api/call.ts'
 import type { MemberItem } from '../../api/resources.ts'
 import type { CallRoute, ResponseOf } from '../../api/routes.ts'
@@ -16,6 +17,9 @@ const candidatesMax = 4
 const planWaitMs = 3_000
 
 const callTimeoutMs = 20_000
+
+const aliveTries = 3
+const retryPauseMs = 1_000
 
 export interface RemoteSiteInit {
   /** Multiaddrs of nodes that can be dialled. */
@@ -97,8 +101,20 @@ export class RemoteSite {
     )
   }
 
-  async #openOn({ nodeId: id, endpoints }: MemberItem, target: TunnelTarget): Promise<Duplex> {
-    return this.#client.openTunnel(await this.#client.sessionWith({ id, endpoints }), target)
+  async #openOn(node: MemberItem, target: TunnelTarget): Promise<Duplex> {
+    return this.#client.openTunnel(await this.#sessionWith(node), target)
+  }
+
+  /** After a relay's restart, nodes return to it one by one. So a node that is alive gets several tries. */
+  async #sessionWith({ nodeId: id, endpoints, liveness }: MemberItem): Promise<OperatorSession> {
+    for (let tries = liveness === 'alive' ? aliveTries : 1; ; tries--) {
+      try {
+        return await this.#client.sessionWith({ id, endpoints })
+      } catch (error) {
+        if (tries === 1 || error instanceof KeyRefused) throw error
+        await sleep(retryPauseMs)
+      }
+    }
   }
 
   async #isBanned(session: OperatorSession): Promise<boolean> {
