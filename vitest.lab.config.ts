@@ -53,6 +53,7 @@ const long = [
   'token-alone',
   'dashboard',
   'observing',
+  'connect',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
