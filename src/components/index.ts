@@ -123,7 +123,7 @@ export interface Components {
   readonly subnetwork: Subnetwork
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
-  /** Those of the token and the configuration. A relay from the public DHT may be gone for good. */
+  /** Those of the token and the configuration. A relay from the public DHT may be permanently gone. */
   readonly namedRelays: () => Reach['relays']
   readonly publicDht: Outreach['publicDht']
   readonly operators: Pick<NetworkHooks, 'serveOperators'>
