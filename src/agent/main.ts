@@ -26,6 +26,7 @@ import { ApiServer } from './api/server.ts'
 import { BackupController } from './backups/controller.ts'
 import type { ClockController } from './clock/controller.ts'
 import { createTimekeeping } from './clock/index.ts'
+import { startEncryption } from './encryption/index.ts'
 import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { createNameService } from '../components/names.ts'
@@ -159,6 +160,8 @@ async function run(
     const now = (): number => Math.round(clock.now())
     const view = (): NodeGlance => node.glance()
     const time = await createTimekeeping({ components, config, root: options.root, view, logger })
+    const connected = (): readonly string[] => network.peers().flatMap((peer) => (peer.connected ? [peer.id] : []))
+    const encryption = await startEncryption({ components, config, root: options.root, view, connected, logger }, ended.signal)
     const backups: BackupController = new BackupController({
       files: components.backupFiles,
       distribution,
@@ -167,7 +170,8 @@ async function run(
       crypto: components.crypto,
       siteConfig: () => own.site.own().then((file) => file && siteText(file.text)),
       view,
-      connected: () => network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
+      connected,
+      recoveryKeys: encryption.records,
       show: (shown) => agent.showBackups(shown),
       logger,
       time: realTime,
@@ -217,6 +221,7 @@ async function run(
       ...options,
       agent,
       glance: view,
+      protection: encryption.protection,
       status: () => api.status(),
       components,
       config,
@@ -248,6 +253,7 @@ async function run(
         apiAddress,
         backups,
         site: observing.site,
+        encryption,
         recording: observing,
         time: time.k3s,
         siteConfig: own.site,
@@ -261,7 +267,7 @@ async function run(
       },
     )
     const checkHealth = (): ConfigHealth => ({
-      peers: network.peers().flatMap(({ id, connected }) => (connected ? [id] : [])),
+      peers: connected(),
       k3sReady: api.status().conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true'),
     })
     const evaluateTrial = async (until: AbortSignal): Promise<void> => {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import type { Components, Logger } from '../components/index.ts'
 import type { AgentConfig } from '../config/index.ts'
 import type { Instant } from '../core/model/ids.ts'
+import type { MachineProtection } from '../core/model/protection.ts'
 import { shownSystem } from '../core/model/rollout.ts'
 import type { SignedStatement } from '../core/model/statement.ts'
 import type { NodeGlance, NodeView } from '../core/node.ts'
@@ -26,6 +27,7 @@ export interface ObservingInit {
   readonly agent: Pick<Agent, 'view' | 'watch'>
   readonly glance: () => NodeGlance
   readonly status: () => NodeStatus
+  readonly protection: () => MachineProtection | undefined
   readonly components: Components
   readonly config: AgentConfig
   /** The secrets that this node derives from its token. */
@@ -71,6 +73,7 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
     view,
     status,
     usage: () => readUsage(root),
+    protection: init.protection,
     entries: () => journal.entries,
     scrub,
     timeMs,

@@ -26,6 +26,8 @@ export interface StatusSurroundings {
   readonly apiAddress?: ConditionDraft | undefined
   /** Undefined: the cluster is not active. */
   readonly backedUp?: ConditionDraft | undefined
+  /** Undefined: this is not the muster OS. */
+  readonly diskEncrypted?: ConditionDraft | undefined
   /** The conditions of the clock and the certificates. */
   readonly time?: readonly ConditionDraft[] | undefined
 }
@@ -40,7 +42,7 @@ const refusalHints: Readonly<Record<string, string>> = {
 
 /** Builds the status of a node from the view of its core and its surroundings. */
 export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log: ConditionLog): NodeStatus {
-  const { storeFailure, apiAddress, backedUp } = surroundings
+  const { storeFailure, apiAddress, backedUp, diskEncrypted } = surroundings
   const status = buildStatus(statusInput(view, surroundings), log)
   const [stateWritable, ...others] = log.stamp(
     [
@@ -57,6 +59,7 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
       ...(surroundings.time ?? []),
       ...(apiAddress === undefined ? [] : [apiAddress]),
       ...(backedUp === undefined ? [] : [backedUp]),
+      ...(diskEncrypted === undefined ? [] : [diskEncrypted]),
     ],
     view.now,
   )

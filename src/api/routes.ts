@@ -41,6 +41,8 @@ import type {
   EventList,
   EventQuery,
   PlanHistory,
+  RecoveryKeyQuery,
+  RecoveryKeyResource,
   SiteResource,
   SupportQuery,
   SupportResource,
@@ -117,6 +119,8 @@ export interface Routes {
   'GET /v1/token': Call<TokenResource>
   /** The state of the cluster and its nodes after a disaster. 404 if there is no plan yet. */
   'GET /v1/recovery': Call<RecoveryResource>
+  /** The sealed recovery key of any node of the site, also of one that is down. */
+  'GET /v1/recovery-key': Call<RecoveryKeyResource, RecoveryKeyQuery>
   /** This node's identity, and whether it is quarantined. */
   'GET /v1/identity': Call<IdentityResource>
   /** The admin kubeconfig. Only servers have one; 404 until k3s has written it. */

@@ -2,6 +2,7 @@ import type { Condition } from '../core/model/condition.ts'
 import type { Instant, NodeId } from '../core/model/ids.ts'
 import type { Liveness, MemberPhase } from '../core/model/member.ts'
 import type { NodeRole } from '../core/model/plan.ts'
+import type { MachineProtection } from '../core/model/protection.ts'
 import type { Admission } from '../core/model/access.ts'
 import type { MachineName, PlanSummary, Resource, RolloutItem, RolloutResource } from './resources.ts'
 
@@ -64,6 +65,8 @@ export interface NodeReport {
   readonly usage: MachineUsage | null
   /** At most 32: broken ones first, then relayed, direct and LAN. In a large cluster, not every pair has a path. */
   readonly paths: readonly SitePath[]
+  /** Secure Boot, TPM and encryption. Left out if the node does not run the muster OS. */
+  readonly protection?: MachineProtection
   /** Of all its paths, listed or not. */
   readonly pathCounts: Readonly<Record<SitePath['kind'], number>>
 }
@@ -260,4 +263,16 @@ export interface SupportResource extends Resource<'Support'> {
   readonly knowledge: 'current' | 'silent' | 'unsupported' | 'refused'
   /** Null unless `knowledge` is `current`. */
   readonly files: SupportFiles | null
+}
+
+/** Names a node by its name or its id. */
+export interface RecoveryKeyQuery {
+  readonly node: string
+}
+
+/** The recovery key of a node's encrypted disk. Only an operator key opens it. */
+export interface RecoveryKeyResource extends Resource<'RecoveryKey'> {
+  readonly nodeId: NodeId
+  /** The key, sealed to each operator key. The operator keys are in hexadecimal. */
+  readonly codes: Readonly<Record<string, string>>
 }

@@ -21,6 +21,7 @@ import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { observingCommands } from './commands/observing.ts'
 import { recoveryCommands } from './commands/recovery.ts'
+import { recoveryKeyCommand } from './commands/recovery-key.ts'
 import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
 import { specCommands } from './commands/spec.ts'
@@ -66,7 +67,7 @@ export const sections: readonly Section[] = [
     ...connectCommands,
   ),
   section('Change the cluster', ...rolloutCommands, ...specCommands, ...nodeCommands),
-  section('Back up and recover', ...backupCommands),
+  section('Back up and recover', ...backupCommands, recoveryKeyCommand),
   section('Control access', ...accessCommands),
   section('Recover from a disaster', ...recoveryCommands),
   section(

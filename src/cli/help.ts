@@ -27,7 +27,6 @@ Change the cluster:
   spec          Show or change the cluster-wide settings
   leave, remove Drain this node and remove it; remove a dead node
   start         Bootstrap the cluster without nodes that are missing
-  identity      Release this node from quarantine
   backup        Save a backup of the cluster to a file; list or verify backups
   restore       Restore the cluster from a backup file
   recover, heal Recover from a lost majority; reunite two clusters
@@ -35,6 +34,7 @@ Change the cluster:
 Control access:
   access, admit Show the admission policy, pending nodes and bans; admit nodes
   rekey         Replace all keys after a server was stolen
+  recovery-key  Print the key that unlocks a node's encrypted disk
   ban, unblock  Ban nodes permanently; unblock their addresses
   admission     Set the admission policy
   voucher       Create a voucher that lets machines join unattended
@@ -43,7 +43,7 @@ Control access:
 Set up a site:
   config        Create, validate, show or roll out the configuration
   token, key    Create, show or rotate the network token; manage operator keys
-  image         Build or inspect the OS image and its ISO
+  image         Build or inspect the OS image and its ISO; make Secure Boot keys
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 
 Manage this machine:
@@ -52,10 +52,10 @@ Manage this machine:
   rollback      Go back to the previous image
   reset         Delete data, the identity or the whole installation
   health        Check whether this boot is healthy
-  machine       Show how this machine booted
+  machine       Show how this machine booted, and whether it is encrypted
   agent         Run the agent in the foreground
 
-Other commands: connect, relay, support, version, completion.
+Other commands: connect, identity, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.

@@ -1,4 +1,5 @@
 import type { EventList, SiteEvent, SiteNode, SiteResource } from '../api/site-resources.ts'
+import { protectionText } from '../core/model/protection.ts'
 import { formatAge, listed } from '../core/status/phrases.ts'
 import type { Column, TableView } from '../terminal/table.ts'
 import { folded, formatTable } from '../terminal/table.ts'
@@ -24,6 +25,7 @@ const nodeColumns: readonly Column<SiteNode>[] = [
   { title: 'VERSION', of: ({ version }) => version },
   { title: 'K3S', of: ({ k3sVersion }) => k3sVersion, wide: true },
   { title: 'IMAGE', of: ({ imageVersion }) => imageVersion, wide: true },
+  { title: 'PROTECTION', of: reported(({ protection }) => protection && protectionText(protection)), wide: true },
   { title: 'LOAD', of: reported(({ usage }) => usage?.load.toFixed(1)) },
   {
     title: 'MEM',

@@ -17,6 +17,7 @@ import { historyOf } from '../core/model/epoch.ts'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ClusterPlan } from '../core/model/plan.ts'
 import { assignmentOf } from '../core/model/plan.ts'
+import type { RecoveryRecord } from '../core/model/recovery-record.ts'
 import { MusterError } from '../errors/index.ts'
 import { usage } from './input.ts'
 import { readOperatorKey } from './operator.ts'
@@ -35,6 +36,7 @@ export interface OpenedBackup {
   readonly plan: ClusterPlan
   /** It contains the token. */
   readonly siteConfig: string | undefined
+  readonly recoveryKeys: readonly RecoveryRecord[]
   /** The key of this backup, encrypted to one node, in hex. */
   keyFor(nodeId: NodeId): Promise<string>
 }
@@ -85,7 +87,7 @@ export async function openBackup(
       : { name: nameOf(source.id), wanted: source.id, parts: remoteParts(session, source.id) }
   const keyFile = await session.key()
   const { publicKey } = await readOperatorKey(keyFile.path)
-  const { id, manifest, plan, siteConfig, fileKey } = await unsealBackup(parts, {
+  const { id, manifest, plan, siteConfig, recoveryKeys = [], fileKey } = await unsealBackup(parts, {
     name,
     id: wanted,
     crypto: verifyingCrypto(),
@@ -97,7 +99,7 @@ export async function openBackup(
       throw new MusterError('ERR_BACKUP_KEY', { name, detail })
     },
   })
-  return { id, manifest, plan: plan.plan, siteConfig, keyFor: (nodeId) => wrapFileKey(fileKey, nodeId) }
+  return { id, manifest, plan: plan.plan, siteConfig, recoveryKeys, keyFor: (nodeId) => wrapFileKey(fileKey, nodeId) }
 }
 
 /** Saves a new backup, or the one whose id begins with these digits. */

@@ -39,6 +39,7 @@ import type {
   LeaveOptions,
   NamedNode,
   RecoverOptions,
+  RecoveryKeySource,
   RecoveryResult,
   RekeyOptions,
   RemoveResult,
@@ -431,6 +432,15 @@ export class MusterClient {
   async backupIdentity(options?: RequestOptions): Promise<string> {
     const { backupIdentity } = await import('./backups.ts')
     return backupIdentity(this.#session(options))
+  }
+
+  /**
+   * The key that unlocks the encrypted disk of a node whose TPM refuses. It is a secret, and needs the operator key. The node
+   * may be down: other nodes keep its key. With `backup` (a file) or `code` (from its screen), no agent is needed.
+   */
+  async recoveryKey(source: RecoveryKeySource, options?: RequestOptions): Promise<string> {
+    const { recoveryKey } = await import('./recovery-key.ts')
+    return recoveryKey(this.#session(options), source)
   }
 
   // Recover from disasters. Each method needs `confirm`, and waits until the Kubernetes API is ready.

@@ -304,3 +304,8 @@ export interface SupportResult {
   /** The nodes whose logs and configuration it lacks. */
   readonly missing: readonly { readonly nodeId: string; readonly name: string; readonly reason: string }[]
 }
+
+/** Where a recovery key comes from: the site or a backup file, by a node's name or id, or the screen of the locked machine. */
+export type RecoveryKeySource =
+  | { readonly node: string; readonly backup?: string | undefined }
+  | { readonly code: string }

@@ -114,6 +114,7 @@ export interface Components {
   readonly wallClock: WallClock
   readonly clocks: ClockExchange
   readonly site: SiteExchange
+  readonly recoveryKeys: SiteExchange
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
@@ -331,6 +332,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
       clocks: network.clocks,
       site: network.site,
+      recoveryKeys: network.recoveryKeys,
       dateRepair,
       crypto,
       store: opened.store,

@@ -428,6 +428,41 @@ const catalogue = {
     hint: 'It must be an Ed25519 key in PEM format: `openssl genpkey -algorithm ed25519 -out FILE`.',
     exitCode: 1,
   },
+  ERR_SECURE_BOOT_KEYS: {
+    message: '{path} cannot be used for Secure Boot keys: {detail}.',
+    hint: '`muster image keys DIR` creates the keys in a new directory. A build needs all of it but PK.key and KEK.key.',
+    exitCode: 1,
+  },
+  ERR_MICROSOFT_CERTIFICATES: {
+    message: "Microsoft's UEFI certificates are not available: {detail}.",
+    hint: 'Pass a directory that has them with `--microsoft DIR`, such as a checkout of github.com/microsoft/secureboot_objects. `--microsoft none` is safe only for virtual machines.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_SECURE_BOOT: {
+    message: 'This machine could not boot the image: {detail}.',
+    hint: "Build it with `--secure-boot` and this machine's keys, or with keys from `muster image keys --replaces`. Nothing was written.",
+    exitCode: 1,
+  },
+  ERR_ENCRYPTION: {
+    message: 'The disk cannot be encrypted: {detail}.',
+    hint: 'See the requirements in docs/secure-boot.md, or remove `install.encrypt`. Nothing was written.',
+    exitCode: 1,
+  },
+  ERR_TPM_SEAL: {
+    message: 'The key of the disk cannot be sealed to the TPM: {detail}.',
+    hint: "Enable the TPM and Secure Boot with the site's keys in the firmware, and boot again. The recovery key still opens the disk.",
+    exitCode: 1,
+  },
+  ERR_FIRMWARE_KEYS: {
+    message: "The firmware's Secure Boot variable {name} cannot be read or updated: {detail}.",
+    hint: 'The firmware takes only updates that its own PK or KEK has signed. Enrol the keys manually: docs/secure-boot.md.',
+    exitCode: 1,
+  },
+  ERR_RECOVERY_KEY: {
+    message: 'The recovery key is not available: {detail}.',
+    hint: 'Use a backup with `--from FILE`, or the code on the screen of the locked machine with `--code`. `--key` must be an operator key that the machine knew.',
+    exitCode: 1,
+  },
   ERR_IMAGE_CONFIG_SIZE: {
     message: 'The configuration is {bytes} bytes, but the ISO has room for only {most}.',
     hint: 'Download large files at boot, or add them to the image with `--tree`.',

@@ -1,6 +1,7 @@
 // The ports of the operating system: disks, boot entries, images and the firmware. DiskTarget and BootEntries each have
 // an acceptance suite in src/testing, which the real adapter and the fake both pass.
 
+import type { MachineProtection } from '../core/model/protection.ts'
 import type { RunProgram } from '../core/ports.ts'
 import type { DiskFacts } from './model/disk-choice.ts'
 import type { LoaderChoice, LoaderSettings } from './model/loader-settings.ts'
@@ -21,6 +22,14 @@ export type DiskMode =
   /** For exclusive use: refused if the disk or a partition is mounted or held; until `close`, others are refused. */
   | 'claim'
 
+/** An empty file system. */
+export interface NewFileSystem {
+  readonly type: 'ext4' | 'ext2' | 'vfat'
+  readonly label: string
+  /** Encrypts it with this key of a volume. The region is that behind the volume's header. */
+  readonly key?: Uint8Array
+}
+
 /** Port: a whole disk, or a plain file in its place. Throws ERR_DISK if it fails or disappears. */
 export interface DiskTarget {
   readonly path: string
@@ -33,10 +42,7 @@ export interface DiskTarget {
   /** Makes everything written so far durable. */
   flush(): Promise<void>
   /** Creates an empty file system, durable when this resolves. */
-  makeFileSystem(
-    region: DiskRegion,
-    options: { readonly type: 'ext4' | 'ext2' | 'vfat'; readonly label: string },
-  ): Promise<void>
+  makeFileSystem(region: DiskRegion, options: NewFileSystem): Promise<void>
   /** Reads a small text file from the ext4 of a region, without a mount; undefined if it is missing or empty. */
   readTextFile(region: DiskRegion, path: string): Promise<string | undefined>
   close(): Promise<void>
@@ -137,6 +143,37 @@ export interface Firmware {
   noteInstalled(isInstalled: boolean): Promise<void>
 }
 
+/** The firmware's lists for Secure Boot: its owner, who may update the lists, what may boot, and what may not. */
+export type KeyVariable = 'PK' | 'KEK' | 'db' | 'dbx'
+
+/** A secret that only one TPM can open: TPM2B_PUBLIC and TPM2B_PRIVATE. */
+export interface SealedKey {
+  readonly public: Uint8Array
+  readonly private: Uint8Array
+}
+
+/** Port: Secure Boot, the TPM and LUKS2. Nothing here can unseal: only the initrd does that. */
+export interface Platform {
+  secureBoot(): Promise<MachineProtection['secureBoot']>
+  hasTpm(): Promise<boolean>
+  /** Empty if there is no such variable. Throws ERR_FIRMWARE_KEYS. */
+  readKeys(name: KeyVariable): Promise<Buffer>
+  /** Hands a signed update to the firmware, which applies all of it or nothing. Throws ERR_FIRMWARE_KEYS. */
+  updateKeys(name: KeyVariable, update: Uint8Array, mode: 'replace' | 'append'): Promise<void>
+  /** Of the SHA-256 bank, in hex; empty if there is none. */
+  readPcr(index: number): Promise<string>
+  /** Empty if there is none. */
+  readEventLog(): Promise<Buffer>
+  /** Seals a secret once under each policy digest. Throws ERR_PROGRAM. */
+  seal(secret: Uint8Array, policies: readonly Uint8Array[]): Promise<readonly SealedKey[]>
+  /** A LUKS2 header with one key slot, made in memory. Throws ERR_PROGRAM. */
+  makeHeader(volume: {
+    readonly key: Uint8Array
+    readonly passphrase: string
+    readonly label: string
+  }): Promise<Uint8Array>
+}
+
 /** Port: what people have set in the boot loader. Without UEFI variables, nothing is set. */
 export interface LoaderMemory {
   read(): Promise<LoaderSettings>
@@ -171,6 +208,8 @@ export interface InstallerComponents {
   trustKeys(keys: readonly string[]): VerifySignature
   openEntries(directory: string): BootEntries
   openText(path: string): TextFile
+  /** `root`: the prefix of /sys and /dev; empty on a machine. */
+  openPlatform(root: string): Platform
   /** `variables`: where efivarfs is mounted; `file`: the loader's own. */
   openLoader(places: { readonly variables: string; readonly file: string }): LoaderMemory
   /** Takes a lock that ends with this process at the latest, or returns the process that has it (0: unknown). */

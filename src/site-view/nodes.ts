@@ -1,4 +1,5 @@
 import type { SiteNode, SitePath, SiteResource } from '../api/site-resources.ts'
+import { protectionText } from '../core/model/protection.ts'
 import { formatAge } from '../core/status/phrases.ts'
 import { meshNodesMax, type NodeView, type PathView } from './view.ts'
 
@@ -33,6 +34,7 @@ export function roleOf({ role, witness }: { readonly role: string; readonly witn
 
 function nodeOf(node: SiteNode, isRebooting: boolean): NodeView {
   const usage = node.knowledge === 'current' ? node.report?.usage : undefined
+  const protection = node.report?.protection
   const used = (available = 0, total = 0): number | null => (total > 0 ? 1 - available / total : null)
   return {
     id: node.nodeId,
@@ -56,6 +58,7 @@ function nodeOf(node: SiteNode, isRebooting: boolean): NodeView {
       ['Overlay', [node.address4, node.address6].filter(Boolean).join(', ')],
       ['Addresses', node.addresses.join(', ')],
       ['Image', node.imageVersion],
+      ...(protection === undefined ? [] : [['Protection', protectionText(protection)] as const]),
       ['muster', node.version],
       ['k3s', node.k3sVersion],
       ['Node id', node.nodeId],

@@ -3,6 +3,8 @@ import type { K3sSecrets } from '../../core/k3s/types.ts'
 import { decodeStrict, encodeCanonical, nullable, ownState, text } from '../../core/model/codec.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import type { CertifiedPlan } from '../../core/model/plan.ts'
+import type { RecoveryRecord } from '../../core/model/recovery-record.ts'
+import { recoveryRecordsCodec } from '../../core/model/recovery-record.ts'
 import { certifiedPlanCodec } from '../../core/model/wire.ts'
 
 // What is inside a backup, before compression: one line of JSON, then the etcd snapshot. Shell tools can take it apart.
@@ -12,6 +14,8 @@ export interface BackupContent {
   readonly secrets: K3sSecrets
   readonly plan: CertifiedPlan
   readonly siteConfig: string | undefined
+  /** Left out if no disk of the site is encrypted. */
+  readonly recoveryKeys?: readonly RecoveryRecord[]
 }
 
 /** A plan has at most 2 MiB, and a configuration is smaller. */
@@ -23,16 +27,19 @@ const lineCodec = ownState({
   plan: text(firstLineBytesMax),
 })
 
-export function firstLineOf({ secrets, siteConfig, plan }: BackupContent): Buffer {
+export function firstLineOf({ secrets, siteConfig, plan, recoveryKeys }: BackupContent): Buffer {
   const encodedPlan = Buffer.from(encodeCanonical(plan)).toString('base64')
-  return Buffer.from(`${JSON.stringify({ secrets, siteConfig: siteConfig ?? null, plan: encodedPlan })}\n`)
+  const line = { secrets, siteConfig: siteConfig ?? null, plan: encodedPlan, recoveryKeys }
+  return Buffer.from(`${JSON.stringify(line)}\n`)
 }
 
 /** Throws if the line is malformed. */
 export function readFirstLine(line: Buffer): BackupContent {
-  const { secrets, siteConfig, plan } = lineCodec.read(JSON.parse(line.toString()), '')
+  const fields = JSON.parse(line.toString()) as { readonly recoveryKeys?: unknown }
+  const { secrets, siteConfig, plan } = lineCodec.read(fields, '')
+  const { recoveryKeys } = fields
   const encodedPlan = Uint8Array.from(Buffer.from(plan, 'base64'))
-  return { secrets, siteConfig: siteConfig ?? undefined, plan: decodeStrict(certifiedPlanCodec, encodedPlan) }
+  return { secrets, siteConfig: siteConfig ?? undefined, plan: decodeStrict(certifiedPlanCodec, encodedPlan), ...(recoveryKeys === undefined ? {} : { recoveryKeys: recoveryRecordsCodec.read(recoveryKeys, '') }) }
 }
 
 const trailerBytes = 32

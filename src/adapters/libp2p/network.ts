@@ -47,7 +47,7 @@ import { Reachability } from './reachability.ts'
 import { isUrgent } from './send-queue.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import { defaultLimits } from './settings.ts'
-import { Libp2pSite } from './site-exchange.ts'
+import { Libp2pSite, recoveryKeysProtocol } from './site-exchange.ts'
 import { isIdle, noteUse } from './spare-links.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
@@ -91,6 +91,7 @@ export async function createNetwork(
       readonly pieces: ChunkExchange
       readonly clocks: ClockExchange
       readonly site: SiteExchange
+      readonly recoveryKeys: SiteExchange
     }
 > {
   const key = hostKey(init.identitySeed)
@@ -107,6 +108,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly pieces: Libp2pChunks
   readonly clocks: Libp2pClocks
   readonly site: Libp2pSite
+  readonly recoveryKeys: Libp2pSite
   readonly #logger: NetworkLogger
   readonly #init: NetworkInit
   readonly #limits: NetworkLimits
@@ -140,6 +142,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
     this.clocks = new Libp2pClocks(this.#gater)
     this.site = new Libp2pSite(this.#gater)
+    this.recoveryKeys = new Libp2pSite(this.#gater, recoveryKeysProtocol)
     this.#events = new EventQueue((error) =>
       logger.warn({ error: describe(error) }, 'an event handler failed'),
     )
@@ -243,6 +246,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     await this.pieces.start(libp2p)
     await this.clocks.start(libp2p)
     await this.site.start(libp2p)
+    await this.recoveryKeys.start(libp2p)
     await this.#operators.start(libp2p)
     const end = { upgrader, limits: this.#limits }
     await acceptCircuits(libp2p, (carrier) => this.#isDirectLink(carrier), end)

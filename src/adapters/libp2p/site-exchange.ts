@@ -10,6 +10,14 @@ import type { ConnectionGater } from './connection-gater.ts'
 // gets an empty response.
 export const siteProtocol = '/muster/site/1'
 
+/** A protocol of requests and responses. */
+export interface ExchangeProtocol {
+  readonly id: string
+  readonly requestBytesMax: number
+}
+
+export const recoveryKeysProtocol: ExchangeProtocol = { id: '/muster/recovery-keys/1', requestBytesMax: 64 * 1_024 }
+
 /** A stream ends after this long, whatever the peer does. */
 const streamTimeoutMs = 10_000
 
@@ -22,16 +30,18 @@ type Bytes = ReturnType<typeof byteStream<Stream>>
 /** Port `SiteExchange` on the connections that the network keeps, relayed ones included. */
 export class Libp2pSite implements SiteExchange {
   readonly #gater: Gater
+  readonly #protocol: ExchangeProtocol
   #libp2p: Libp2p | undefined
   #respond: SiteResponder | undefined
 
-  constructor(gater: Gater) {
+  constructor(gater: Gater, protocol: ExchangeProtocol = { id: siteProtocol, requestBytesMax: siteRequestBytesMax }) {
+    this.#protocol = protocol
     this.#gater = gater
   }
 
   async start(libp2p: Libp2p): Promise<void> {
     this.#libp2p = libp2p
-    await libp2p.handle(siteProtocol, (stream, connection) => this.#answer(stream, connection), {
+    await libp2p.handle(this.#protocol.id, (stream, connection) => this.#answer(stream, connection), {
       maxInboundStreams: streamsMax,
       maxOutboundStreams: streamsMax,
       runOnLimitedConnection: true,
@@ -49,7 +59,7 @@ export class Libp2pSite implements SiteExchange {
         ?.getConnections(peerIdFromString(peer))
         .findLast(({ status }) => status === 'open')
       if (connection === undefined) return 'silent'
-      stream = await connection.newStream(siteProtocol, { signal, runOnLimitedConnection: true })
+      stream = await connection.newStream(this.#protocol.id, { signal, runOnLimitedConnection: true })
       const bytes = byteStream(stream, { maxBufferSize: 2 * siteResponseBytesMax })
       await bytes.write(framed(request), { signal })
       const response = await readFrame(bytes, siteResponseBytesMax, signal)
@@ -74,8 +84,9 @@ export class Libp2pSite implements SiteExchange {
     stream.addEventListener('close', () => clearTimeout(timer), { once: true })
     try {
       const { signal } = timeout
-      const bytes = byteStream(stream, { maxBufferSize: 2 * siteRequestBytesMax })
-      const request = await readFrame(bytes, siteRequestBytesMax, signal)
+      const { requestBytesMax } = this.#protocol
+      const bytes = byteStream(stream, { maxBufferSize: 2 * requestBytesMax })
+      const request = await readFrame(bytes, requestBytesMax, signal)
       const response = isAllowed() ? await this.#respond?.(request, peer) : new Uint8Array(0)
       if (response === undefined) return stream.abort(ended)
       // The peer may have been banned in the meantime. It ends the stream when it has read the response.

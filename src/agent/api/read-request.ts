@@ -32,6 +32,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
   {
     'GET /v1/explain': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
     'GET /v1/support': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
+    'GET /v1/recovery-key': (_, url) => ({ node: url.searchParams.get('node') ?? '' }),
     'GET /v1/events': (_, url) => eventQueryOf(url),
     'GET /v1/events/watch': (_, url) => eventQueryOf(url),
     'GET /v1/registry-image': (_, url) => ({ reference: url.searchParams.get('reference') ?? '' }),

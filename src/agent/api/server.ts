@@ -21,6 +21,7 @@ import type { Agent } from '../agent.ts'
 import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
+import type { Encryption } from '../encryption/index.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
 import type { NetworkInspection } from '../../components/index.ts'
 import type { Observing } from '../observing.ts'
@@ -86,6 +87,7 @@ export interface ApiComponents {
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
   readonly backups: BackupService
   readonly site: SiteService
+  readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
   readonly recording?: Pick<Observing, 'onStatus' | 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
@@ -170,6 +172,7 @@ export class ApiServer {
         publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
+        diskEncrypted: this.#components.encryption?.condition(),
         time: this.#components.time?.conditions,
       },
       this.#conditions,
@@ -182,7 +185,7 @@ export class ApiServer {
   }
 
   #createHandlers(): Handlers {
-    const { agent, network, apiAddress, intake, backups, site } = this.#components
+    const { agent, network, apiAddress, intake, backups, site, encryption } = this.#components
     const { token, imageKeys } = this.#init
     const dated = <T extends object>(body: T): T => this.#dates.addTo(body)
     return {
@@ -233,6 +236,10 @@ export class ApiServer {
         const recovery = presentRecovery(agent.view())
         if (recovery === undefined) throw notYet('there is no certified plan yet')
         return recovery
+      },
+      'GET /v1/recovery-key': ({ node }) => {
+        if (encryption === undefined) throw notYet('this agent keeps no recovery keys')
+        return encryption.recoveryKey(node)
       },
       'GET /v1/identity': () => presentIdentity(agent.view(), token.operatorKey),
       'GET /v1/kubeconfig': () => this.#kubeconfig(),

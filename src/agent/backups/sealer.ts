@@ -13,6 +13,7 @@ import { membersById } from '../../core/model/member.ts'
 import { planHash } from '../../core/model/plan-hash.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../core/model/plan.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
+import type { RecoveryRecord } from '../../core/model/recovery-record.ts'
 import { rolloutOf } from '../../core/model/rollout.ts'
 import type { NodeGlance } from '../../core/node.ts'
 import type { AsideSource, Distribution, Store } from '../../core/ports.ts'
@@ -24,6 +25,7 @@ export interface SealerInit {
   /** Has the passwords of k3s. */
   readonly state: Pick<Store, 'load'>
   readonly siteConfig: () => Promise<string | undefined>
+  readonly recoveryKeys?: () => readonly RecoveryRecord[]
   readonly view: () => NodeGlance
   readonly crypto: Crypto
 }
@@ -102,7 +104,9 @@ export class Sealer {
       releases: releasesDigest(plan.plan, crypto),
       signer: membership.self,
     }
-    return files.seal({ draft, content: { secrets, plan, siteConfig: await siteConfig() }, snapshot })
+    const recoveryKeys = this.#init.recoveryKeys?.() ?? []
+    const content = { secrets, plan, siteConfig: await siteConfig(), ...(recoveryKeys.length > 0 ? { recoveryKeys } : {}) }
+    return files.seal({ draft, content, snapshot })
   }
 
   #plan(): CertifiedPlan {

@@ -11,6 +11,7 @@ import type {
 } from '../../api/site-resources.ts'
 import type { Crypto } from '../../core/model/crypto.ts'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
+import type { MachineProtection } from '../../core/model/protection.ts'
 import type { SiteExchange } from '../../core/model/site-ports.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -43,6 +44,7 @@ export interface SiteObserverInit {
   readonly view: () => NodeView
   readonly status: () => NodeStatus
   readonly usage: () => MachineUsage | null
+  readonly protection?: () => MachineProtection | undefined
   /** This node's events. The same list as long as there is no new one. */
   readonly entries: () => readonly Entry[]
   readonly support: () => Promise<SupportFiles>
@@ -133,7 +135,7 @@ export class SiteObserver {
     const { status, usage, scrub } = this.#init
     const view = this.#init.view()
     if (this.#report === undefined || view.now - this.#report.at >= reuseMs.report)
-      this.#report = { report: nodeReport(view, status(), usage(), scrub), at: view.now }
+      this.#report = { report: nodeReport(view, status(), usage(), scrub, this.#init.protection?.()), at: view.now }
     return this.#report
   }
 

@@ -2,6 +2,7 @@ import type { MachineUsage, NodeReport, SitePath } from '../../api/site-resource
 import type { NodeId } from '../../core/model/ids.ts'
 import { compareIds, shortId } from '../../core/model/ids.ts'
 import { membersById } from '../../core/model/member.ts'
+import type { MachineProtection } from '../../core/model/protection.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
 import { unreachedIn } from '../status.ts'
@@ -19,6 +20,7 @@ export function nodeReport(
   status: NodeStatus,
   usage: MachineUsage | null,
   scrub: (text: string) => string = (text) => text,
+  protection?: MachineProtection,
 ): NodeReport {
   const name = nodeNames(view)
   const age = (since: number): number => Math.max(0, Math.round(view.now - since))
@@ -46,6 +48,7 @@ export function nodeReport(
       forMs: age(wait.since),
     })),
     usage,
+    ...(protection && { protection: { ...protection, sealFault: clipped(protection.sealFault) } }),
     paths: paths.slice(0, pathsMax),
     pathCounts: {
       lan: count('lan'),

@@ -10,6 +10,7 @@ import {
   oneOf,
   pattern,
   struct,
+  structWith,
   text,
 } from '../../core/model/codec.ts'
 import type { Instant, NodeId, Signature } from '../../core/model/ids.ts'
@@ -99,8 +100,16 @@ export const responseCodec: Codec<Response> = struct({
   signature: bytes(64),
 })
 
-export const reportBodyCodec: Codec<ReportBody> = struct({
-  report: struct({
+const protection = struct({
+  secureBoot: oneOf('on', 'off', 'setup'),
+  trustsReplacedKey: boolean,
+  hasTpm: boolean,
+  isEncrypted: boolean,
+  unlockedBy: oneOf('tpm', 'recovery-key', ''),
+  sealFault: sentence,
+})
+
+const reportFields = {
     ready: boolean,
     phase: word,
     problems: list(
@@ -139,7 +148,10 @@ export const reportBodyCodec: Codec<ReportBody> = struct({
       pathsMax,
     ),
     pathCounts: struct({ lan: count, direct: count, relayed: count, broken: count }),
-  }),
+}
+
+export const reportBodyCodec: Codec<ReportBody> = struct({
+  report: structWith(reportFields, { protection }),
   run: runCodec,
   now: integer(0, 2 ** 42),
   timeMs: timeCodec,

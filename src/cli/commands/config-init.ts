@@ -48,6 +48,12 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
       multiple: true,
       summary: 'SSH key for admin (`iso` only): a public key, a file, or github:NAME',
     },
+    encrypt: {
+      type: 'string',
+      value: 'HOW',
+      choices: ['tpm', 'none'],
+      summary: 'disk encryption, which needs Secure Boot and a TPM 2.0 (`iso` only; in a script, none)',
+    },
     ...relayFlag,
     key: {
       type: 'string',
@@ -92,6 +98,9 @@ async function init(invocation: Invocation): Promise<void> {
     method === 'iso'
       ? await sshKeysOf(invocation, (usual) => answer('ssh-key', 'Which SSH key may log in?', usual))
       : []
+  const isAsked = method === 'iso' && (terminal.stdin.isTTY === true || flags.isSet('encrypt'))
+  if (!isAsked && flags.text('encrypt') === 'tpm') throw usage('--encrypt tpm needs --with iso')
+  const isEncrypted = isAsked && wantsEncryption(await answer('encrypt', encryptionQuestion, 'none'))
   const { newNetwork } = await import('../../client/operator.ts')
   const { voucherFor } = await import('../../client/admission.ts')
   const name = flags.text('name') ?? ''
@@ -104,7 +113,7 @@ async function init(invocation: Invocation): Promise<void> {
   })
   const until = new Date(Date.now() + voucherDays * 86_400_000)
   const voucher = await voucherFor({ open: async () => operatorKey }, { token }, join, until)
-  const text = siteText({ name, machines, join, until, token, voucher, sshKeys, method })
+  const text = siteText({ name, machines, join, until, token, voucher, sshKeys, method, isEncrypted })
   await refuseFaults(path, text, method, terminal)
   await writeNewKey(invocation, keyPath, operatorKey)
   try {
@@ -115,7 +124,7 @@ async function init(invocation: Invocation): Promise<void> {
     refuseExisting(path)
     throw unreadable(path, error)
   }
-  terminal.stderr.write(nextSteps({ path, keyPath, method, hasRelay: relays.length > 0 }))
+  terminal.stderr.write(nextSteps({ path, keyPath, method, isEncrypted, hasRelay: relays.length > 0 }))
 }
 
 /** Throws ERR_USAGE if the file exists. */
@@ -126,6 +135,13 @@ function refuseExisting(path: string): void {
 function installMethodOf(text: string): InstallMethod {
   if (text === 'iso' || text === 'package') return text
   throw usage(`--with must be iso or package, not '${text}'`)
+}
+
+const encryptionQuestion = 'Encrypt the disks with the `tpm` (needs Secure Boot and a TPM 2.0), or `none`?'
+
+function wantsEncryption(text: string): boolean {
+  if (text === 'tpm' || text === 'none') return text === 'tpm'
+  throw usage(`--encrypt must be tpm or none, not '${text}'`)
 }
 
 /** The SSH keys from the flags or, without any, from a prompt that defaults to the user's own key. */
@@ -155,9 +171,10 @@ interface Site {
   readonly voucher: string
   readonly sshKeys: readonly string[]
   readonly method: InstallMethod
+  readonly isEncrypted: boolean
 }
 
-function siteText({ name, machines, join, until, token, voucher, sshKeys, method }: Site): string {
+function siteText({ name, machines, join, until, token, voucher, sshKeys, method, isEncrypted }: Site): string {
   const system = `hostname: "node-{{ trunc 4 .MachineID }}"
 
 # Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.
@@ -172,7 +189,7 @@ install:
   auto: true
   device: auto
   reboot: true
-
+${isEncrypted ? '  encrypt: tpm   # docs/secure-boot.md\n' : ''}
 `
   return `#cloud-config
 # Site "${name}". Use the same file on every machine. Anyone who has it can join, so keep it secret.
@@ -219,18 +236,26 @@ function nextSteps({
   path,
   keyPath,
   method,
+  isEncrypted,
   hasRelay,
 }: {
   path: string
   keyPath: string
   method: InstallMethod
+  isEncrypted: boolean
   hasRelay: boolean
 }): string {
   const muster = spelledMuster()
+  const build = `  build the ISO, in a checkout     sudo npm run image -- --config ${path} --k3s ${k3sVersion}`
+  const isoSteps = isEncrypted
+    ? `  make the Secure Boot keys        ${muster} image keys keys
+${build} --secure-boot keys
+  in each machine's firmware       enable the TPM, and put Secure Boot into setup mode`
+    : `${build}
+  or use an existing ISO           ${muster} image inject muster.iso --config ${path}`
   const steps =
     method === 'iso'
-      ? `  build the ISO, in a checkout     sudo npm run image -- --config ${path} --k3s ${k3sVersion}
-  or use an existing ISO           ${muster} image inject muster.iso --config ${path}
+      ? `${isoSteps}
   boot each machine from the ISO, then check
                                    ${muster} --host admin@ADDRESS status`
       : `  on each machine, with k3s in /usr/local/bin

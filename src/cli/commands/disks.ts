@@ -186,7 +186,8 @@ server is down and etcd would lose quorum.`,
 journal) except the paths in \`install.bind_mounts\`. \`factory\` also deletes those paths, the identity key, the
 machine id and the SSH keys. \`reinstall\` deletes the installation, and requires attached install media that
 reinstalls the machine unattended. Data deleted by these levels can still be recovered from the disk. Before you
-give a machine away, use \`erase\`: it overwrites the whole disk, which can take hours, and then powers off.
+give a machine away, use \`erase\`: it overwrites the whole disk, which can take hours, and then powers off. On an
+encrypted disk it destroys the keys instead, which takes seconds.
 
 For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member does.
 If it is not allowed to leave, times out, or its agent is not running, the reset is refused and the node stays

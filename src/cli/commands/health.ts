@@ -51,7 +51,8 @@ async function health(invocation: Invocation): Promise<ExitCode> {
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
   const installLoader = async (): Promise<void> => {
     const { upgradeLoader } = await import('../../os/install/upgrade-loader.ts')
-    for (const note of await upgradeLoader(root)) say(note)
+    const { retireKeysOfMachine } = await import('../../os/install/retire-keys.ts')
+    for (const note of [...(await upgradeLoader(root)), ...(await retireKeysOfMachine(root))]) say(note)
   }
   const outcome = await awaitHealth(request, { timeoutMs, onlyOnTrial: bless, signal })
   if (outcome === undefined) {

@@ -3,6 +3,7 @@ import type { ExitCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { Machine } from '../../os/boot/machine.ts'
 import type { StageProblem } from '../../os/boot/stage-report.ts'
+import type { MachineProtection } from '../../core/model/protection.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { usage } from '../arguments.ts'
@@ -42,10 +43,24 @@ To upgrade a machine yourself, use \`muster upgrade\`.`,
   {
     path: ['machine', 'status'],
     subject: 'machine',
-    summary: "Show this machine's image, boot mode and configuration errors",
+    summary: "Show this machine's image, boot mode, encryption and configuration errors",
     flags: { ...outputFlag, ...rootFlag },
     examples: ['muster machine status', 'muster machine status -o json'],
     run: status,
+  },
+  {
+    path: ['machine', 'seal'],
+    subject: 'machine',
+    summary: "Seal the key of this machine's encrypted disk to the TPM again",
+    description: `Run it after you have updated the firmware's db or dbx from this system, before the reboot: the next boot then needs
+no recovery key. A machine that was unlocked with its recovery key does this automatically.`,
+    flags: rootFlag,
+    examples: ['muster machine seal'],
+    run: async (invocation) => {
+      const { runSeal } = await import('../../os/install/commands.ts')
+      await runSeal(rootOf(invocation))
+      invocation.terminal.stderr.write("The disk is sealed for the firmware's current keys.\n")
+    },
   },
   {
     path: ['console'],
@@ -143,13 +158,16 @@ async function status(invocation: Invocation): Promise<void> {
   const facts = readFacts(root)
   const { stages } = readReport(root)
   const missing = facts.mode === 'installed' ? await missingPartitions(root) : []
-  const resource = { apiVersion, kind: 'Machine', ...facts, missing, stages } as const
+  const { readProtection } = await import('../../os/install/boot-security.ts')
+  const protection = facts.mode === 'none' ? null : await readProtection(root)
+  const resource = { apiVersion, kind: 'Machine', ...facts, protection, missing, stages } as const
   await printResource(invocation.terminal, formatOf(invocation), resource, (view) => {
     const lines: readonly (readonly [string, string])[] = [
       ['hostname', facts.hostname],
       ['machine id', facts.machineId],
       ['system', facts.mode === 'none' ? 'not a muster image' : facts.mode],
       ['image', [facts.imageVersion, facts.imageId.slice(0, 12)].filter(Boolean).join('  ')],
+      ...(protection === null ? [] : protectionLines(protection)),
       ...missing.map((sentence) => ['disk', sentence] as const),
     ]
     const head = lines.map(([name, value]) => `${name.padEnd(12)}${value === '' ? '-' : value}\n`).join('')
@@ -169,6 +187,21 @@ async function status(invocation: Invocation): Promise<void> {
     )
     return `${head}\n${table}${problems.length === 0 ? '' : `\n${problems.join('')}`}`
   })
+}
+
+function protectionLines(protection: MachineProtection): readonly (readonly [string, string])[] {
+  const { secureBoot, trustsReplacedKey, hasTpm, unlockedBy, sealFault } = protection
+  const boot = secureBoot === 'setup' ? 'off: the firmware is in setup mode' : secureBoot
+  const encryption = {
+    '': 'none',
+    tpm: 'LUKS2, unlocked by the TPM',
+    'recovery-key': `LUKS2, unlocked by the recovery key; ${sealFault === '' ? 'sealed again' : `not sealed: ${sealFault}`}`,
+  }[unlockedBy]
+  return [
+    ['secure boot', `${boot}${trustsReplacedKey ? '; the previous key is still trusted' : ''}`],
+    ['tpm', hasTpm ? '2.0' : 'none'],
+    ['encryption', encryption],
+  ]
 }
 
 function count(problems: readonly StageProblem[], severity: StageProblem['severity']): number {

@@ -64,6 +64,10 @@ the CPU and booting takes minutes.`,
         default: 'dhcp',
         summary: 'how machines get their addresses',
       },
+      'secure-boot': {
+        type: 'boolean',
+        summary: 'give each machine Secure Boot and a TPM, and encrypt its disk; needs a signed ISO',
+      },
       wait: {
         type: 'string',
         value: 'GOAL',
@@ -159,6 +163,7 @@ async function up(invocation: Invocation): Promise<ExitCode> {
     name: flags.text('name') ?? 'default',
     nodes,
     iso: flags.text('iso') ?? '',
+    secureBoot: flags.isSet('secure-boot'),
     inject: async (iso, text) => injectConfig(iso, text),
     diskBytes: wholeNumber('disk', flags.text('disk') ?? '', 1_024, 2 ** 20) * 2 ** 20,
     network: (flags.text('network') ?? 'dhcp') as VmNetworkMode,

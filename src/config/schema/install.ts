@@ -72,11 +72,16 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
         'Partition sizes, under their Kairos names: `state` is each of the two image slots, and `oem` is `muster-config`. Default: chosen to fit the disk.',
       ),
     'extra-partitions': anything(
-      'Additional partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext2`, `vfat` or `none`) and `label`. If `fs` is omitted, a partition with a label gets ext2, as on Kairos, and one without is left unformatted.',
+      'Additional partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext2`, `vfat` or `none`) and `label`. If `fs` is omitted, a partition with a label gets ext2, as on Kairos, and one without is left unformatted. On an encrypted machine, each needs `encrypted: false`.',
     ),
     'no-format': flag('Keep the existing partitions.'),
     force: flag('Replace an existing installation. Same as `reinstall: wipe`.'),
-    encrypted_partitions: texts('Labels of the partitions to encrypt.'),
+    encrypt: oneOf(
+      ['none', 'tpm'],
+      '`tpm` encrypts the configuration, the identity and the data, and seals their key to the TPM. It needs a signed image, Secure Boot and a TPM 2.0.',
+      'none',
+    ),
+    encrypted_partitions: texts('With `COS_PERSISTENT` or `COS_OEM`, the same as `encrypt: tpm`.'),
     skip_copy_kcrypt_plugin: flag('Skip the encryption plugin.'),
     grub_options: variables('Boot loader variables.'),
     'grub-entry-name': text('Name in the boot menu.'),

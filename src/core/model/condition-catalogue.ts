@@ -1276,4 +1276,35 @@ export const conditionCatalogue = {
       },
     ],
   },
+  DiskEncrypted: {
+    meaning:
+      "Whether this machine's disk is [encrypted](secure-boot.md), unlocks unattended, and has its recovery key on other nodes. The message also has the state of Secure Boot and the TPM. Shown only on the muster OS; it never affects readiness.",
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Sealed'],
+        cause: 'The TPM unlocks the disk. The message says how many other nodes keep the recovery key.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotEncrypted'],
+        cause: 'The configuration asks for encryption, but this machine was installed without it.',
+        action: '[Reinstall the machine](secure-boot.md#encrypt-an-existing-site).',
+      },
+      {
+        status: 'false',
+        reasons: ['NotSealed'],
+        cause: 'The disk was unlocked with its recovery key, and will need it again at the next boot.',
+        action: "Enable the TPM and Secure Boot with the site's keys in the firmware.",
+      },
+      {
+        status: 'false',
+        reasons: ['RecoveryKeyNotKept'],
+        cause:
+          'For five minutes, the recovery key could not be sealed to the current operator keys, or no other node has taken it.',
+        action: 'Fix what the message names. Nodes with muster 0.2.0 or older keep no recovery keys.',
+      },
+      { status: 'unknown', reasons: ['NotRequested'], cause: 'The configuration does not ask for encryption.' },
+    ],
+  },
 } as const

@@ -21,6 +21,7 @@ export type SigningLabel =
   | 'muster/release/1'
   | 'muster/site/1'
   | 'muster/connect/1'
+  | 'muster/recovery-key/1'
 
 /**
  * Port: signatures and digests over *values*, not bytes: the real one encodes them as canonical CBOR, a simulator can

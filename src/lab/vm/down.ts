@@ -22,9 +22,9 @@ export async function clearVms(name: string): Promise<boolean> {
   return true
 }
 
-/** Whether this command line is that of a machine or the switch of the lab in this directory. */
+/** Whether this command line is that of a machine, its TPM or the switch of the lab in this directory. */
 function isOf(directory: string, commandLine: readonly string[]): boolean {
-  const isMachine = commandLine[0] === 'qemu-system-x86_64'
+  const isMachine = commandLine[0] === 'qemu-system-x86_64' || commandLine[0] === 'swtpm'
   return isMachine
     ? commandLine.some((word) => word.includes(`${directory}/`))
     : commandLine.includes('switch') && commandLine.at(-1) === directory

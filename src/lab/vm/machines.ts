@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
 import {
   closeSync,
@@ -12,9 +12,10 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { MusterError } from '../../errors/index.ts'
-import { endProcess, isAlive, referenceTo } from '../processes.ts'
-import { machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
+import { endProcess, isAlive, processesWhere, referenceTo } from '../processes.ts'
+import { type MachinePaths, machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
 import { hasPower, type VirtualMachine, type MachineSettings } from './state.ts'
 
 /** Creates a machine that has never been on: an empty disk, fresh firmware variables, its own UUID and disk serial. */
@@ -40,6 +41,7 @@ export function emptyMachine(machine: VirtualMachine, settings: MachineSettings)
   writeFileSync(paths.disk, '', { mode: 0o600 })
   truncateSync(paths.disk, settings.diskBytes)
   copyFileSync(settings.firmware.variables, paths.variables)
+  rmSync(paths.tpm, { recursive: true, force: true })
 }
 
 /** Switches a machine on, as a process that outlives this one. Its switch port must be open. Throws ERR_VM_START. */
@@ -51,6 +53,7 @@ export async function switchOn(
   if (hasPower(machine)) return machine
   const paths = machinePaths(machine.directory)
   for (const socket of [paths.consoleSocket, paths.monitor, paths.guestAgent]) rmSync(socket, { force: true })
+  if (settings.isSecure) await startTpm(machine.name, paths)
   const log = openSync(paths.log, 'a', 0o600)
   const child = spawn('qemu-system-x86_64', qemuArguments(machine, settings, options), {
     detached: true,
@@ -66,6 +69,17 @@ export async function switchOn(
     throw new MusterError('ERR_VM_START', { name: machine.name, detail: lastWords(paths.log) })
   }
   return { ...machine, process: started }
+}
+
+/** Starts a machine's TPM, which exits when QEMU does. Throws ERR_VM_START. */
+async function startTpm(name: string, { tpm, tpmSocket }: MachinePaths): Promise<void> {
+  mkdirSync(tpm, { recursive: true, mode: 0o700 })
+  const words = ['socket', '--tpm2', '--tpmstate', `dir=${tpm}`, '--ctrl', `type=unixio,path=${tpmSocket}`]
+  // A TPM that is left from a failed start would keep the state locked.
+  await Promise.all(processesWhere((line) => line.includes(`dir=${tpm}`)).map(endProcess))
+  await promisify(execFile)('swtpm', [...words, '--terminate', '--daemon']).catch((error: Error) => {
+    throw new MusterError('ERR_VM_START', { name, detail: error.message })
+  })
 }
 
 /** Cuts the power: data that the machine's disk has not confirmed as written is lost. */

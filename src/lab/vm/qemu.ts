@@ -13,6 +13,9 @@ export interface MachinePaths {
   readonly guestAgent: string
   /** Socket of the machine's switch port. */
   readonly port: string
+  /** Directory with the state of its TPM, and the socket of that. */
+  readonly tpm: string
+  readonly tpmSocket: string
   /** Output of QEMU itself. */
   readonly log: string
 }
@@ -27,6 +30,8 @@ export function machinePaths(directory: string): MachinePaths {
     monitor: at('monitor.sock'),
     guestAgent: at('guest.sock'),
     port: at('port.sock'),
+    tpm: at('tpm'),
+    tpmSocket: at('tpm.sock'),
     log: at('qemu.log'),
   }
 }
@@ -39,6 +44,8 @@ export interface StartOptions {
   readonly otherDisk?: string
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
   readonly clock?: string
+  /** A string in the firmware's SMBIOS tables (type 11). */
+  readonly oemString?: string
   /** A second network card, which connects only these ports of the host's loopback. Needs socat. */
   readonly hostPorts?: HostPorts
 }
@@ -77,11 +84,13 @@ export function qemuArguments(
   special: StartOptions = {},
 ): string[] {
   const paths = machinePaths(machine.directory)
-  const { otherDisk, clock, hostPorts } = special
+  const { otherDisk, clock, hostPorts, oemString } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
-    ...['-machine', 'q35', ...acceleratorArguments(settings.accelerator)],
+    ...['-machine', settings.isSecure ? 'q35,smm=on' : 'q35', ...acceleratorArguments(settings.accelerator)],
+    ...(settings.isSecure ? secureArguments(paths) : []),
+    ...(oemString === undefined ? [] : ['-smbios', options({ type: '11', value: oemString })]),
     ...['-smp', '1', '-m', String(settings.memoryMiB)],
     ...drive({ if: 'pflash', unit: '0', format: 'raw', readonly: 'on', file: settings.firmware.code }),
     ...drive({ if: 'pflash', unit: '1', format: 'raw', file: paths.variables }),
@@ -121,6 +130,15 @@ export function qemuArguments(
     // Resets a machine that hangs, as a hardware watchdog does.
     ...device({ '': 'i6300esb' }),
     ...['-action', 'watchdog=reset'],
+  ]
+}
+
+/** Only the firmware may write its variables. The TPM is a process of its own. */
+function secureArguments({ tpmSocket }: MachinePaths): string[] {
+  return [
+    ...['-global', 'driver=cfi.pflash01,property=secure,value=on'],
+    ...chardev({ '': 'socket', id: 'tpm', path: tpmSocket }),
+    ...['-tpmdev', 'emulator,id=tpm,chardev=tpm', ...device({ '': 'tpm-crb', tpmdev: 'tpm' })],
   ]
 }
 

@@ -24,8 +24,8 @@ const firmwareMark = /BdsDxe: starting Boot/g
 const modeMark = /command line: [^\n]*muster\.mode=(live|installed|recovery)/gi
 /** The installer prints this for each step. */
 const installMark = /muster install: ([^\r\n]*)/g
-/** The initrd prints this before it restarts the machine. */
-const failureMark = /muster: this boot has failed: ([^\r\n]*)/g
+/** The initrd prints this before it restarts the machine, or waits for the recovery key. */
+const failureMark = /muster: (?:this boot has failed: |(?=the disk is locked))([^\r\n]*)/g
 
 /** The log of the machine's screen contains this about the agent. */
 const agentMark = /muster: (?:phase|role|plan|waits for|ready): [^\r\n]*/g

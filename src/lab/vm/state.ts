@@ -27,6 +27,8 @@ export interface MachineSettings {
   readonly diskBytes: number
   readonly memoryMiB: number
   readonly accelerator: Accelerator
+  /** Set if the firmware has Secure Boot, and each machine a TPM 2.0. */
+  readonly isSecure?: boolean
   /** Firmware code, and the variables that a new machine starts with. */
   readonly firmware: { readonly code: string; readonly variables: string }
 }

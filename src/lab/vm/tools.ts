@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { installDebianPackages } from '../../system/debian-packages.ts'
 import { MusterError } from '../../errors/index.ts'
@@ -12,6 +13,21 @@ const firmwarePlaces: readonly Firmware[] = [
   { code: '/usr/share/OVMF/OVMF_CODE.fd', variables: '/usr/share/OVMF/OVMF_VARS.fd' },
   { code: '/usr/share/edk2/ovmf/OVMF_CODE.fd', variables: '/usr/share/edk2/ovmf/OVMF_VARS.fd' },
 ]
+
+/** The same with Secure Boot. A new machine has no keys, so it is in setup mode. */
+const securePlaces: readonly Firmware[] = firmwarePlaces.map(({ code, variables }) => ({
+  code: code.replace(/\.fd$/, '.secboot.fd'),
+  variables,
+}))
+
+/** Like `provideVmTools`, for machines with Secure Boot and a TPM. */
+export async function provideSecureVmTools(log: (line: string) => void): Promise<Firmware> {
+  const firmware = await provideVmTools(log, installDebianPackages, securePlaces)
+  const hasTpm = (): boolean => spawnSync('swtpm', ['--version']).status === 0
+  const detail = hasTpm() ? '' : await installDebianPackages(['swtpm'], log)
+  if (hasTpm()) return firmware
+  throw new MusterError('ERR_LAB_TOOLS', { names: 'swtpm', packages: 'swtpm', detail })
+}
 
 /** UEFI firmware for emulated machines; undefined if this host has none. */
 export function findFirmware(places: readonly Firmware[] = firmwarePlaces): Firmware | undefined {

@@ -24,7 +24,7 @@ import { makeMachine, switchOn } from './machines.ts'
 import { machinePaths, type StartOptions } from './qemu.ts'
 import { type MachineSettings, runningVmState, updateVmState, vmHome, type VmState } from './state.ts'
 import { openPort, startSwitchProcess } from './switch-service.ts'
-import { provideVmTools } from './tools.ts'
+import { provideSecureVmTools, provideVmTools } from './tools.ts'
 
 /** Options of a new lab of machines. */
 export interface VmOptions {
@@ -40,6 +40,8 @@ export interface VmOptions {
   readonly more?: string
   /** Whether the machines run k3s by that default; without it they start sooner. Default yes. */
   readonly k3s?: boolean
+  /** Gives the machines Secure Boot in setup mode and a TPM. By that default, they then encrypt their disks. */
+  readonly secureBoot?: boolean
   /** Puts a cloud-config into an ISO file, in place. */
   readonly inject: (iso: string, config: string) => Promise<void>
   readonly diskBytes?: number
@@ -80,7 +82,8 @@ export async function startVms(options: VmOptions): Promise<VmState> {
   if (options.iso !== '' && !existsSync(options.iso)) {
     throw new MusterError('ERR_VM_IMAGE', { path: options.iso, detail: 'there is no such file' })
   }
-  const firmware = await provideVmTools(options.say ?? (() => undefined))
+  const isSecure = options.secureBoot === true
+  const firmware = await (isSecure ? provideSecureVmTools : provideVmTools)(options.say ?? (() => undefined))
   if (!vmHome.create(name)) {
     refusePresent(name)
     // After a reboot of this machine, the directory of a previous lab may still exist.
@@ -96,6 +99,7 @@ export async function startVms(options: VmOptions): Promise<VmState> {
       memoryMiB: options.memoryMiB ?? memoryNeeded(options.iso),
       accelerator,
       firmware,
+      isSecure,
     }
     const state: VmState = {
       version: 1,
@@ -175,7 +179,7 @@ async function provideIso(
 function newConfig(
   directory: string,
   name: string,
-  { nodes = vmDefaults.nodes, expect = nodes, k3s = true, more = '' }: VmOptions,
+  { nodes = vmDefaults.nodes, expect = nodes, k3s = true, more = '', secureBoot }: VmOptions,
   accelerator: Accelerator,
 ): string {
   const isSlow = accelerator === 'tcg'
@@ -188,7 +192,7 @@ install:
   auto: true
   device: auto
   reboot: true
-muster:
+${secureBoot === true ? '  encrypt: tpm\n' : ''}muster:
   token: ${token}
   bootstrap:
     expect: ${expect}

@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
 import { faultsBetween, mergeFaults, type Partition } from '../network-faults.ts'
@@ -105,6 +107,19 @@ export class VmLab {
     if (!(await isPortOpen(monitorPath, guestAgentPort, 20_000)))
       throw new MusterError('ERR_VM_GUEST', { name: machine, detail: 'the QEMU guest agent is not running' })
     return guestExec(guestAgent, machine, command, options)
+  }
+
+  /** Types a line on the machine's serial console. */
+  async type(machine: string, line: string): Promise<void> {
+    const socket = connect(this.#poweredPaths(machine).consoleSocket).resume()
+    await once(socket, 'connect')
+    // QEMU drops what the machine has not read when the connection ends.
+    for (const character of `${line}\n`) {
+      socket.write(character)
+      await sleep(50)
+    }
+    await sleep(1_000)
+    socket.destroy()
   }
 
   /** Cuts the power. */

@@ -3,7 +3,8 @@ import type { FileHandle } from 'node:fs/promises'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
-import type { DiskMode, DiskRegion, DiskTarget } from '../ports.ts'
+import { volumeSectorBytes } from '../model/layout.ts'
+import type { DiskMode, DiskRegion, DiskTarget, NewFileSystem } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
 
@@ -110,11 +111,14 @@ class FileDiskTarget implements DiskTarget {
     })
   }
 
-  async makeFileSystem(
-    region: DiskRegion,
-    { type, label }: { readonly type: 'ext4' | 'ext2' | 'vfat'; readonly label: string },
-  ): Promise<void> {
+  async makeFileSystem(region: DiskRegion, { type, label, key }: NewFileSystem): Promise<void> {
     await this.flush()
+    if (key !== undefined) {
+      if (type === 'vfat') throw new TypeError('only ext4 and ext2 are encrypted')
+      const command = mke2fsCommand(type, label, volumeSectorBytes, 'root_owner=0:0')
+      await this.#unclaimed(() => this.#onVolume(region, key, command))
+      return this.flush()
+    }
     const kibibytes = Math.floor(region.bytes / 1_024)
     await this.#unclaimed(() =>
       this.#tool(
@@ -163,8 +167,22 @@ class FileDiskTarget implements DiskTarget {
     if (isClaimed) this.#claim = await claimDevice(this.path)
   }
 
-  async #tool(argv: readonly string[]): Promise<void> {
-    const { exitCode, stderr } = await this.#run(argv, { timeoutMs: makeTimeoutMs })
+  /** Runs a command with the device that encrypts a region as its last argument. The initrd has the same table. */
+  async #onVolume({ offset, bytes }: DiskRegion, key: Uint8Array, command: readonly string[]): Promise<void> {
+    const name = `muster-install-${process.pid}`
+    const cipher = `aes-xts-plain64 ${Buffer.from(key).toString('hex')} 0`
+    const options = `2 sector_size:${volumeSectorBytes} allow_discards`
+    const table = `0 ${bytes / 512} crypt ${cipher} ${this.path} ${offset / 512} ${options}\n`
+    await this.#tool(['dmsetup', 'create', name], table)
+    try {
+      await this.#tool([...command, `/dev/mapper/${name}`])
+    } finally {
+      await this.#tool(['dmsetup', 'remove', '--retry', name])
+    }
+  }
+
+  async #tool(argv: readonly string[], input = ''): Promise<void> {
+    const { exitCode, stderr } = await this.#run(argv, { timeoutMs: makeTimeoutMs, input })
     if (exitCode !== 0) throw new Error(`${argv[0]} failed: ${stderr.trim()}`)
   }
 }

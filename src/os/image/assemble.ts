@@ -1,6 +1,7 @@
 import { basename } from 'node:path'
 import { version as musterVersion } from '../../version.ts'
 import { systemPaths } from '../model/layout.ts'
+import { encodeImageTrust, type ImageTrust } from '../secure/image-trust.ts'
 import type { AgentFiles } from './agent-files.ts'
 import { lateUnits, unitsAmong, unitsOf } from './late-units.ts'
 import { distributionOf } from './root/boot-parts.ts'
@@ -16,6 +17,8 @@ export interface Additions extends Omit<SystemContent, 'like'> {
   /** The boot loader, which an installed machine takes from a good image. */
   readonly loader: Buffer
   readonly k3s: { readonly program: Buffer; readonly version: string } | undefined
+  /** Undefined if the image is not signed for Secure Boot. */
+  readonly trust?: ImageTrust | undefined
   /** Paths of archives of container images. */
   readonly airgap: readonly string[]
   /** The files of `--tree`. */
@@ -50,6 +53,7 @@ export async function assemble(
     ...systemEntries({ ...additions, like: distribution.ids }),
     ...agent.entries,
     { path: systemPaths.loader.slice(1), kind: 'file', mode: 0o644, content: additions.loader },
+    ...(additions.trust === undefined ? [] : [trustEntry(additions.trust)]),
     ...(k3s === undefined ? [] : k3sEntries(k3s.program)),
     ...additions.airgap.map((from): NewEntry => ({
       path: `${airgapDirectory}/${basename(from)}`,
@@ -63,4 +67,9 @@ export async function assemble(
   ]
   for (const entry of entries) root.add(entry)
   return sbom
+}
+
+function trustEntry(trust: ImageTrust): NewEntry {
+  const content = Buffer.from(encodeImageTrust(trust))
+  return { path: systemPaths.secureBoot.slice(1), kind: 'file', mode: 0o644, content }
 }

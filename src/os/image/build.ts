@@ -12,6 +12,7 @@ import {
 } from '../model/manifest.ts'
 import { MusterError } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
+import { signProgram } from '../secure/authenticode.ts'
 import { agentFiles, repository } from './agent-files.ts'
 import { assemble } from './assemble.ts'
 import { writeOutputs } from './write-outputs.ts'
@@ -26,11 +27,13 @@ import { openRoot, parseFrom } from './root/open-root.ts'
 import type { Root } from './root/root.ts'
 import { runProgram } from './run.ts'
 import { sbomFile } from './sbom/spdx.ts'
+import { readSecureBootKeys } from './secure-boot-keys.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
 import { provideBase } from './stages/base.ts'
 import { makeInitrd } from './stages/initrd.ts'
 import { emptyDirectory } from './stages/iso.ts'
 import { makeSquashfs } from './stages/root.ts'
+import { missingForEncryption, signedParameters, signedUki } from './stages/sign.ts'
 import { checkCommandLine, commandLineOf, entryRelease, makeUki, type UkiParts } from './stages/uki.ts'
 import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
 import { treeEntries } from './system-files.ts'
@@ -58,6 +61,8 @@ export interface BuildOptions {
   readonly compression: number
   /** Path of an Ed25519 key in PEM. By default, a key in the cache is used. */
   readonly key?: string
+  /** Directory of `muster image keys`. Left out: nothing is signed for the firmware. */
+  readonly secureBoot?: string
   /** Cloud-config of the install media, checked by the caller. */
   readonly config?: string
   /** Path of the k3s to install as /usr/local/bin/k3s, with a link named `kubectl`. */
@@ -90,7 +95,8 @@ const slotBytesMin = 512 * 2 ** 20
 /**
  * Builds an image and its ISO. The same source, options, root and key give the same bytes. Throws coded errors:
  * ERR_IMAGE_TOOLS, ERR_IMAGE_RIGHTS, ERR_IMAGE_MIRROR, ERR_IMAGE_COMMAND, ERR_IMAGE_CONTENT, ERR_IMAGE_KEY,
- * ERR_IMAGE_CHECKOUT, ERR_IMAGE_CONFIG_SIZE, ERR_IMAGE_COMMAND_LINE, ERR_IMAGE_ROOT, ERR_IMAGE_CONTRACT, ERR_REGISTRY_*.
+ * ERR_IMAGE_CHECKOUT, ERR_IMAGE_CONFIG_SIZE, ERR_IMAGE_COMMAND_LINE, ERR_IMAGE_ROOT, ERR_IMAGE_CONTRACT, ERR_REGISTRY_*,
+ * ERR_SECURE_BOOT_KEYS.
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const stages: { name: string; ms: number }[] = []
@@ -108,7 +114,9 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   refuseForeign(image)
   if (typeof options.root === 'string') parseFrom(options.root)
   paddedConfig(options.config ?? '', mediaConfigBytes)
-  checkCommandLine(options.kernelArguments)
+  const keys = options.secureBoot === undefined ? undefined : readSecureBootKeys(options.secureBoot)
+  const kernelArguments = [...(keys === undefined ? [] : signedParameters), ...options.kernelArguments]
+  checkCommandLine(kernelArguments)
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
   for (const warning of openSecrets(options.kernelArguments, trees)) say(`warning: ${warning}`)
   await stage('tools', () => provideTools(say))
@@ -126,12 +134,17 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const [agent, boot] = await stage('programs', () =>
       Promise.all([agentFiles(work), bootParts(root, work)]),
     )
+    const signedLoader = keys === undefined ? boot.loader : signProgram(boot.loader, keys.signer)
+    const missing = keys === undefined ? [] : missingForEncryption(root)
+    if (missing.length > 0)
+      say(`warning: this image cannot unlock an encrypted disk: its root has no ${missing.join(', ')}`)
     await stage('root', async () => {
       trimRoot(root, typeof options.root === 'string' ? [] : unusedPaths)
       const additions = {
         ...options,
         agent,
-        loader: boot.loader,
+        loader: signedLoader,
+        trust: keys?.trust,
         k3s,
         trees,
         imageKey: key.publicPem,
@@ -150,10 +163,11 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       ] as const
       for (const [mode, output] of outputs) {
         const osRelease = entryRelease(mode, version, k3s?.version)
-        const commandLine = commandLineOf(mode, verity, options.kernelArguments)
-        await writeFile(output, makeUki({ ...boot, osRelease, commandLine }))
+        const commandLine = commandLineOf(mode, verity, kernelArguments)
+        const parts = { ...boot, osRelease, commandLine }
+        await writeFile(output, keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts))
       }
-      await writeFile(loader, boot.loader)
+      await writeFile(loader, signedLoader)
     })
     const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
     const { bytes } = manifest.files[imageFiles.root]
@@ -161,7 +175,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       say(
         `warning: the image has ${Math.ceil(bytes / 2 ** 20)} MiB: machines with slots of 512 MiB cannot upgrade to it`,
       )
-    const parts = { directory: work, loader, live, imageId: verity.imageId }
+    const parts = { directory: work, loader, live, imageId: verity.imageId, enrolment: keys?.enrolment }
     await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
     return { iso, image, manifest, isoBytes: statSync(iso).size, stages }
   } finally {

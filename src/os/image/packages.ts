@@ -90,6 +90,8 @@ export const basePackages: readonly string[] = [
   'systemd-resolved',
   'systemd-sysv',
   'systemd-timesyncd',
+  // It seals the key of an encrypted disk to the TPM.
+  'tpm2-tools',
   'tzdata',
   'udev',
 ]

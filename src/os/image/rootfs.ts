@@ -75,6 +75,12 @@ export const maskedUnits: readonly string[] = [
   'quotaon.service',
   // The whole root is in memory already.
   'tmp.mount',
+  // The initrd is done with the TPM, and nothing relies on later measurements.
+  'systemd-pcrmachine.service',
+  'systemd-pcrphase.service',
+  'systemd-pcrphase-sysinit.service',
+  'systemd-tpm2-setup.service',
+  'systemd-tpm2-setup-early.service',
   // Nothing needs these here.
   'dev-hugepages.mount',
   'proc-sys-fs-binfmt_misc.automount',

@@ -4,7 +4,7 @@ import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { injectConfig } from './inject.ts'
 import { paddedConfig } from './media.ts'
 import { sbomFile } from './sbom/spdx.ts'
-import { emptyDirectory, makeEsp, makeIso } from './stages/iso.ts'
+import { emptyDirectory, type LoaderFiles, makeEsp, makeIso } from './stages/iso.ts'
 
 /** What a build made, in its own directory. */
 export interface BuiltParts {
@@ -15,6 +15,7 @@ export interface BuiltParts {
   /** The unified kernel image of the live system. */
   readonly live: string
   readonly imageId: string
+  readonly enrolment?: LoaderFiles['enrolment']
 }
 
 /** Files of an image that its machines get as well. The configuration belongs to the ISO alone. */
@@ -36,7 +37,7 @@ export async function writeOutputs(
   writeFileSync(at(imageFiles.id), `${parts.imageId}\n`)
   writeFileSync(at(imageFiles.config), paddedConfig('', mediaConfigBytes))
   const volumeId = parts.imageId.slice(0, 8)
-  await makeEsp({ loader: parts.loader, live: parts.live }, at('esp.img'), { epochSeconds, volumeId })
+  await makeEsp(parts, at('esp.img'), { epochSeconds, volumeId })
   const unfinished = `${to.iso}.part`
   try {
     const mode = config === undefined ? 0o644 : 0o600

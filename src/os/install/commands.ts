@@ -18,6 +18,7 @@ import { exists } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { rollback } from './boot-records.ts'
 import type { RollbackResult } from './boot-records.ts'
+import { sealMachine, securityOfMachine } from './boot-security.ts'
 import { inspectMachine } from './inspect.ts'
 import { clearLoaderOverrides, loaderOfMachine } from './loader-choices.ts'
 import type { CloudConfigFile } from './install-image.ts'
@@ -28,6 +29,7 @@ import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine, openInstalled, readRelease, readRunningSystem } from './machine-facts.ts'
 import { systemctlOf } from './machine-reboot.ts'
 import { openImage } from './open-image.ts'
+import { encryptionOwner } from './prepare-encryption.ts'
 import { renewRecovery } from './renew-recovery.ts'
 import { requireMedia } from './require-media.ts'
 import type { ResetLevel } from './reset.ts'
@@ -129,6 +131,8 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   await refuseInstalled(root)
   const outcome = await installMachine(installer, {
     ...init,
+    security: await securityOfMachine(installer, root),
+    owner: () => encryptionOwner(config),
     again: request.force,
     dryRun: request.dryRun,
     onTable: request.onTable,
@@ -279,6 +283,18 @@ export async function runRollback(
     const result = await rollback(machine, machine.running.boot, reason, level)
     await clearOverrides(installer, { root, say })
     return result
+  } finally {
+    await machine.close()
+  }
+}
+
+/** Seals the key of the encrypted disk again. Throws ERR_TPM_SEAL, and what `openInstalled` throws. */
+export async function runSeal(root: string): Promise<void> {
+  const machine = await openInstalled(createInstaller(), root, 'write')
+  try {
+    if (machine.security?.encrypted === undefined)
+      throw new MusterError('ERR_USAGE', { detail: 'the disk of this machine is not encrypted' })
+    await sealMachine(machine.security, root)
   } finally {
     await machine.close()
   }

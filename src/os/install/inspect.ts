@@ -14,6 +14,8 @@ import type { UkiFacts } from '../model/uki.ts'
 import { readUki, ukiHeadBytes } from '../model/uki.ts'
 import type { BootEntries, DiskRegion, DiskTarget, TextFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { isEncrypted, readToken } from '../secure/luks-header.ts'
+import type { BootSecurity } from './admit-entry.ts'
 
 /** The records of a machine's images, and what replaces them if they are lost. */
 export interface KeptRecords {
@@ -26,6 +28,8 @@ export interface KeptRecords {
 export interface InstalledComponents extends KeptRecords {
   readonly disk: DiskTarget
   readonly entries: BootEntries
+  /** Left out: the machine boots any image. */
+  readonly security?: BootSecurity
 }
 
 /** What was found on the disk. All of it is re-read each time. */
@@ -99,12 +103,16 @@ export async function readTable(disk: ReadableDisk): Promise<Gpt | undefined> {
 /** The installation on a disk, if all of our partitions exist and nothing else is where the table belongs. */
 export async function findInstallation(
   disk: ReadableDisk & Pick<DiskTarget, 'readTextFile'>,
-): Promise<{ readonly receipt: InstallReceipt | undefined } | undefined> {
+): Promise<{ readonly receipt: InstallReceipt | undefined; readonly isEncrypted?: true } | undefined> {
   const found = await readTableState(disk)
   if (found.kind === 'none' || found.kind === 'stale' || !hasOurPartitions(found.table)) return undefined
   // The boot partition is written before the copy of the table. If it is empty, the disk has been wiped since.
   if (found.kind === 'cut' && !(await hasBootPartition(disk, found.table))) return undefined
   const config = regionOf(found.table, partitionNames.config, disk)!
+  if (await isEncrypted(disk, config).catch(() => false)) {
+    const [text = ''] = await readToken(disk, config, 'muster-receipt')
+    return { receipt: parseReceipt(text), isEncrypted: true }
+  }
   // A disk with damaged files is still ours. As another system's it could be wiped.
   const text = await disk.readTextFile(config, configPaths.receipt).catch(() => undefined)
   return { receipt: text === undefined ? undefined : parseReceipt(text) }

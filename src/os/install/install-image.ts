@@ -3,7 +3,7 @@ import { pipe } from 'it-pipe'
 import { freshEntryName } from '../model/entry-name.ts'
 import type { EncodedGpt, GptPiece } from '../model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
-import { configPaths, espPaths, imageFiles, partitionNames } from '../model/layout.ts'
+import { configPaths, espPaths, imageFiles, keyPaths, luksHeaderBytes, partitionNames, volumeSectorBytes } from '../model/layout.ts'
 import { loaderConfig } from '../model/loader-settings.ts'
 import type { Architecture, FileDigest, ImageManifest } from '../model/manifest.ts'
 import type { ExtraPartition, RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
@@ -13,6 +13,10 @@ import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { withTokens } from '../secure/luks-header.ts'
+import type { Volume } from '../secure/volume.ts'
+import { encryptedImage } from '../secure/volume.ts'
+import type { DiskEncryption } from './prepare-encryption.ts'
 import { eraseEdges, eraseSignatures, eraseTables } from './partition-table.ts'
 import type { OpenImage } from './open-image.ts'
 import {
@@ -51,6 +55,8 @@ export interface InstallInit {
   readonly newGuid: () => string
   /** Version of muster that installs. */
   readonly installer: string
+  /** Left out: the disk is not encrypted. */
+  readonly encryption?: DiskEncryption | undefined
   readonly onProgress: OnProgress
   readonly chunkBytes?: number
   /** For tests that run the steps in a wrong order. */
@@ -146,7 +152,7 @@ class Installation {
       { name: 'boot', title: 'writing the boot partition', run: () => this.#writeBoot(moved) },
       { name: 'slots', title: 'writing slot a and the recovery slot', run: () => this.#writeSlots(moved) },
       { name: 'config', title: 'writing the configuration', run: () => this.#writeConfig(moved) },
-      { name: 'data', title: 'formatting the data partitions', run: () => this.#makeData() },
+      { name: 'data', title: 'formatting the data partitions', run: () => this.#makeData(moved) },
       { name: 'flush', title: 'flushing the disk', run: () => disk.flush() },
       { name: 'verify', title: 'verifying the written data', run: () => this.#verify(moved) },
       { name: 'table', title: 'writing the partition table', run: () => this.#writeTable() },
@@ -192,7 +198,7 @@ class Installation {
   }
 
   async #writeConfig(moved: (bytes: number) => void): Promise<void> {
-    const { cloudConfig, machineId } = this.#init
+    const { cloudConfig, machineId, encryption } = this.#init
     const { version, imageId } = this.#manifest
     const records = withTrial(noRecords, { imageId, version, from: '' }, null)
     const file = (path: string, mode: number, content: string): NewFile => ({
@@ -200,7 +206,7 @@ class Installation {
       mode,
       content: only(Buffer.from(content)),
     })
-    await this.#writeFileSystem('ext4', partitionNames.config, moved, [
+    const files: readonly NewFile[] = [
       { path: configPaths.cloudConfig, mode: 0o700, content: undefined },
       // These files contain the token.
       ...cloudConfig.map(({ name, text }) => file(`${configPaths.cloudConfig}/${name}`, 0o600, text)),
@@ -208,10 +214,19 @@ class Installation {
       file(configPaths.receipt, 0o644, encodeReceipt(this.receipt)),
       file(configPaths.images, 0o644, encodeRecords(records)),
       { path: configPaths.state, mode: 0o700, content: undefined },
-    ])
+    ]
+    if (encryption === undefined) return this.#writeFileSystem('ext4', partitionNames.config, moved, files)
+    const keys = [
+      { path: keyPaths.directory, mode: 0o700, content: undefined },
+      ...Object.entries(encryption.files).map(([path, text]) => file(path, 0o600, text)),
+    ]
+    // Install media must recognise its own work without a key.
+    const header = withTokens(encryption.config.header, { 'muster-receipt': [JSON.stringify(this.receipt)] })
+    const volume = { ...encryption.config, header }
+    await this.#writeFileSystem('ext4', partitionNames.config, moved, [...files, ...keys], volume)
   }
 
-  async #makeData(): Promise<void> {
+  async #makeData(moved: (bytes: number) => void): Promise<void> {
     const { disk } = this.#components
     const persistent: ExtraPartition = {
       name: partitionNames.persistent,
@@ -219,11 +234,19 @@ class Installation {
       fileSystem: 'ext4',
       label: 'muster-data',
     }
-    for (const { name, fileSystem, label } of [...this.#init.wishes.extra, persistent]) {
+    const { wishes, encryption } = this.#init
+    for (const { name, fileSystem, label } of [...wishes.extra, ...(encryption ? [] : [persistent])]) {
       // What such a partition held before must not be found again.
       if (fileSystem === undefined) await eraseEdges(disk, this.#partition(name))
       else await disk.makeFileSystem(this.#partition(name), { type: fileSystem, label })
     }
+    if (encryption === undefined) return
+    const partition = this.#partition(persistent.name)
+    await this.#writeContent(partition, encryptedImage(encryption.persistent), moved)
+    await disk.makeFileSystem(
+      { offset: partition.offset + luksHeaderBytes, bytes: partition.bytes - luksHeaderBytes },
+      { type: 'ext4', label: persistent.label, key: encryption.persistent.key },
+    )
   }
 
   async #verify(moved: (bytes: number) => void): Promise<void> {
@@ -285,16 +308,28 @@ class Installation {
     name: string,
     moved: (bytes: number) => void,
     files: readonly NewFile[],
+    volume?: Volume,
   ): Promise<void> {
     const { disk, fileSystems } = this.#components
     const partition = this.#partition(name)
     // A label on FAT has at most 11 characters.
     const label = type === 'vfat' ? 'MUSTER-ESP' : name
-    const { sectorBytes } = disk
-    const image = await fileSystems.build({ type, bytes: partition.bytes, sectorBytes, label, files })
+    const size =
+      volume === undefined
+        ? { bytes: partition.bytes, sectorBytes: disk.sectorBytes }
+        : { bytes: partition.bytes - luksHeaderBytes, sectorBytes: volumeSectorBytes }
+    const image = await fileSystems.build({ type, ...size, label, files })
+    await this.#writeContent(partition, volume === undefined ? image : encryptedImage(volume, image), moved)
+  }
+
+  async #writeContent(
+    partition: PlannedPartition,
+    image: FileSystemImage,
+    moved: (bytes: number) => void,
+  ): Promise<void> {
     this.#built.push({ partition, image })
     for await (const { offset, bytes } of image.pieces()) {
-      await disk.write(partition.offset + offset, bytes)
+      await this.#components.disk.write(partition.offset + offset, bytes)
       moved(bytes.byteLength)
     }
   }

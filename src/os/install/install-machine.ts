@@ -3,7 +3,7 @@ import type { DiskChoice, DiskFacts } from '../model/disk-choice.ts'
 import { chooseDisk } from '../model/disk-choice.ts'
 import { bootTries, espPaths, imageFiles } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
-import { planPartitions } from '../model/partitions.ts'
+import { edgeBytes, planPartitions } from '../model/partitions.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { manifestFiles } from '../model/manifest.ts'
@@ -11,6 +11,7 @@ import { isInRegistry } from '../model/source-name.ts'
 import type { DiskTarget, Firmware, InstallerComponents } from '../ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { version } from '../../version.ts'
+import type { BootSecurity } from './admit-entry.ts'
 import { findInstallation } from './inspect.ts'
 import type { CloudConfigFile } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
@@ -19,6 +20,8 @@ import { architectureOfMachine } from './machine-facts.ts'
 import type { OpenImage } from './open-image.ts'
 import { openImage } from './open-image.ts'
 import { repairTable } from './partition-table.ts'
+import type { DiskEncryption, EncryptionOwner } from './prepare-encryption.ts'
+import { cannotEncrypt, prepareEncryption } from './prepare-encryption.ts'
 import { drain } from './stages.ts'
 import type { OnProgress } from './steps.ts'
 
@@ -37,6 +40,10 @@ export interface InstallMachineInit {
   readonly source: string
   readonly verify: VerifySignature
   readonly cloudConfig: readonly CloudConfigFile[]
+  /** Left out: nothing is checked against the firmware, and nothing can be encrypted. */
+  readonly security?: BootSecurity
+  /** For whom the disk is encrypted, if `options.encrypt` says so. Throws ERR_ENCRYPTION. */
+  readonly owner?: () => EncryptionOwner
   /** Set by `--force`: replace any installation, even one from this install media. A configuration does so only once. */
   readonly again: boolean
   /** Only show the table and what would be done. */
@@ -98,13 +105,15 @@ export async function installMachine(
     init.onTable(choice)
     say(choice.reason)
     if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
+    // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
+    const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
     if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
     if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
     await init.runStage('before-install')
     // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
     const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
     if (content === 'foreign') await installer.firmware.noteInstalled(false)
-    const receipt = await installOn(installer, choice.disk.path, image, init)
+    const receipt = await installOn(installer, choice.disk.path, image, init, encryption)
     await installer.firmware.noteInstalled(true)
     const registered = await registerLoaders(installer.firmware, choice.disk.path)
     if (!registered)
@@ -116,12 +125,25 @@ export async function installMachine(
   }
 }
 
+/** Throws what `prepareEncryption` throws. */
+async function encryptionFor(
+  image: OpenImage,
+  { options, security, owner, say }: InstallMachineInit,
+): Promise<DiskEncryption | undefined> {
+  if (options.encrypt === 'none') return security && prepareEncryption(security, image, undefined)
+  if (security === undefined || owner === undefined) throw cannotEncrypt('no TPM is known')
+  const encryption = await prepareEncryption(security, image, owner())
+  say('configuration and data will be encrypted, and their key is sealed to the TPM')
+  return encryption
+}
+
 /** Installs on a plain file or on exactly this device, without choosing a disk and without telling the firmware. */
 export async function installOnPath(
   installer: InstallerComponents,
   path: string,
   init: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
 ): Promise<InstallReceipt> {
+  if (init.options.encrypt !== 'none') throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
   const source = await installer.openSource(init.source)
   try {
     return await installOn(installer, path, await openImage(source, init.verify), init)
@@ -135,10 +157,13 @@ async function installOn(
   path: string,
   image: OpenImage,
   { options, cloudConfig, onProgress, source, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
+  encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
   const disk = await installer.openDisk(path, 'claim')
   try {
     if (isInRegistry(source)) await verifyBeforeErasing(disk, image, say)
+    if (encryption !== undefined && (await wasUsed(disk)))
+      say(`warning: what ${path} held before is not overwritten, and may stay readable: see docs/secure-boot.md`)
     return await installImage(
       { disk, image, fileSystems: installer.fileSystems },
       {
@@ -148,12 +173,19 @@ async function installOn(
         machineId: randomBytes(16).toString('hex'),
         newGuid: randomUUID,
         installer: version,
+        encryption,
         onProgress,
       },
     )
   } finally {
     await disk.close()
   }
+}
+
+/** Whether there is data where a partition table or a first partition begins. `reset --level erase` leaves none. */
+async function wasUsed(disk: DiskTarget): Promise<boolean> {
+  const bytes = await disk.read(0, edgeBytes + disk.sectorBytes)
+  return Buffer.compare(bytes, Buffer.alloc(bytes.byteLength)) !== 0
 }
 
 /** A download can fail halfway, and the image may not fit into memory. So a disk with data costs one more download. */
@@ -186,6 +218,7 @@ async function factsOf(installer: InstallerComponents): Promise<readonly DiskFac
       signatures: unmarked === undefined ? disk.signatures : [unmarked],
       hasInstallation: found !== undefined,
       receipt: found?.receipt,
+      isEncrypted: found?.isEncrypted === true,
     })
   }
   return facts

@@ -1,5 +1,6 @@
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
+import { partitionNames } from '../model/layout.ts'
 import { isInRegistry } from '../model/source-name.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import type { ReinstallPolicy, WipePolicy } from '../model/disk-choice.ts'
@@ -15,6 +16,8 @@ export interface InstallOptions {
   readonly source: string | undefined
   readonly wipe: WipePolicy
   readonly reinstall: ReinstallPolicy
+  /** `tpm`: configuration, identity and data are encrypted. */
+  readonly encrypt: 'tpm' | 'none'
   readonly partitions: RequestedPartitions
   /** What the machine does after the installation. */
   readonly afterwards: 'reboot' | 'poweroff' | 'nothing'
@@ -41,6 +44,8 @@ const known = new Set([
   'force',
   'wipe',
   'reinstall',
+  'encrypt',
+  'encrypted_partitions',
   'system',
   'recovery-system',
 ])
@@ -73,6 +78,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   if (install['reboot'] === true && install['poweroff'] === true) no('reboot', 'contradicts install.poweroff')
   const system = readImage('system', install['system'], no)
   const recovery = readImage('recovery-system', install['recovery-system'], no)
+  const encrypt = readEncryption(install, no)
   const wishes = readSizes(install['partitions'], no)
   const stated = (['source', 'image'] as const).find((key) => textOf(install[key]) !== undefined)
   const source = stated === undefined ? system.source : textOf(install[stated])
@@ -88,11 +94,12 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
       source,
       wipe: install['wipe'] === 'foreign' ? 'foreign' : 'none',
       reinstall: install['reinstall'] === 'wipe' || install['force'] === true ? 'wipe' : 'never',
+      encrypt,
       partitions: {
         ...wishes,
         slotBytes: wishes.slotBytes ?? system.bytes,
         recoveryBytes: wishes.recoveryBytes ?? recovery.bytes,
-        extra: readExtra(install['extra-partitions'], no),
+        extra: readExtra(install['extra-partitions'], encrypt, no),
       },
       afterwards: afterwardsOf(install),
     },
@@ -143,6 +150,24 @@ function insteadOf(value: unknown): string {
 
 type Refuse = (key: string, why: string) => void
 
+/** Labels of the two partitions that are encrypted, in Kairos and here. */
+const encryptedLabels: ReadonlySet<unknown> = new Set([
+  'COS_OEM',
+  'COS_PERSISTENT',
+  partitionNames.config,
+  partitionNames.persistent,
+])
+
+/** Kairos lists partitions. Here, naming either of the two encrypts both. */
+function readEncryption(install: Readonly<Record<string, unknown>>, no: Refuse): InstallOptions['encrypt'] {
+  const labels = [install['encrypted_partitions'] ?? []].flat()
+  const other = labels.find((label) => !encryptedLabels.has(label))
+  if (other !== undefined)
+    no('encrypted_partitions', `can name only COS_OEM and COS_PERSISTENT, not ${JSON.stringify(other)}`)
+  if (labels.length > 0 && install['encrypt'] === 'none') no('encrypt', 'contradicts install.encrypted_partitions')
+  return labels.length > 0 || install['encrypt'] === 'tpm' ? 'tpm' : 'none'
+}
+
 function readImage(
   name: string,
   value: unknown,
@@ -178,7 +203,7 @@ function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra
 /** File systems that the installer makes. */
 const fileSystems = ['ext4', 'ext2', 'vfat'] as const
 
-function readExtra(value: unknown, no: Refuse): readonly ExtraPartition[] {
+function readExtra(value: unknown, encrypt: InstallOptions['encrypt'], no: Refuse): readonly ExtraPartition[] {
   if (value === undefined || value === null) return []
   if (!Array.isArray(value)) {
     no('extra-partitions', 'must be a list')
@@ -191,8 +216,10 @@ function readExtra(value: unknown, no: Refuse): readonly ExtraPartition[] {
     const [name, label, fs] = [textOf(given['name']), textOf(given['label']), textOf(given['fs'])]
     const bytes = bytesOf(given['size'])
     for (const other of Object.keys(given)) {
-      if (!['name', 'label', 'fs', 'size'].includes(other)) no(`${key}.${other}`, 'is not supported')
+      if (!['name', 'label', 'fs', 'size', 'encrypted'].includes(other)) no(`${key}.${other}`, 'is not supported')
     }
+    if (given['encrypted'] !== false && (encrypt === 'tpm' || given['encrypted'] !== undefined))
+      no(key, 'cannot be encrypted: accept that with `encrypted: false`, or keep the data in install.bind_mounts')
     if (name === undefined || name.startsWith('muster-') || name.length > 36) {
       no(`${key}.name`, 'is required, must have at most 36 characters, and must not begin with `muster-`')
     }

@@ -7,6 +7,7 @@ import { parseRelease } from '../model/os-release.ts'
 import { parseRunningSystem, type RunningSystem } from '../model/running-system.ts'
 import type { InstallerComponents } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { securityOfMachine } from './boot-security.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { requireMounted, requireWritable } from './mounted.ts'
 
@@ -77,12 +78,13 @@ export async function openInstalled(
   if (mode === 'write') await requireWritable(root, systemPaths.esp, systemPaths.config)
   const lock = mode === 'write' ? await lockImages(installer, root) : undefined
   try {
+    const security = await securityOfMachine(installer, root)
     const disk = await installer.openDisk(running.disk, mode)
     const close = async (): Promise<void> => {
       await disk.close()
       await lock?.release()
     }
-    return { ...recordsOfMachine(installer, root), disk, running, close }
+    return { ...recordsOfMachine(installer, root), disk, security, running, close }
   } catch (error) {
     await lock?.release()
     throw error

@@ -9,6 +9,7 @@ import type { UpgradeRefusal, UpgradeVerdict } from '../model/upgrade-check.ts'
 import { judgeUpgrade } from '../model/upgrade-check.ts'
 import type { ErrorCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
+import { admitEntry } from './admit-entry.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine, readRecords } from './inspect.ts'
 import type { OpenImage } from './open-image.ts'
@@ -84,12 +85,13 @@ export async function stepsToPrepare(
     entry: freshEntryName(version),
     discard: verdict.discard,
   }
-  const writer = new ImageWriter(components, machine, target, init.chunkBytes)
+  const admitted = await admitEntry(components.security, components.image, target.file)
+  const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const note = async (): Promise<void> => {
     const { records } = await readRecords(components)
     const prepared = { imageId, version, file: writer.file, sha256: files[imageFiles.installed].sha256 }
     await components.records.save(encodeRecords({ ...records, prepared }))
   }
-  const steps = [...writer.steps(moved), { name: 'note', title: 'marking the image as ready', run: note }]
+  const steps = [...admitted.steps, ...writer.steps(moved), { name: 'note', title: 'marking the image as ready', run: note }]
   return { verdict, steps }
 }

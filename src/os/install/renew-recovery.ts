@@ -3,6 +3,7 @@ import { imageFiles } from '../model/layout.ts'
 import type { BootFacts } from '../model/slots.ts'
 import { judgeRecovery } from '../model/recovery-check.ts'
 import { MusterError } from '../../errors/index.ts'
+import { admitEntry } from './admit-entry.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenImage } from './open-image.ts'
@@ -41,8 +42,9 @@ export async function renewRecovery(
   if (verdict.kind === 'present') return { ...about, changed: false, slot: null }
   const { discard } = verdict
   const target = { place: 'recovery', file: imageFiles.recovery, entry: recoveryEntryName, discard } as const
+  const admitted = await admitEntry(components.security, components.image, target.file)
   const runner = new StepRunner(init.onProgress)
-  const writer = new ImageWriter(components, machine, target, init.chunkBytes)
+  const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const steps: readonly Step[] = [
     {
       name: 'verify-source',
@@ -52,6 +54,7 @@ export async function renewRecovery(
           await drain(countBytes(runner.moved)(components.image.open(file)))
       },
     },
+    ...admitted.steps,
     ...writer.steps(runner.moved),
     {
       name: 'commit',

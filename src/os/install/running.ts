@@ -9,6 +9,7 @@ import { errorText } from '../../errors/index.ts'
 import type { BootFacts } from '../model/slots.ts'
 import { isGood, nextEntry } from '../model/slots.ts'
 import { bless, countTry, forgetBaseline, giveLastChance, recordBoot, recordFailure } from './boot-records.ts'
+import { sealAfterRecovery } from './boot-security.ts'
 import { readEntries, readRecords } from './inspect.ts'
 import { readMount, requireMounted } from './mounted.ts'
 import { readRelease, readRunningSystem, recordsOfMachine } from './machine-facts.ts'
@@ -40,6 +41,7 @@ export async function beginBoot(
   if (running === undefined || running.boot.mode === 'live') return { restart: false, notes: [] }
   // This comes first, because a reset reboots the machine, and its install media may start next.
   const firmware = [
+    ...(await sealAfterRecovery(installer, root)),
     ...(await forgetHandovers(installer)),
     ...(await reportMenuWait(installer, root)),
     ...(await clearLoaderOverrides(installer, root, { once: false })),

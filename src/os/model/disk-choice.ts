@@ -39,6 +39,8 @@ export interface DiskFacts {
   readonly hasInstallation: boolean
   /** What it was installed from, if that can be read. */
   readonly receipt: InstallReceipt | undefined
+  /** Set if that installation is encrypted. */
+  readonly isEncrypted?: boolean
 }
 
 /** What may be overwritten beside empty disks. */
@@ -180,8 +182,9 @@ function staysInstalled({ content, disk }: RankedDisk, criteria: DiskCriteria): 
 }
 
 /** Whether the disk carries what this install media would install on it. */
-function isDone({ receipt }: DiskFacts, { medium }: DiskCriteria): boolean {
-  return medium !== undefined && isFrom(receipt, medium)
+function isDone({ receipt, isEncrypted }: DiskFacts, { medium }: DiskCriteria): boolean {
+  // If its header is damaged, a locked disk cannot show where it is from. Only a person may replace it.
+  return medium !== undefined && ((isEncrypted === true && receipt === undefined) || isFrom(receipt, medium))
 }
 
 function bootInstalled(table: readonly RankedDisk[], disk: DiskFacts, criteria: DiskCriteria): DiskChoice {

@@ -69,7 +69,16 @@ export const espPaths = {
   loaders: ['EFI/BOOT/BOOTX64.EFI', 'EFI/systemd/systemd-bootx64.efi'],
   loaderConfig: 'loader/loader.conf',
   recovery: 'EFI/Linux/muster-recovery.efi',
+  /** On install media: keys that the loader enrols if the firmware has none. */
+  enrolment: 'loader/keys/auto',
 } as const
+
+/** Where the data of an encrypted partition begins. The initrd's `unlock.sh` has these three sizes too. */
+export const luksHeaderBytes: number = 2 * 1_024 * 1_024
+/** One of the two copies of a LUKS2 header's metadata. */
+export const luksCopyBytes: number = 64 * 1_024
+/** What is encrypted as one unit. */
+export const volumeSectorBytes = 4_096
 
 /** What must stay free on the ESP: FAT needs room for directories. */
 export const espSlackBytes: number = 1_024 * 1_024
@@ -103,6 +112,14 @@ export const systemPaths = {
   earlyPrograms: '/usr/lib/muster/early',
   /** Lock for changes of images and boot entries. */
   imagesLock: '/run/muster/images.lock',
+  /** Exists if the disk is encrypted, and says what has unlocked it: `tpm` or `recovery-key`. Written by the initrd. */
+  unlocked: '/run/muster/unlocked',
+  /** Exists if the disk could not be sealed again after the recovery key was used, and says why. */
+  unsealed: '/run/muster/unsealed',
+  /** Lock for changes of the LUKS2 header. */
+  headerLock: '/run/muster/header.lock',
+  /** JSON, in a signed image: its signer, and the keys that it replaces. */
+  secureBoot: '/usr/lib/muster/secure-boot.json',
   /** V8's code cache of the program, made with the image: no machine compiles it again. */
   compiled: '/usr/lib/muster/compiled',
   /** The boot loader that a good image installs if the ESP has an older one. */
@@ -132,6 +149,17 @@ export const configPaths = {
   sshKeys: 'ssh',
   /** JSON: a reset that the next boot performs. */
   reset: 'reset.json',
+} as const
+
+/** Below `systemPaths.config`, on an encrypted disk. No reset but `erase` removes them. */
+export const keyPaths = {
+  directory: 'keys',
+  /** The keys of the two volumes, in hex. */
+  config: 'keys/muster-config',
+  persistent: 'keys/muster-persistent',
+  recovery: 'keys/recovery',
+  /** Certificates of those whose boot entries may unlock the disk. */
+  signers: 'keys/signers.pem',
 } as const
 
 /** Below `systemPaths.persistent`, beside the paths of `persistentPaths`. */

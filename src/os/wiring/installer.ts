@@ -2,6 +2,7 @@ import { createBootEntries } from '../disk/boot-entries.ts'
 import { createFirmware } from '../disk/firmware.ts'
 import { createLoaderMemory } from '../disk/loader-choices.ts'
 import { createLoaderFiles } from '../disk/loader-files.ts'
+import { createPlatform } from '../disk/platform.ts'
 import { createTextFile } from '../disk/text-file.ts'
 import { readDiskFacts } from '../disk/disk-facts.ts'
 import { openDiskTarget } from '../disk/disk-target.ts'
@@ -29,6 +30,7 @@ export function createInstaller(): InstallerComponents {
     trustKeys: trustImageKeys,
     openEntries: (directory) => createBootEntries({ run }, { directory }),
     openText: createTextFile,
+    openPlatform: (root) => createPlatform({ run }, root),
     openLoader: ({ variables, file }) =>
       createLoaderMemory({ run }, { variables, file: createTextFile(file) }),
     lock: async (path) => {

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
   existsSync,
@@ -22,7 +22,12 @@ type Tree = Readonly<Record<string, { readonly text: string; readonly mode: numb
 interface Variant {
   readonly version: string
   readonly tree: Tree
+  /** Signs it for Secure Boot. */
+  readonly keys?: KeysName
 }
+
+/** `next` replaces `owner`. */
+type KeysName = 'owner' | 'next' | 'stranger'
 
 const script = (text: string): { text: string; mode: number } => ({
   text: `#!/bin/sh\n${text}\n`,
@@ -63,6 +68,10 @@ const variants = {
   },
   /** k3s exits at once. */
   'no-k3s': { version: '1.2.4', tree: { 'usr/local/bin/k3s': script('exit 1'), ...impatient } },
+  signed: { version: '2.0.0', tree: {}, keys: 'owner' },
+  'signed-next': { version: '2.1.0', tree: {}, keys: 'next' },
+  'signed-panics': { version: '2.2.0', tree: { 'usr/lib/systemd/systemd': script('exit 1') }, keys: 'next' },
+  'signed-by-stranger': { version: '2.3.0', tree: {}, keys: 'stranger' },
 } as const satisfies Record<string, Variant>
 
 export type VariantName = keyof typeof variants
@@ -75,6 +84,16 @@ const output = join(top, '.cache/image-test')
 /** Version of an image. */
 export function versionOf(name: VariantName): string {
   return variants[name].version
+}
+
+/** Directory of Secure Boot keys. Creates it the first time. */
+export function keysOf(name: KeysName): string {
+  const directory = join(output, `keys-${name}`)
+  const flags = { owner: [], next: ['--replaces', join(output, 'keys-owner')], stranger: ['--microsoft', 'none'] }
+  if (name === 'next') keysOf('owner')
+  if (!existsSync(directory))
+    execFileSync(process.execPath, ['src/cli/main.ts', 'image', 'keys', directory, ...flags[name]], { cwd: top })
+  return directory
 }
 
 /** Path of a variant's ISO. Builds it if the source has changed since the last build, in one process at a time. */
@@ -122,7 +141,7 @@ function buildIso(name: VariantName): string {
       mkdirSync(dirname(join(scratch, path)), { recursive: true })
       writeFileSync(join(scratch, path), text, { mode })
     }
-    const { version } = variants[name]
+    const { version, keys }: Variant = variants[name]
     // An emulated machine needs no firmware, and microcode would double what its loader reads at each boot.
     const flags = [
       '--firmware',
@@ -133,6 +152,7 @@ function buildIso(name: VariantName): string {
       'contract',
       '--tree',
       scratch,
+      ...(keys === undefined ? [] : ['--secure-boot', keysOf(keys)]),
       '--out',
       output,
     ]

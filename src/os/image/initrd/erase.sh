@@ -1,15 +1,21 @@
 #!/bin/sh
-# erase.sh DISK (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
+# erase.sh DISK [ENCRYPTED] (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
 # the image, which is no longer needed: this script and its shell are in memory. The config partition, which holds the
 # request, is erased after the data, so the next boot resumes if power is lost before then.
+#
+# If ENCRYPTED is not empty, only the keys are overwritten: the header of the data, and the config partition. The images
+# hold no secrets. Extra partitions are never encrypted.
 disk=$1
+encrypted=$2
 failed=
 tell() { echo "<5>muster: $*" >/dev/kmsg; }
+name_of() { sed -n 's/^PARTNAME=//p' "/sys/class/block/$disk/$1/uevent"; }
 
 # Flash memory forgets discarded blocks, also copies that it keeps elsewhere. Not every disk can do that, or does it at
 # once: so the zeroes come in any case.
 overwrite() {
   mebibytes=$(($(cat "/sys/class/block/$1/size") / 2048))
+  case ${encrypted:+$(name_of "$1")} in muster-config) ;; muster-*) mebibytes=2 ;; esac
   tell "erasing $1, $mebibytes MiB"
   blkdiscard "/dev/$1" 2>/dev/null
   dd if=/dev/zero of="/dev/$1" bs=1M count=$mebibytes conv=notrunc,fsync 2>/dev/null && return
@@ -20,7 +26,7 @@ overwrite() {
 data='' config='' images=''
 for path in /sys/class/block/"$disk"/"$disk"*; do
   [ -e "$path/partition" ] || continue
-  case $(sed -n 's/^PARTNAME=//p' "$path/uevent") in
+  case $(name_of "${path##*/}") in
     muster-config) config=${path##*/} ;;
     muster-esp | muster-a | muster-b | muster-recovery) images="$images ${path##*/}" ;;
     *) data="$data ${path##*/}" ;;

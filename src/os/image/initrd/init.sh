@@ -6,6 +6,8 @@
 #   installed  disk that the firmware booted from -> the slot that verifies -> overlay; /config, /persist and /efi of that disk
 #   recovery   as installed, from the slot muster-recovery alone; of the disk /config and /efi, so that an image can be put in place
 #
+# unlock.sh opens an encrypted disk before anything of it is mounted.
+#
 # If anything fails, all consoles show the reason and the machine reboots. This uses up the tries of a bad image.
 # shellcheck disable=SC2013,SC2044,SC2046 # Lists of modules, devices and paths have no spaces, and are split on purpose.
 # shellcheck disable=SC2015 # In `A && B || C`, C handles the failure of either.
@@ -250,11 +252,11 @@ check() {
 
 # mount_ext4 GPT-NAME DIRECTORY OPTIONS
 mount_ext4() {
-  part=$(partition_of "$disk" "$1") || { warn "/dev/$disk has no partition $1"; return 1; }
-  case $3 in ro*) ;; *) check "/dev/$part" || return 1 ;; esac
+  device=$(device_of "$1") || { warn "/dev/$disk has no partition $1"; return 1; }
+  case $3 in ro*) ;; *) check "$device" || return 1 ;; esac
   # If the kernel finds damage later, it makes the file system read-only.
-  mount -t ext4 -o "noatime,errors=remount-ro,$3" "/dev/$part" "$top$2" && return 0
-  warn "$1 (/dev/$part) cannot be mounted"
+  mount -t ext4 -o "noatime,errors=remount-ro,$3" "$device" "$top$2" && return 0
+  warn "$1 ($device) cannot be mounted"
   return 1
 }
 
@@ -279,7 +281,7 @@ put_machine_id() {
 # `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
   umount $top/config
-  if sh /etc/muster/erase.sh "$disk"; then
+  if sh /etc/muster/erase.sh "$disk" "$encrypted"; then
     tell "/dev/$disk is erased; powering off"
     sleep 10
     poweroff -f
@@ -304,6 +306,9 @@ link_airgap() {
 # For chroot. The originals are moved to $top at the end.
 mount --bind /dev $top/dev
 mount --bind /proc $top/proc
+# shellcheck source=src/os/image/initrd/unlock.sh
+. /etc/muster/unlock.sh
+[ "$mode" = live ] || unlock_disk
 case $mode in
   installed)
     if ! mount_ext4 muster-config /config rw,nosuid,nodev; then
@@ -332,6 +337,8 @@ case $mode in
     fi
     ;;
 esac
+# The recovery does not mount the data, but a person may want to repair them.
+[ "$mode" != recovery ] || device_of muster-persistent >/dev/null
 # Where no disk keeps the journal, it belongs in /run, which limits its memory. A directory that is bound stays.
 rmdir $top/var/log/journal 2>/dev/null
 if [ "$mode" != live ]; then

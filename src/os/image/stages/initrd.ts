@@ -18,12 +18,12 @@ const watchdogSeconds = 180
 
 /** What the scripts need of busybox. */
 export const applets: readonly string[] =
-  'awk blkdiscard cat chroot cut cp dd dmesg echo find grep head hexdump ln losetup ls mkdir mknod modprobe mount mv poweroff printf readlink reboot rm rmdir sed sh sleep sort switch_root sync tail test tr umount uname'.split(
+  'awk base64 blkdiscard cat chroot cut cp dd dmesg echo find grep head hexdump ln losetup ls mkdir mknod modprobe mount mv poweroff printf readlink reboot rm rmdir sed sh sha256sum sleep sort switch_root sync tail test tr umount uname'.split(
     ' ',
   )
 
 /**
- * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and three scripts. The
+ * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and four scripts. The
  * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND,
  * ERR_IMAGE_CONTENT.
  */
@@ -130,6 +130,7 @@ function ownEntries(): readonly CpioEntry[] {
     file('etc/muster/persistent', 0o644, `${persistentPaths.join('\n')}\n`),
     file('etc/muster/distrust.sh', 0o755, script('distrust.sh')),
     file('etc/muster/erase.sh', 0o755, script('erase.sh')),
+    file('etc/muster/unlock.sh', 0o644, script('unlock.sh')),
     file('init', 0o755, script('init.sh')),
   ]
 }

@@ -10,12 +10,17 @@ export interface LoaderFiles {
   readonly loader: string
   /** The unified kernel image of the live system. */
   readonly live: string
+  /** Signed lists of keys for a firmware in setup mode, by their file names. */
+  readonly enrolment?: ReadonlyMap<string, Buffer> | undefined
 }
 
 /** The live entry on the install media's own EFI system partition. */
 const liveEntry = `${espPaths.entries}/muster-live.efi`
 
 const loaderConfig = 'timeout 0\nconsole-mode keep\neditor no\n'
+
+/** Only in setup mode. On real hardware, the loader first waits 15 seconds for a key press that cancels it. */
+const enrolmentConfig = 'secure-boot-enroll force\n'
 
 /**
  * Writes an EFI system partition (FAT) that boots the live system. Made with mtools: nothing is mounted. Throws
@@ -28,11 +33,14 @@ export async function makeEsp(
 ): Promise<void> {
   const config = mkdtempSync(join(tmpdir(), 'muster-esp-'))
   try {
-    writeFileSync(join(config, 'loader.conf'), loaderConfig)
+    const lists = [...(files.enrolment ?? [])]
+    writeFileSync(join(config, 'loader.conf'), loaderConfig + (lists.length > 0 ? enrolmentConfig : ''))
+    for (const [name, content] of lists) writeFileSync(join(config, name), content)
     const placed: readonly (readonly [from: string, to: string])[] = [
       ...espPaths.loaders.map((path) => [files.loader, path] as const),
       [join(config, 'loader.conf'), espPaths.loaderConfig],
       [files.live, liveEntry],
+      ...lists.map(([name]) => [join(config, name), `${espPaths.enrolment}/${name}`] as const),
     ]
     const bytes = placed.reduce((total, [from]) => total + statSync(from).size, 0)
     // FAT32 has at least 65 525 clusters; the tables, directories and cluster ends need some room as well.

@@ -59,6 +59,14 @@ const onDemand: readonly string[] = [
   'usbhid',
   'hid_generic',
   'hyperv_keyboard',
+  // An encrypted disk, and the TPM that unlocks it.
+  'dm_crypt',
+  'xts',
+  'ecb',
+  'aes_generic',
+  'aesni_intel',
+  'tpm_crb',
+  'tpm_tis',
   // Watchdogs, and the chips that Intel's watchdog is behind.
   ...watchdogs,
   'lpc_ich',

@@ -91,12 +91,16 @@ ${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n
 }
 
 /** A unified kernel image. Machines read its first mebibyte only, so the texts come first. Throws ERR_IMAGE_CONTENT. */
-export function makeUki({ stub, osRelease, commandLine, kernel, initrd }: UkiParts): Buffer {
+export function makeUki(
+  { stub, osRelease, commandLine, kernel, initrd }: UkiParts,
+  more: readonly (readonly [name: string, content: Buffer])[] = [],
+): Buffer {
   const bytes = withSections(stub, [
     ['.osrel', Buffer.from(osRelease)],
     ['.cmdline', Buffer.from(commandLine)],
     ['.linux', kernel],
     ['.initrd', initrd],
+    ...more,
   ])
   if (bytes !== undefined) return bytes
   throw new MusterError('ERR_IMAGE_CONTENT', {

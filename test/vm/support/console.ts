@@ -1,0 +1,20 @@
+import { readFileSync } from 'node:fs'
+import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
+import { vmUntil } from './machines.ts'
+
+/** Follows a machine's serial console from now on. Each call waits for a pattern, and returns all text since the beginning. */
+export function watchConsole(lab: VmLab, machine: string): (pattern: RegExp, seconds?: number) => Promise<string> {
+  const start = lab.console(machine).length
+  return (pattern, seconds = 240) =>
+    vmUntil(lab, `the console shows ${pattern}`, seconds, () => {
+      const text = lab.console(machine).slice(start)
+      return pattern.test(text) ? text : undefined
+    })
+}
+
+/** Processor time of a machine's emulator since its power came on. */
+export function cpuSeconds(lab: VmLab, machine: string): number {
+  const { pid } = lab.machines.find(({ name }) => name === machine)!.process!
+  const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ').slice(11, 13)
+  return (Number(user) + Number(system)) / 100
+}
