@@ -32,10 +32,8 @@ export async function sealingBlocker(platform: Platform): Promise<string | undef
   const secureBoot = await platform.secureBoot()
   if (secureBoot === 'setup') return 'Secure Boot is in setup mode, without keys'
   if (secureBoot === 'off') return 'Secure Boot is off'
-  for (const index of [7, 11]) {
-    if (['', unusedPcr].includes(await platform.readPcr(index)))
-      return `this boot was not measured into PCR ${index} with SHA-256`
-  }
+  if (['', unusedPcr].includes(await platform.readPcr(7)))
+    return 'the firmware has not measured this boot with SHA-256: enable that PCR bank'
   if ((await platform.readPcr(12)) !== unusedPcr)
     return 'something was added to the kernel command line or the initrd of this boot (PCR 12)'
   if (hasOtherAuthority(readEvents(await platform.readEventLog())))

@@ -281,6 +281,7 @@ put_machine_id() {
 # `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
   umount $top/config
+  [ -z "$encrypted" ] || dmsetup remove --noudevsync muster-config
   if sh /etc/muster/erase.sh "$disk" "$encrypted"; then
     tell "/dev/$disk is erased; powering off"
     sleep 10
@@ -308,7 +309,7 @@ mount --bind /dev $top/dev
 mount --bind /proc $top/proc
 # shellcheck source=src/os/image/initrd/unlock.sh
 . /etc/muster/unlock.sh
-[ "$mode" = live ] || unlock_disk
+if [ "$mode" = live ]; then end_unsealing; else unlock_disk; fi
 case $mode in
   installed)
     if ! mount_ext4 muster-config /config rw,nosuid,nodev; then
