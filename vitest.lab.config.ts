@@ -47,6 +47,7 @@ const long = [
   'initialiser',
   'witness',
   'backups',
+  'recovery-keys',
   'clocks',
   'dockerfile',
   'channel',

@@ -84,7 +84,7 @@ muster image applies the first nine; [machine.md](machine.md) explains when and 
 The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster reset\` instead.
 On any other OS, the agent ignores all of these keys and warns about them.
 
-Unsupported \`install\` options (\`grub_options\`, \`encrypted_partitions\`, …) are errors in
+Unsupported \`install\` options (\`grub_options\`, \`bundles\`, …) are errors in
 \`muster config validate\`, \`muster image build\`, \`muster image inject\` and the installer. This table lists the supported
 ones; \`muster config schema\` prints the keys of the other blocks.
 

@@ -68,7 +68,7 @@ it('sizes the pod network for a large site, and `config validate` warns of one t
 it('asks at the terminal for what no flag says', async () => {
   const stdin = Object.assign(new PassThrough(), { isTTY: true })
   let asked = ''
-  const answers = ['4', '', sshKey]
+  const answers = ['4', '', sshKey, 'tpm']
   const screen = new Writable({
     write: (chunk: Buffer, _, done) => {
       asked += chunk.toString()
@@ -81,6 +81,8 @@ it('asks at the terminal for what no flag says', async () => {
   expect(await runCommandLine(words, terminal, new AbortController().signal)).toBe(0)
   expect(asked).toContain('How many machines will bootstrap the cluster? [3] ')
   expect(readFileSync(site, 'utf8')).toContain('bootstraps once 4 machines are up')
+  expect(readFileSync(site, 'utf8')).toContain('  reboot: true\n  encrypt: tpm')
+  expect(asked).toContain('--secure-boot keys')
 })
 
 it.each([
@@ -94,6 +96,7 @@ it.each([
     ['--machines', '3', '--with', 'iso', '--ssh-key', 'ssh-ed25519 AAAA'],
     'is not a public key',
   ],
+  ['encryption without the OS', ['--machines', '3', '--with', 'package', '--encrypt', 'tpm'], 'needs --with iso'],
   ['a number that is none', ['--machines', 'three', '--with', 'package'], '--machines'],
 ])('refuses %s, and writes nothing', async (_, words, reason) => {
   const ran = await init(...words)

@@ -355,7 +355,7 @@ describe('config', () => {
       '  grub_options:',
       '    a: b',
     ]
-    lines.push('  source: https://quay.io/x', '  encrypted_partitions: [COS_PERSISTENT]', 'hostnme: x', '')
+    lines.push('  source: https://quay.io/x', '  encrypted_partitions: [DATA]', 'hostnme: x', '')
     writeFileSync(path, lines.join('\n'))
     const ran = await muster(words.map((word) => (word === 'FILE' ? path : word)))
     expect(ran.code).toBe(4)
@@ -364,7 +364,7 @@ describe('config', () => {
     expect(errors).toEqual([
       `${path}:5:3: error: install.grub_options: is not supported`,
       `${path}:7:3: error: install.source: must name an image that begins with \`dir:\`, \`file:\` or \`oci:\``,
-      `${path}:8:3: error: install.encrypted_partitions: is not supported`,
+      `${path}:8:3: error: install.encrypted_partitions: can name only COS_OEM and COS_PERSISTENT, not "DATA"`,
       `${path}:9:1: error: hostnme: unknown key \`hostnme\``,
     ])
     expect(ran.stderr).toContain('The configuration has 4 error(s).')

@@ -1024,7 +1024,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['DataUnreachable'],
         cause: '`/persist` could not be mounted at boot.',
-        action: 'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot.',
+        action: 'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot. On an encrypted disk, the device is `/dev/mapper/muster-persistent`.',
       },
       {
         status: 'false',

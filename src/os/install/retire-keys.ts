@@ -33,7 +33,7 @@ export async function retireKeysOfMachine(
 ): Promise<readonly string[]> {
   try {
     const security = await securityOfMachine(installer, root)
-    if (security.running?.replaces === undefined) return []
+    if (!(await hasKeysToRetire(security))) return []
     const machine = await openInstalled(installer, root, 'write')
     try {
       const loader = await readFile(join(root, systemPaths.loader))
@@ -46,18 +46,23 @@ export async function retireKeysOfMachine(
   }
 }
 
+async function hasKeysToRetire({ platform, encrypted, running }: BootSecurity): Promise<boolean> {
+  const previous = running?.replaces?.signer
+  if (previous === undefined || (await platform.secureBoot()) !== 'on') return false
+  if (holdsCertificate(await platform.readKeys('db'), previous)) return true
+  // The power failed before the seals were pruned.
+  return ((await encrypted?.signers()) ?? []).some(({ raw }) => raw.equals(previous.raw))
+}
+
 /** Removes the keys that those of the running image replace, if it can. Interrupted work is simply done again. */
 export async function retireKeys(components: RetireComponents): Promise<readonly string[]> {
   const { security } = components
   const { platform, encrypted, running } = security
-  if (running?.replaces === undefined || (await platform.secureBoot()) !== 'on') return []
+  if (running?.replaces === undefined || !(await hasKeysToRetire(security))) return []
   const { signer: previous, updates } = running.replaces
   const signers = (await encrypted?.signers()) ?? []
   const keys = await readFirmwareKeys(platform)
-  const isTrusted = holdsCertificate(keys.db, previous)
-  const others = signers.filter(({ raw }) => !raw.equals(previous.raw))
-  if (!isTrusted && others.length === signers.length) return []
-  if (isTrusted) {
+  if (holdsCertificate(keys.db, previous)) {
     const needing = await entriesOfOthers(components.entries, running.signer)
     if (needing.length > 0)
       return [`the previous Secure Boot key stays trusted until ${needing.join(' and ')} is replaced`]
@@ -72,7 +77,7 @@ export async function retireKeys(components: RetireComponents): Promise<readonly
     for (const name of pending) await platform.updateKeys(name, updates[name], 'replace')
   }
   await sealAgain(security)
-  await encrypted?.saveSigners(others)
+  await encrypted?.saveSigners(signers.filter(({ raw }) => !raw.equals(previous.raw)))
   return ['the previous Secure Boot keys are removed from the firmware']
 }
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
+import { luksHeaderBytes } from '../../../src/os/model/layout.ts'
 import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 
 const mebibyte = 1_048_576
@@ -24,29 +25,41 @@ const isEmpty = (path: string, mebibytes: number): boolean =>
   readFileSync(join(top, path)).equals(Buffer.alloc(mebibytes * mebibyte))
 
 /** Runs the program with the files below `top` in place of those of the kernel, and returns what it says. */
-function erase(): { readonly status: number | null; readonly said: readonly string[] } {
+function erase(encrypted = ''): { readonly status: number | null; readonly said: readonly string[] } {
   const script = scriptOf('erase.sh')
     .replaceAll('/sys/', `${top}/sys/`)
     .replaceAll('"/dev/$', `"${top}/dev/$`)
     .replaceAll('>/dev/kmsg', '')
-  const { status, stdout } = spawnSync('sh', ['-c', script, 'erase.sh', 'vda'], { encoding: 'utf8' })
+  const { status, stdout } = spawnSync('sh', ['-c', script, 'erase.sh', 'vda', encrypted], { encoding: 'utf8' })
   return { status, said: stdout.trim().split('\n') }
 }
 
-it('overwrites every partition of the disk and both partition tables, the data first', () => {
+const names = [...partitions.slice(0, 5), 'of the site', 'muster-persistent']
+
+function makeDisk(mebibytes: number): void {
   mkdirSync(join(top, 'dev'))
   fill('dev/vda', 4)
-  const names = [...partitions.slice(0, 5), 'of the site', 'muster-persistent']
   for (const [index, name] of names.entries()) {
     const directory = join(top, `sys/class/block/vda/vda${index + 1}`)
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, 'partition'), `${index + 1}\n`)
     writeFileSync(join(directory, 'uevent'), `DEVTYPE=partition\nPARTNAME=${name}\n`)
     mkdirSync(join(top, `sys/class/block/vda${index + 1}`))
-    writeFileSync(join(top, `sys/class/block/vda${index + 1}/size`), `${2 * 2_048}\n`)
-    fill(`dev/vda${index + 1}`, 2)
+    writeFileSync(join(top, `sys/class/block/vda${index + 1}/size`), `${mebibytes * 2_048}\n`)
+    fill(`dev/vda${index + 1}`, mebibytes)
   }
   writeFileSync(join(top, 'sys/class/block/vda/size'), `${4 * 2_048}\n`)
+}
+
+it('overwrites only the keys of an encrypted disk, and the partitions that are not encrypted', () => {
+  makeDisk(3)
+  expect(erase('1').status).toBe(0)
+  expect(names.filter((_, index) => isEmpty(`dev/vda${index + 1}`, 3))).toEqual(['muster-config', 'of the site'])
+  expect(readFileSync(join(top, 'dev/vda7')).indexOf('a secret')).toBeGreaterThanOrEqual(luksHeaderBytes)
+})
+
+it('overwrites every partition of the disk and both partition tables, the data first', () => {
+  makeDisk(2)
   const { status, said } = erase()
   expect(status).toBe(0)
   expect(said.map((line) => /vda\d/.exec(line)?.[0])).toEqual([

@@ -250,7 +250,7 @@ kernel/drivers/scsi/aic94xx/aic94xx.ko:
 })
 
 describe('the programs', () => {
-  it.each(['init.sh', 'distrust.sh', 'erase.sh'])('%s is read by a shell without an error', (name) => {
+  it.each(['init.sh', 'distrust.sh', 'erase.sh', 'unlock.sh'])('%s is read by a shell without an error', (name) => {
     const script = new URL(`../../../src/os/image/initrd/${name}`, import.meta.url).pathname
     expect(() => execFileSync('sh', ['-n', script])).not.toThrow()
   })

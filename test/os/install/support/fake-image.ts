@@ -53,6 +53,11 @@ export function fakeImage({
     kernel: fill(`kernel ${version} ${epoch}`, 6_000),
     loader: fill(`loader ${version}`, 3_000),
   })
+  return withManifest(image)
+}
+
+/** The image with its manifest encoded and signed. */
+export function withManifest(image: SmallImage): FakeImage {
   const manifestBytes = encodeManifest(image.manifest)
   return {
     ...image,

@@ -2,7 +2,7 @@ import type { InstallerComponents } from '../../../../src/os/ports.ts'
 import type { DiskFacts } from '../../../../src/os/model/disk-choice.ts'
 import { decodeGpt, isProtectiveMbr, tableRegions } from '../../../../src/os/model/gpt.ts'
 import type { CloudConfigFile } from '../../../../src/os/install/install-image.ts'
-import type { InstallOutcome } from '../../../../src/os/install/install-machine.ts'
+import type { InstallMachineInit, InstallOutcome } from '../../../../src/os/install/install-machine.ts'
 import { installMachine } from '../../../../src/os/install/install-machine.ts'
 import { readInstallOptions } from '../../../../src/os/install/install-options.ts'
 import type { MemoryDiskTarget } from '../../../../src/testing/memory-disk.ts'
@@ -29,7 +29,7 @@ export interface FakeFirmware {
 /** Firmware that does what it is told. */
 export const obedientFirmware = (): FakeFirmware => ({ counter: 0, startsNext: true, registered: 0 })
 
-export interface Insertion {
+export interface Insertion extends Pick<InstallMachineInit, 'security' | 'owner'> {
   readonly image: FakeImage
   /** `install:` of its configuration, beside `auto`. */
   readonly block?: Readonly<Record<string, unknown>>
@@ -45,7 +45,7 @@ export const pathOf = (index: number): string => `/dev/vd${String.fromCharCode(9
 /** Starts the medium: what came of it, what it said, and its stages and steps in order. Throws what `installMachine` throws. */
 export async function insertMedia(
   machines: readonly MemoryMachine[],
-  { image, block = {}, cloudConfig = [], firmware = obedientFirmware(), again = false }: Insertion,
+  { image, block = {}, cloudConfig = [], firmware = obedientFirmware(), again = false, ...more }: Insertion,
 ): Promise<{ readonly outcome: InstallOutcome; readonly said: string; readonly done: readonly string[] }> {
   const said: string[] = []
   const done: string[] = []
@@ -75,6 +75,7 @@ export async function insertMedia(
     verify: verifySignature,
     cloudConfig,
     again,
+    ...more,
     dryRun: false,
     onProgress: ({ title }) => void done.push(title),
     say: (line) => void said.push(line),

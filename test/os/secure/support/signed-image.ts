@@ -10,7 +10,7 @@ import type { OpenImage } from '../../../../src/os/install/open-image.ts'
 import { only } from '../../../../src/os/install/stages.ts'
 import { signProgram } from '../../../../src/os/secure/authenticode.ts'
 import { skipNote } from '../../../support/skip-note.ts'
-import { fakeImage, sha256 } from '../../install/support/fake-image.ts'
+import { type FakeImage, fakeImage, sha256, withManifest } from '../../install/support/fake-image.ts'
 
 const missing = [
   ...['swtpm', 'tpm2', 'cryptsetup', 'busybox', 'sbverify'].filter(
@@ -33,6 +33,7 @@ export interface SignedImage extends OpenImage {
   readonly keys: SecureBootKeys | undefined
   readonly entries: Readonly<Record<BootMode, Buffer>>
   readonly loader: Buffer
+  readonly files: FakeImage['files']
 }
 
 export function signedImage(
@@ -68,5 +69,10 @@ export function signedImage(
     keys,
     entries,
     loader,
+    files,
   }
+}
+
+export function asMedia({ manifest, files }: SignedImage): FakeImage {
+  return withManifest({ manifest, files })
 }
