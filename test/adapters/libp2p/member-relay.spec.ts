@@ -32,7 +32,10 @@ function start(lab: NetLab, node: number, init: Partial<ChildInit> = {}): Promis
   return startHost(lab.host(node), node, { discovery: only('none'), staticPeers, limits, ...init })
 }
 
-/** A reachable host, and two behind firewalls that have their links to it. */
+/**
+ * A reachable host, and two behind firewalls that have their links to it. Each link is reported again, as `lan`, once a
+ * round trip has been short enough.
+ */
 async function star(init: Partial<ChildInit> = {}) {
   const lab = await places()
   for (const node of [1, 2]) nft(lab.host(node), firewall)
@@ -87,13 +90,13 @@ describe.skipIf(!canNetns)('members as relays (skipped without root and network 
   })
 
   it('can be turned off', async () => {
-    const { a, b } = await star({ relayBytesPerSecond: 0 })
-    const circuit = `${endpoint(hosts[0])}/p2p/${a.seen('peer-up')[0]?.peer}/p2p-circuit`
+    const { hub, a, b } = await star({ relayBytesPerSecond: 0 })
+    const circuit = `${endpoint(hosts[0])}/p2p/${hub.id}/p2p-circuit`
     a.tell({ do: 'keep', peers: [{ id: b.id, endpoints: [circuit] }] })
     await a.status('a refusal', (peers) =>
       peers.some(({ lastError }) => lastError.endsWith('it does not relay')),
     )
-    expect(b.seen('peer-up')).toHaveLength(1)
+    expect(b.seen('peer-up').filter(({ peer }) => peer !== hub.id)).toEqual([])
   })
 
   it('prove an address behind a 1:1 NAT by dialling back', async () => {
