@@ -53,6 +53,7 @@ const long = [
   'token-alone',
   'dashboard',
   'observing',
+  'secrets',
   'connect',
 ].map((name) => `test/lab/${name}.lab.ts`)
 

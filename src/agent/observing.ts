@@ -42,7 +42,7 @@ export interface ObservingInit {
 /** The parts of the agent that only watch: the site view, events and metrics. A failure in them stops nothing else. */
 export interface Observing {
   readonly site: SiteObserver
-  /** Call it every second. */
+  /** Call it every second, or every few in a large site. */
   onStatus(status: NodeStatus): void
   /** Call it for a signed request that the core has accepted. */
   onRequest(signed: SignedStatement): void
@@ -56,7 +56,8 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
   const { agent, components, config, root, status, time, logger } = init
   const view = (): NodeView => agent.view()
   const timeMs = (): number => Date.now()
-  const scrubber = new Scrubber(secretsOf({ config, keys: init.keys, root, view }))
+  const secrets = secretsOf({ config, keys: { ...init.keys, ...components.privateKeys }, root, view })
+  const scrubber = new Scrubber(secrets)
   const scrub = (text: string): string => scrubber.text(text)
   const journal = await Journal.open({
     directory: join(root, config.stateDirectory),
@@ -78,7 +79,9 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
       const logs = await (await import('../components/logs.ts')).readLogs(root, init.services)
       const peers = presentPeers(view(), components.network.peers())
       const own = { ...config, saidBy: undefined, specInForce: view().spec }
-      return supportFiles({ ...logs, status: presentStatus(view(), status()), peers, config: own }, scrubber)
+      const known = secrets(true)
+      const input = { ...logs, status: presentStatus(view(), status()), peers, config: own }
+      return supportFiles(input, new Scrubber(() => known))
     },
   })
   let lastFailure = ''

@@ -1,4 +1,4 @@
-import { writeFile } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { gzipSync } from 'node:zlib'
 import type { SiteNode, SupportResource } from '../api/site-resources.ts'
 import { withoutCredentials } from '../config/secrets.ts'
@@ -42,7 +42,12 @@ export async function saveSupport(session: Session, path: string): Promise<Suppo
   const missing: SupportResult['missing'][number][] = []
   const collect = async (node: SiteNode): Promise<void> => {
     const { nodeId, name } = node
-    const answer = await session.call('GET /v1/support', { node: nodeId })
+    const answer = await session.call('GET /v1/support', { node: nodeId }).catch((error: unknown) => {
+      session.signal.throwIfAborted()
+      return withoutCredentials(errorText(error)).replace(/\.$/, '')
+    })
+    if (typeof answer === 'string')
+      return void missing.push({ nodeId, name, reason: `the request failed: ${answer}` })
     if (answer.files === null) return void missing.push({ nodeId, name, reason: reasons[answer.knowledge] })
     // Both come from the node, and must not lead out of the directory.
     const directory = `${name}-${shortId(nodeId)}`.replaceAll(/[^\w-]/g, '_')
@@ -72,8 +77,15 @@ export async function saveSupport(session: Session, path: string): Promise<Suppo
       ),
     )
   const archive = gzipSync(Buffer.concat([...entries, tarEnd]))
-  await writeFile(path, archive, { mode: 0o600 }).catch((error: unknown) => {
+  await writePrivately(path, archive).catch((error: unknown) => {
     throw new MusterError('ERR_SUPPORT_WRITE', { path, detail: errorText(error) }, { cause: error })
   })
   return { bytes: archive.length, nodes: site.nodes.length, missing }
+}
+
+/** A file that exists would keep its mode. A device or a pipe must. */
+async function writePrivately(path: string, bytes: Uint8Array): Promise<void> {
+  await using file = await open(path, 'w', 0o600)
+  if ((await file.stat()).isFile()) await file.chmod(0o600)
+  await file.writeFile(bytes)
 }

@@ -145,6 +145,8 @@ export interface Components {
   readonly stored: StoredState
   /** The secrets of the network in hex, the current one first. */
   readonly secrets: readonly string[]
+  /** Only so that they can be taken out of logs. */
+  readonly privateKeys: Readonly<Record<string, Uint8Array>>
   readonly entropy: Uint8Array
   readonly overlayPort: number
   readonly overlayKey: string
@@ -365,6 +367,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       boot,
       stored,
       secrets,
+      privateKeys: { seed: opened.seed, relayKey },
       entropy: randomBytes(32),
       overlayPort,
       overlayKey,

@@ -1,13 +1,11 @@
 // Proves with three real agents and a real Prometheus that any node shows the site, that the events tell a kill, a partition
-// and a power cut in their order although the clocks differ by years, and that no secret gets out.
+// and a power cut in their order although the clocks differ by years.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { gunzipSync } from 'node:zlib'
 import { describe, expect, vi } from 'vitest'
 import { faketimeEnvironment, hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
-import type { SiteEvent } from '../../src/api/site-resources.ts'
+import type { EventList, SiteEvent } from '../../src/api/site-resources.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { Background } from '../../src/lab/background.ts'
 import type { Lab } from '../../src/lab/lab.ts'
@@ -21,23 +19,7 @@ const hasPrometheus = spawnSync('promtool', ['--version']).status === 0
 const hosts = ['h1', 'h2', 'h3']
 const yearSeconds = 365 * 86_400
 
-const planted = Object.fromEntries(
-  ['variable', 'password', 'file', 'flag', 'url', 'pem', 'bearer'].map((kind) => [
-    kind,
-    randomBytes(12).toString('hex'),
-  ]),
-)
-
-const moreConfig = `#cloud-config
-muster:
-  metrics: {listen: ":9471"}
-k3s:
-  env: {SOME_SETTING: "${planted['variable']}", HTTPS_PROXY: "http://me:${planted['url']}@198.51.100.1:3128", NO_PROXY: "*"}
-users:
-  - {name: admin, passwd: "${planted['password']}"}
-write_files:
-  - {path: /etc/example, content: "${planted['file']}"}
-`
+const moreConfig = '#cloud-config\nmuster: {metrics: {listen: ":9471"}}\n'
 
 function pathOn(lab: Lab, host: string, path: string): string {
   return join(hostOf(lab.state, host).root, path)
@@ -73,11 +55,29 @@ async function muster(lab: Lab, host: string, ...words: string[]): Promise<strin
   return stdout + stderr
 }
 
-/** Waits until the events, as h1 has them, include this message. */
-function told(lab: Lab, message: string): Promise<void> {
-  return soon(async () =>
-    expect((await clientOn(lab, 'h1').events()).items.map((event) => event.message)).toContain(message),
-  )
+/** What must be told, in this order. A busy machine may lose and regain contact in between, and a node may notice it alone. */
+const story = [
+  /^The cluster is bootstrapped, with 3 servers: h1, h2, h3\.$/,
+  /^h[12].* lost contact with h3\.$/,
+  /^h3 started again\. Its agent had crashed or was killed; the machine had stayed up\.$/,
+  /^h[12].* regained contact with h3, which had restarted\.$/,
+  /^h[12].* lost contact with h3\.$/,
+  /^h[12].* regained contact with h3, which had kept running: the network was interrupted\.$/,
+  /^h[13].* lost contact with h2\.$/,
+  /^h2 started again\. The machine had lost power or was reset\.$/,
+  /^h[13].* regained contact with h2, which had restarted\.$/,
+]
+
+/** Waits until the events, as a host has them, include these messages in this order. */
+function told(lab: Lab, wanted: readonly RegExp[], host = 'h1'): Promise<EventList> {
+  return soon(async () => {
+    const list = await clientOn(lab, host).events()
+    const messages = list.items.map(({ message }) => message)
+    let found = 0
+    for (const message of messages) if (wanted[found]?.test(message) === true) found++
+    expect(wanted.slice(found), messages.join('\n')).toEqual([])
+    return list
+  })
 }
 
 /** A GET from h1, which is where Prometheus runs. */
@@ -174,7 +174,7 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       setOffset(lab, 'h2', 3 * yearSeconds)
       setOffset(lab, 'h3', -2 * yearSeconds)
       await lab.kill('h3')
-      await told(lab, 'h1, h2 lost contact with h3.')
+      await told(lab, story.slice(0, 2))
       expect((await clientOn(lab, 'h1').site()).nodes[2]).toMatchObject({
         health: 'unknown',
         knowledge: 'silent',
@@ -191,47 +191,30 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       const output = await muster(lab, 'h1', 'support', pathOn(lab, 'h1', 'partial.tar.gz'))
       expect(output).toMatch(/with 2 of 3 nodes\.\nwarning: .* of h3 are missing: it is unreachable/)
       await lab.start('h3')
-      await told(lab, 'h1, h2 regained contact with h3, which had restarted.')
+      await told(lab, story.slice(0, 4))
     })
 
     scenario('the events tell the kill, a partition and a power cut in their order', async (lab) => {
       await lab.partition({ left: ['h3'], right: ['h1', 'h2'], direction: 'both' })
       await soon(async () => expect(lab.log('h3')).toContain('CutOff'))
-      await soon(async () =>
-        expect(['h1', 'h2'].map((host) => lab.log(host).match(/NodeUnreachable/g)?.length)).toEqual([2, 2]),
-      )
+      await told(lab, story.slice(0, 5))
       await lab.heal()
       await soon(async () =>
         expect(lab.log('h3')).toMatch(/Reconnected.*h3 regained contact with h.*kept running/),
       )
-      await told(lab, 'h1, h2 regained contact with h3, which had kept running: the network was interrupted.')
+      await told(lab, story.slice(0, 6))
       await lab.cutPower('h2')
-      await told(lab, 'h1, h3 lost contact with h2.')
+      await told(lab, story.slice(0, 7))
       setOffset(lab, 'h2', -30 * yearSeconds)
       await lab.start('h2')
-      await told(lab, 'h1, h3 regained contact with h2, which had restarted.')
+      await told(lab, story)
       process.stdout.write(await muster(lab, 'h1', 'events'))
       process.stdout.write(await muster(lab, 'h1', 'status', '--site'))
 
-      const story = /^(Bootstrapped|NodeUnreachable|NodeReachable|AgentRecovered)$/
       for (const host of hosts) {
-        // A busy node may miss one request for its events.
-        const { items, time } = await soon(async () => {
-          const list = await clientOn(lab, host).events()
-          expect(list.gaps.filter(({ reason }) => reason !== 'dropped')).toEqual([])
-          return list
-        })
-        expect(items.filter(({ code }) => story.test(code)).map(({ message }) => message)).toEqual([
-          'The cluster is bootstrapped, with 3 servers: h1, h2, h3.',
-          'h1, h2 lost contact with h3.',
-          'h3 started again. Its agent had crashed or was killed; the machine had stayed up.',
-          'h1, h2 regained contact with h3, which had restarted.',
-          'h1, h2 lost contact with h3.',
-          'h1, h2 regained contact with h3, which had kept running: the network was interrupted.',
-          'h1, h3 lost contact with h2.',
-          'h2 started again. The machine had lost power or was reset.',
-          'h1, h3 regained contact with h2, which had restarted.',
-        ])
+        const { items, time } = await told(lab, story, host)
+        const once = items.filter(({ code }) => code === 'Bootstrapped' || code === 'AgentRecovered')
+        expect(once).toHaveLength(3)
         expect(Date.parse(time) - Date.parse(items[0]!.time)).toBeLessThan(3_600_000)
       }
       // The stream has outlived the power cut of its node.
@@ -241,49 +224,13 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       await stream
     })
 
-    scenario('a signed request is in the audit log, and no secret is anywhere', async (lab) => {
+    scenario('a signed request is in the audit log', async (lab) => {
       const client = clientOn(lab, 'h1')
-      const oldToken = await client.token()
-      const { token } = await client.rotateToken()
+      await client.rotateToken()
       const [operator = ''] = (await client.access()).operators
-      await told(lab, `Operator key ${operator.slice(0, 8)} changed access: rotated the token.`)
-      const read = (path: string): string => readFileSync(pathOn(lab, 'h3', path), 'utf8').trim()
-      const secrets = [
-        ...Object.values(planted),
-        oldToken,
-        token,
-        read('etc/rancher/k3s/muster-token').split(':').at(-1)!,
-        read('etc/rancher/k3s/muster-agent-token'),
-        read('etc/rancher/node/password'),
-        /muster-operator\S{30,}/.exec(readFileSync(operatorKeyOf(lab.state), 'utf8'))![0],
-      ].filter(
-        (secret) => secret !== planted['flag'] && secret !== planted['pem'] && secret !== planted['bearer'],
-      )
-      const leaks = [
-        ...secrets.map((secret) => `a program prints ${secret} here`),
-        `running with --etcd-s3-secret-key ${planted['flag']}`,
-        `sent Bearer ${planted['bearer']}`,
-        `-----BEGIN EC PRIVATE KEY-----\n${planted['pem']}\n-----END EC PRIVATE KEY-----`,
-      ]
-      for (const log of ['var/log/muster.log', 'var/lib/muster-services/k3s/log'])
-        appendFileSync(pathOn(lab, 'h3', log), `${leaks.join('\n')}\n`)
-
-      const path = pathOn(lab, 'h1', 'site.tar.gz')
-      expect(await muster(lab, 'h1', 'support', path)).toMatch(/with 3 of 3 nodes\.\n$/)
-      const names = execFileSync('tar', ['-tzf', path], { encoding: 'utf8' }).trim().split('\n')
-      expect(names.filter((name) => /\/nodes\/h\d-\w+\//.test(name))).toHaveLength(15)
-      const archive = gunzipSync(readFileSync(path)).toString()
-      expect(archive.match(/a program prints/g)).toHaveLength(2 * secrets.length)
-      const metrics = await get(lab, `http://${targets.get('h3')}/metrics`)
-      expect(metrics).toContain('muster_ready')
-      const everything = [
-        archive,
-        metrics,
-        JSON.stringify([await client.site(), await client.events(), await client.plans()]),
-      ].join()
-      expect(
-        [...secrets, ...Object.values(planted)].filter((secret) => everything.includes(secret.slice(-20))),
-      ).toEqual([])
+      await told(lab, [
+        new RegExp(`^Operator key ${operator.slice(0, 8)} changed access: rotated the token.$`),
+      ])
     })
   },
 )

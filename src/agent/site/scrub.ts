@@ -1,25 +1,8 @@
-import { withoutCredentials, withoutSecrets, withoutSecretsInLine } from '../../config/secrets.ts'
+import { isSecretName, withoutCredentials, withoutSecretsInLine } from '../../config/secrets.ts'
 import { redact } from '../../core/token/token.ts'
 
 /** Shorter values, such as `true` in a variable, would hide ordinary words. */
-const secretLengthMin = 8
-
-/** The texts of a configuration that `muster config show` hides, each line of them, and the password of each URL in them. */
-export function hiddenIn(tree: unknown, shown: unknown = withoutSecrets(tree)): readonly string[] {
-  if (typeof tree === 'string') {
-    const visible = typeof shown === 'string' ? shown : ''
-    // A flag or a command line hides only some of its words.
-    const parts =
-      visible === '(hidden)'
-        ? [tree, ...tree.split('\n'), ...(tree.match(/(?<=:\/\/[^\s/:@]*:)[^\s@]+(?=@)/g) ?? [])]
-        : tree.split(/[\s"'=:@]+/)
-    return parts.map((part) => part.trim()).filter((part) => !visible.includes(part))
-  }
-  if (typeof tree !== 'object' || tree === null) return []
-  return Object.entries(tree).flatMap(([key, inner]) =>
-    hiddenIn(inner, (shown as Record<string, unknown> | undefined)?.[key] ?? ''),
-  )
-}
+export const secretLengthMin = 8
 
 /** Takes secrets out of texts that leave this node: those that it knows, and whatever has the form of one. */
 export class Scrubber {
@@ -31,14 +14,13 @@ export class Scrubber {
 
   /** For a sentence of muster, which may quote k3s or a configuration. */
   text(text: string): string {
+    if (text.length < secretLengthMin) return text
     let shown = text
-    for (const secret of this.#secrets()) {
-      if (secret.length < secretLengthMin) continue
-      // The logs of muster and k3s have their messages in quotes, with escapes.
-      shown = shown.replaceAll(secret, '(hidden)').replaceAll(JSON.stringify(secret).slice(1, -1), '(hidden)')
-    }
-    return withoutCredentials(redact(shown))
-      .replaceAll(/(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, '$1…')
+    for (const secret of this.#secrets()) shown = withoutKnown(shown, secret)
+    return withoutPrivateKeys(withoutCredentials(redact(shown)))
+      .replaceAll(/(?<![\w-])(--([\w-]+)[ =]["']?)[^\s"'`]{8,}/g, (all, flag: string, name: string) =>
+        isSecretName(name) && !all.includes(' --') ? `${flag}…` : all,
+      )
       .replaceAll(/\b(Bearer|Basic) [\w+/=.~-]{8,}/g, '$1 …')
       .replaceAll(/AGE-SECRET-KEY-\w+/g, 'AGE-SECRET-KEY-…')
   }
@@ -57,4 +39,39 @@ export class Scrubber {
       typeof inner === 'string' ? this.text(inner) : inner,
     ) as T
   }
+}
+
+/** Also hides the beginning of the secret where a message was cut within it. */
+function withoutKnown(text: string, secret: string): string {
+  const start = secret.slice(0, secretLengthMin)
+  if (!text.includes(start)) return text
+  const pieces = text.replaceAll(secret, '(hidden)').split('…')
+  return pieces
+    .map((piece, index) => {
+      const at = index === pieces.length - 1 ? -1 : piece.lastIndexOf(start)
+      return at >= 0 && secret.startsWith(piece.slice(at)) ? `${piece.slice(0, at)}(hidden)` : piece
+    })
+    .join('…')
+}
+
+/** A log may begin or end within a key. `LS0tLS1CRUdJTi` is `-----BEGIN` in base64, as a kubeconfig has it. */
+function withoutPrivateKeys(text: string): string {
+  const pieces = text
+    .replaceAll(/LS0tLS1CRUdJTi[A-Za-z0-9+/=]+/g, '(hidden)')
+    .replaceAll(/(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, '$1…')
+    .split(/(?=-----END [A-Z ]*PRIVATE KEY-----)/)
+  return pieces
+    .map((piece, index) => (index === pieces.length - 1 ? piece : withoutLastKeyLines(piece)))
+    .join('')
+}
+
+/** Hides the words in base64 that end the last lines. Only the last line of a key is short. */
+function withoutLastKeyLines(text: string): string {
+  const lines = text.split('\n')
+  for (let at = lines.length - 2; at >= 0; at--) {
+    const word = /(?<![A-Za-z0-9+/=])[A-Za-z0-9+/=]+(?="?\s*$)/.exec(lines[at]!)?.[0] ?? ''
+    if (word.length < (at === lines.length - 2 ? 1 : 40)) break
+    lines[at] = lines[at]!.replaceAll(word, '…')
+  }
+  return lines.join('\n')
 }

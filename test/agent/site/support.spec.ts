@@ -1,9 +1,10 @@
 // Proves that a support bundle has no secret where the logs come from the journal, and that it and the events arrive over SSH.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { hiddenIn, Scrubber } from '../../../src/agent/site/scrub.ts'
+import { formsOf, hiddenIn } from '../../../src/agent/site/hidden-texts.ts'
+import { Scrubber } from '../../../src/agent/site/scrub.ts'
 import { supportFiles } from '../../../src/agent/site/support.ts'
 import { readLogs } from '../../../src/components/logs.ts'
 import { FakeSite } from '../../cli/fake-site.ts'
@@ -37,7 +38,7 @@ it('hides secrets that the journal has in quoted form, and shows the lines of th
   vi.stubEnv('PATH', `${directory}${delimiter}${process.env['PATH']}`)
   const { log, k3sLog } = supportFiles(
     { ...(await readLogs('/', 'systemd')), status: {}, peers: {}, config },
-    new Scrubber(() => hiddenIn(config)),
+    new Scrubber(() => hiddenIn(config).flatMap(formsOf)),
   )
   const shown = 'got (hidden) from --etcd-s3-secret-key … today'
   expect([log, k3sLog]).toEqual([
@@ -46,8 +47,19 @@ it('hides secrets that the journal has in quoted form, and shows the lines of th
   ])
 })
 
-it('shows the events and saves the bundle on this computer, each through one SSH connection', async () => {
-  const files = { status: '{}', peers: '{}', config: '{}', log: 'a line of the log', k3sLog: '' }
+it('hides the rest of a key whose beginning was cut off', () => {
+  const body = ['A1'.repeat(32), 'B2'.repeat(32), 'C3C3C3==']
+  const lines = ['started', ...body, '-----END EC PRIVATE KEY-----', 'stopped']
+  const k3sLog = lines.map((line) => `T h1 k3s[8]: ${line}\n`).join('')
+  const files = supportFiles({ log: '', k3sLog, status: {}, peers: {}, config: {} }, new Scrubber(() => []))
+  expect(files.k3sLog).toMatch(/started[^]*stopped/)
+  expect(body.filter((line) => files.k3sLog.includes(line))).toEqual([])
+})
+
+const files = { status: '{}', peers: '{}', config: '{}', log: 'a line of the log', k3sLog: '' }
+
+/** Serves a site of six nodes. The request for the files of `failing` ends without a response. */
+function serveSite(failing = 'none'): void {
   const answers: Readonly<Record<string, object>> = {
     '/v1/events': { items: [eventFixture(1, 'NodeReady', 'edge-1 is ready.')], gaps: [], omitted: 0 },
     '/v1/site': siteFixture(6),
@@ -56,9 +68,31 @@ it('shows the events and saves the bundle on this computer, each through one SSH
     '/v1/support': { knowledge: 'current', files },
   }
   site.agent.onRequest = ({ url = '' }, response) => {
-    response.end(JSON.stringify(answers[url.split('?')[0]!]))
+    if (url.endsWith(failing)) response.destroy()
+    else response.end(JSON.stringify(answers[url.split('?')[0]!]))
     return true
   }
+}
+
+it('replaces a file that others can read with one that they cannot', async () => {
+  serveSite()
+  const path = join(site.agent.directory, 'site.tar.gz')
+  writeFileSync(path, '')
+  chmodSync(path, 0o644)
+  await site.agent.run('support', path, '--force', '--socket', site.agent.socket)
+  expect([statSync(path).mode & 0o777, statSync(path).size > 0]).toEqual([0o600, true])
+})
+
+it('notes a node whose request has failed, and saves the others', async () => {
+  serveSite(siteFixture(6).nodes[2]!.nodeId)
+  const path = join(site.agent.directory, 'site.tar.gz')
+  const { stdout, stderr } = await site.agent.run('support', path, '--socket', site.agent.socket)
+  expect(stdout + stderr).toMatch(/with 5 of 6 nodes[^]*of edge-3 are missing: the request failed/)
+  expect(gunzipSync(readFileSync(path)).toString()).toContain('Missing: edge-3: the request failed')
+})
+
+it('shows the events and saves the bundle on this computer, each through one SSH connection', async () => {
+  serveSite()
   vi.stubEnv('PATH', site.ssh())
   const remote = ['--host', 'admin@edge-1', '--socket', site.agent.socket]
   expect((await site.agent.run('events', '--since', '1h', ...remote)).stdout).toContain('edge-1 is ready.')
