@@ -118,10 +118,15 @@ export function presentEvent({ at, isEstimated, records }: Merged, self: NodeId,
     code: entry.code,
     message: isHearsay ? `According to ${source.name}: ${message}` : message,
     subject: isAboutItself ? source.nodeId : entry.subject,
-    fields: entry.fields,
+    fields: records.length === 1 && source.nodeId !== self ? asClaim(entry.fields) : entry.fields,
     generation: entry.generation,
     seenBy: names.slice(0, seenByMax),
   }
+}
+
+/** Events carry no signatures, so one other node alone cannot say who signed a request. */
+function asClaim({ signer, ...others }: Entry['fields']): Entry['fields'] {
+  return signer === undefined ? others : { ...others, claimedSigner: signer }
 }
 
 /** The record that dates an event: usually the earliest. */

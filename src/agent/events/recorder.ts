@@ -1,6 +1,7 @@
 import type { Logger } from '../../components/index.ts'
 import type { Chain } from '../../core/consensus/chain.ts'
 import type { Instant } from '../../core/model/ids.ts'
+import type { ClusterPlan } from '../../core/model/plan.ts'
 import type { SignedStatement } from '../../core/model/statement.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -35,6 +36,12 @@ export function runOf({ boot }: Pick<NodeView, 'boot'>): string {
   return boot.padStart(12, '0').slice(-12)
 }
 
+/** A node that lacks the plan before cannot verify who signed the requests and join tickets of a plan. Its provenance is verified. */
+function withoutUnverified({ header, body }: ClusterPlan): ClusterPlan {
+  const evidence = body.evidence.filter(({ statement }) => statement.kind === 'members')
+  return { header, body: { ...body, evidence, passes: [] } }
+}
+
 /** Derives a node's events from what its core shows, and writes them to its journal and its log. */
 export class Recorder {
   readonly #init: RecorderInit
@@ -60,7 +67,8 @@ export class Recorder {
     if (chain.newest === undefined || chain.hash === this.#chain.hash) return
     const before = this.#chain.newest?.plan
     this.#chain = chain
-    const { plan } = chain.newest
+    const isNext = chain.newest.plan.header.generation === (before?.header.generation ?? -1) + 1
+    const plan = isNext ? chain.newest.plan : withoutUnverified(chain.newest.plan)
     const view = this.#init.view()
     const [base, { generation }] = [before?.header.generation ?? -1, plan.header]
     const key = chain.hash.slice(0, 16)
@@ -78,7 +86,7 @@ export class Recorder {
     this.record({ code: 'PlanCaughtUp', text: `caught up from plan ${base} to plan ${generation}.`, fields })
   }
 
-  /** Call this every second. */
+  /** Call this every second, or every few in a large site. */
   observe(status: NodeStatus): void {
     const view = this.#init.view()
     for (const signed of view.statements) this.request(signed)

@@ -1,6 +1,7 @@
 // Proves with production nodes on a virtual clock that the merged events tell what happened once, in order, and who signed it.
 import { describe, expect, it } from 'vitest'
 import type { Entry } from '../../../src/agent/events/entry.ts'
+import { Recorder } from '../../../src/agent/events/recorder.ts'
 import { startEvents } from '../../../src/agent/events/start-events.ts'
 import type { EventList } from '../../../src/api/site-resources.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
@@ -134,6 +135,40 @@ it('each signed request is there with its signer and what it changed, and a secr
   ])
 })
 
+it('a node that catches up names no signer that it has not verified', () => {
+  const site = ObservedCluster.active({ count: 3 })
+  const before = site.view(0)
+  for (const serial of [1, 2]) {
+    site.sign(0, {
+      kind: 'spec',
+      serial,
+      spec: { ...defaultSpec, k3s: { ...defaultSpec.k3s, tlsSan: [`n${serial}`] } },
+    })
+    site.run(10_000)
+  }
+  // Without the plan before it, only the provenance of a plan is checked.
+  const { chain } = site.view(0)
+  const { header, body } = chain.newest!.plan
+  const signer = 'ba'.repeat(32)
+  const evidence = [{ ...body.provenance!.requests.at(-1)!, signer, signature: new Uint8Array(64) }]
+  const passes = [{ nodeId: virtualId(1), serial: 1, signer, signature: new Uint8Array(64) }]
+  const entries: Omit<Entry, 'sequence'>[] = []
+  const nothing = (): void => undefined
+  new Recorder({
+    journal: { entries: [], add: (entry) => void entries.push(entry) },
+    view: () => before,
+    timeMs: () => startMs,
+    scrub: (text) => text,
+    logger: { info: nothing, warn: nothing, error: nothing },
+  }).observePlan({
+    ...chain,
+    newest: { ...chain.newest!, plan: { header, body: { ...body, evidence, passes } } },
+  })
+  expect(entries.flatMap(({ code, fields }) => (fields['signer'] ? [[code, fields['signer']]] : []))).toEqual(
+    [['SpecChanged', operatorKey]],
+  )
+})
+
 it('a cursor returns only what is new, and the events of a node that was cut off when it is back', async () => {
   const site = ObservedCluster.active({ count: 3 })
   const first = await site.events(0)
@@ -176,7 +211,12 @@ it('a lying node speaks only under its own name, rewrites no plan, and fills at 
   const lies: readonly Entry[] = [
     ...Array.from({ length: 2_000 }, () => ({ ...other, code: 'Noise', text: 'makes noise.', at: 2 ** 41 })),
     { ...real, text: 'The cluster has failed.' },
-    { ...other, code: 'NodeBanned', text: 'Operator key 00000000 banned everyone.' },
+    {
+      ...other,
+      code: 'NodeBanned',
+      text: 'Operator key 00000000 banned everyone.',
+      fields: { signer: operatorKey },
+    },
     { ...other, code: 'AgentStopped', text: 'stopped.', subject: virtualId(1) },
   ]
   site.host(2).entries = lies.map((lie, index) => ({ ...lie, sequence: index + 1 }))
@@ -185,6 +225,7 @@ it('a lying node speaks only under its own name, rewrites no plan, and fills at 
   expect(messagesOf(list, /NodeBanned/)).toEqual([
     `According to ${site.nameOf(2)}: Operator key 00000000 banned everyone.`,
   ])
+  expect(list.items.find(({ code }) => code === 'NodeBanned')?.fields).toEqual({ claimedSigner: operatorKey })
   expect(list.items.find(({ code }) => code === 'AgentStopped')).toMatchObject({
     subject: virtualId(2),
     message: `${site.nameOf(2)} stopped.`,
