@@ -56,6 +56,13 @@ export function screenOf(sites: readonly SiteEntry[], position: Position, size: 
   return { lines: lines.slice(0, Math.max(size.rows, 1)).map((line) => fitted(line, width)), offsetMax }
 }
 
+/** The headline and the overview in at most so many rows, for a screen without a keyboard. */
+export function overviewOf(view: SiteView, width: number, rows: number): readonly Line[] {
+  const site = { name: view.viewpoint, view, error: '' }
+  const { head, body } = sitePage(site, { site: undefined, page: 'Overview', offset: 0 }, width, rows - 2)
+  return [head, [], ...body].slice(0, Math.max(rows, 0))
+}
+
 interface Page {
   readonly head: Line
   readonly body: readonly Line[]

@@ -68,6 +68,10 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
     await page.getByRole('button', { name: 'Pause' }).press('Enter')
     await page.getByText('The rollout is paused.').waitFor()
     expect([site.orders.length, surprises]).toEqual([1, []])
+    const { site: before } = routes.facts
+    routes.show({ ...before, pending: [], rollout: { ...before.rollout!, state: 'done' } })
+    await page.getByRole('button', { name: /^Admit/ }).waitFor({ state: 'detached' })
+    expect(await page.getByRole('button', { name: /Pause|Resume|Abort/ }).count()).toBe(0)
   })
 
   it('shows the texts of nodes as text, and has no actions without a key', async () => {

@@ -106,7 +106,7 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
       }
     }))
 
-  it('keeps a hundred simulated nodes readable, on a desk and on a phone', async () => {
+  it('keeps a hundred simulated nodes readable, on a desk, a tablet and a phone', async () => {
     const timeline = [{ at: '150s', power_cut: 'h42, h77' }]
     const { frames } = record(
       { name: 'large', machines: 100, bootstrap: { expect: 100 }, duration: '200s', timeline, expect: [] },
@@ -120,7 +120,7 @@ describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium$
       await page.goto(
         await new Promise((onLink) => void servePage({ board, port: 0, onLink }, finished.signal)),
       )
-      for (const width of [1_360, 390]) {
+      for (const width of [1_360, 768, 390]) {
         await page.setViewportSize({ width, height: 900 })
         await untilHeadline(/h42 and h77 are unreachable/, `hundred-${width}`)
         await expect

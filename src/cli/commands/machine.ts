@@ -75,11 +75,16 @@ async function showConsole(invocation: Invocation): Promise<void> {
   const { runConsole, serialLine } = await import('../../os/boot/console.ts')
   const root = rootOf(invocation)
   const log = flags.text('log')
+  const tty = flags.text('tty')
+  const socketPath = socketPathOf(invocation)
+  const { MusterClient } = await import('../../client/client.ts')
+  const { glanceAt } = await import('../../dashboard/glance.ts')
   await runConsole(
     {
       root,
-      socketPath: socketPathOf(invocation),
-      tty: flags.text('tty'),
+      socketPath,
+      tty,
+      siteFor: tty === undefined ? undefined : glanceAt(new MusterClient({ socket: socketPath })),
       log: log === 'serial' ? serialLine(root) : log,
       intervalMs: consoleIntervalMs,
       redrawMs: consoleRedrawMs,

@@ -1,6 +1,7 @@
 import type { MemberItem, StatusResource } from '../../api/resources.ts'
 import { memberRows } from '../../site-view/members.ts'
-import { nodeTable, plainLine } from '../../site-view/screen.ts'
+import { nodeTable, overviewOf, plainLine } from '../../site-view/screen.ts'
+import type { SiteView } from '../../site-view/view.ts'
 import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
@@ -19,6 +20,8 @@ export interface ConsoleView {
   readonly agent: StatusResource | undefined
   /** The nodes of its cluster, once that is active. */
   readonly members?: readonly MemberItem[] | undefined
+  /** The dashboard, in place of `members` and of the machine's ids. */
+  readonly site?: SiteView | undefined
   /** Fingerprint that tells machines with one image apart before they have a key; empty: none. */
   readonly fingerprint: string
   /** How far an installation is; undefined: there is none. */
@@ -59,11 +62,12 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
     rule,
     ...field('system', systemLine(view)),
     ...field('addresses', view.addresses.length === 0 ? 'none yet' : view.addresses.join(', ')),
-    ...field('machine', machineLine(view)),
+    ...(view.site ? [] : field('machine', machineLine(view))),
     ...view.missing.flatMap((sentence) => field('disk', sentence)),
   ]
   if (install !== undefined) lines.push('', ...installLines(install))
-  if (facts.mode === 'installed' || facts.mode === 'none') lines.push('', ...agentLines(agent))
+  if (view.site) lines.push(...agentLines(agent, true))
+  else if (facts.mode === 'installed' || facts.mode === 'none') lines.push('', ...agentLines(agent))
   else if (install === undefined && facts.mode === 'live') lines.push('', ...field('install', 'not started'))
   else if (facts.mode === 'recovery')
     lines.push('', ...field('to repair', 'muster upgrade --source dir:DIRECTORY reinstalls an image'))
@@ -77,8 +81,10 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
   const foot = [rule, 'Log in: Alt+F2, SSH or serial console. Then run: muster status, muster why']
   const room = rows - 1 - foot.length
   // The site gets only the rows that the machine itself does not need.
-  const site = nodeTable(memberRows(view.members ?? []), columns - 1, room - lines.length - 1)
-  if (site.length > 1) lines.push('', ...site.map((line) => plainLine(line, columns - 1)))
+  const site = view.site
+    ? overviewOf(view.site, columns - 1, room - lines.length - 1)
+    : nodeTable(memberRows(view.members ?? []), columns - 1, room - lines.length - 1)
+  if (site.length > 1) lines.push(view.site ? rule : '', ...site.map((line) => plainLine(line, columns - 1)))
   const shown = lines.length <= room ? lines : [...lines.slice(0, room - 1), '...']
   return [...shown, ...Array.from({ length: room - shown.length }, () => ''), ...foot].map((line) =>
     line.slice(0),
@@ -120,7 +126,7 @@ function installLines(install: InstallProgress): readonly string[] {
   ]
 }
 
-function agentLines(agent: StatusResource | undefined): readonly string[] {
+function agentLines(agent: StatusResource | undefined, isBrief = false): readonly string[] {
   if (agent === undefined) return field('agent', 'not responding; see systemctl status muster')
   const { assignment, plan, members, waiting, rollout } = agent
   const role =
@@ -129,15 +135,14 @@ function agentLines(agent: StatusResource | undefined): readonly string[] {
     plan === null ? 'none yet' : `${plan.clusterId.slice(0, 12)}, plan ${plan.generation} (${plan.phase})`
   const wait = waiting[0]
   return [
-    ...field('node', agent.nodeId),
-    ...field('phase', `${agent.phase}${agent.note === '' ? '' : `: ${agent.note}`}`),
+    ...(isBrief ? [] : field('node', agent.nodeId)),
+    ...(isBrief ? [] : field('phase', `${agent.phase}${agent.note === '' ? '' : `: ${agent.note}`}`)),
     ...field('role', role),
-    ...field('cluster', `${cluster}; ${members.alive} of ${members.known} nodes online`),
+    ...(isBrief ? [] : field('cluster', `${cluster}; ${members.alive} of ${members.known} nodes online`)),
     ...(isBehind(rollout) ? field('rollout', ownRolloutText(rollout)) : []),
-    ...field(
-      'waits for',
-      wait === undefined ? 'nothing' : `${waitingLabel(wait)} ${wait.have}/${wait.need}: ${wait.message}`,
-    ),
+    ...(wait === undefined
+      ? field('waits for', isBrief ? '' : 'nothing')
+      : field('waits for', `${waitingLabel(wait)} ${wait.have}/${wait.need}: ${wait.message}`)),
   ]
 }
 

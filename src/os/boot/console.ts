@@ -23,6 +23,8 @@ export interface ConsoleInit {
   readonly intervalMs: number
   /** The terminal is redrawn after this time even if nothing has changed: messages of the kernel push the text away. */
   readonly redrawMs: number
+  /** The dashboard to show for this status, if any. */
+  readonly siteFor?: ((agent: ConsoleView['agent']) => ConsoleView['site']) | undefined
 }
 
 /** The kernel's serial console. If there are several, the main one. Undefined if there is none. */
@@ -58,13 +60,13 @@ export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promis
   }
 }
 
-async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView> {
+async function readView({ root, socketPath, siteFor }: ConsoleInit): Promise<ConsoleView> {
   const agent = await callRoute(socketPath, 'GET /v1/status', undefined, {
     timeoutMs: 5_000,
   }).catch(() => undefined)
-  // Not `GET /v1/site`: with a screen on every machine, each node would keep asking all the others.
+  const site = siteFor?.(agent)
   const members =
-    agent?.plan?.phase === 'active'
+    agent?.plan?.phase === 'active' && site === undefined
       ? await callRoute(socketPath, 'GET /v1/members', undefined, { timeoutMs: 5_000 }).catch(() => undefined)
       : undefined
   const receipt = jsonAt<{ fingerprint?: string }>(root, `${systemPaths.config}/${configPaths.receipt}`)
@@ -76,6 +78,7 @@ async function readView({ root, socketPath }: ConsoleInit): Promise<ConsoleView>
     addresses: addressesOf(networkInterfaces()),
     agent,
     members: members?.items,
+    site,
     fingerprint: receipt?.fingerprint ?? '',
     install: jsonAt<InstallProgress>(root, systemPaths.progress),
     missing: facts.mode === 'installed' ? await missingPartitions(root) : [],

@@ -9,6 +9,8 @@ import type { MemberItem, StatusResource } from '../../../src/api/resources.ts'
 import { addressesOf, runConsole } from '../../../src/os/boot/console.ts'
 import type { ConsoleView } from '../../../src/os/boot/console-view.ts'
 import { consoleMarkers, consoleScreen } from '../../../src/os/boot/console-view.ts'
+import { presentView } from '../../../src/site-view/present.ts'
+import { factsFixture, siteFixture } from '../../dashboard/fixture.ts'
 import { FakeAgent } from '../../cli/fake-agent.ts'
 import { DirectoryMachine } from './directory-machine.ts'
 
@@ -79,6 +81,17 @@ describe('the screen', () => {
         consoleScreen({ ...view, errors }).filter((line, row) => line !== '' && line !== screen[row]),
       ).toEqual([])
     }
+  })
+
+  it('shows the dashboard below what the machine has to say, and keeps its hints', () => {
+    const site = presentView(factsFixture(siteFixture(3, [2])))
+    expect(consoleScreen({ ...view, site, agent: { ...status, waiting: [] } }).join('\n')).toMatch(
+      /eth0 192.0.2.1[^]*! edge-3 is unreachable[^]*Servers online[^]*x +edge-3 +Unreachable[^]*RECENT EVENTS[^]*Alt\+F2/,
+    )
+    const screen = consoleScreen({ ...view, site, errors: ['one', 'two'], missing: ['no /persist'] })
+    expect(screen.join('\n')).toMatch(/no \/persist[^]*one is missing[^]*two[^]*edge-3 is unreachable/)
+    expect(screen).toHaveLength(24)
+    for (const line of screen) expect(line).toMatch(/^[\x20-\x7e]{0,79}$/)
   })
 
   it('shows an installed machine and what its agent waits for', () => {
