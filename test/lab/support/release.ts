@@ -10,14 +10,18 @@ const commits = { '0.1.0': 'd977bdf', '0.2.0': '1df88741' }
 
 export type Release = keyof typeof commits
 
-function placeOf(release: Release): string {
-  return join(top, '.cache/releases', release.replaceAll('.', '-'))
+function placeOf(commit: string): string {
+  const [name = commit] = Object.entries(commits).find(([, released]) => released === commit) ?? []
+  return join(top, '.cache/releases', name.replaceAll('.', '-'))
 }
 
 /** The source of a release, from the history of this checkout; undefined if that does not reach back so far. */
 export function releasedSource(release: Release = '0.1.0'): string | undefined {
-  const commit = commits[release]
-  const source = join(placeOf(release), 'source')
+  return sourceOf(commits[release])
+}
+
+function sourceOf(commit: string): string | undefined {
+  const source = join(placeOf(commit), 'source')
   if (existsSync(source)) return source
   const git = (...words: readonly string[]): Buffer =>
     execFileSync('git', ['-C', top, ...words], { maxBuffer: 2 ** 28, stdio: ['ignore', 'pipe', 'ignore'] })
@@ -38,9 +42,14 @@ export function releasedSource(release: Release = '0.1.0'): string | undefined {
 
 /** The program of a release; undefined if there is no source of it. */
 export function releasedProgram(release: Release = '0.1.0'): string | undefined {
-  const program = join(placeOf(release), 'muster.js')
+  return builtProgram(commits[release])
+}
+
+/** The program of any commit; undefined if there is no source of it. */
+export function builtProgram(commit: string): string | undefined {
+  const program = join(placeOf(commit), 'muster.js')
   if (existsSync(program)) return program
-  const source = releasedSource(release)
+  const source = sourceOf(commit)
   if (source === undefined) return undefined
   const build = join(source, 'build.ts')
   writeFileSync(
