@@ -62,7 +62,7 @@ export interface NodeReport {
   readonly waiting: readonly SiteWait[]
   /** Null if it is unknown, as in a simulation. */
   readonly usage: MachineUsage | null
-  /** At most 32: broken ones first, then relayed, direct and LAN. In a large cluster, not every pair has a path. */
+  /** At most 32: broken ones first, then relayed, direct and LAN. A node with more lists only broken and relayed ones. */
   readonly paths: readonly SitePath[]
   /** Of all its paths, listed or not. */
   readonly pathCounts: Readonly<Record<SitePath['kind'], number>>

@@ -85,7 +85,9 @@ async function follow(
       update({
         events: events.slice(-eventsShownMax),
         gaps: gaps.map(({ message }) => message),
-        plans: (await client.plans(options)).items,
+        // Every plan comes with an event.
+        plans:
+          items.length === 0 && facts.plans.length > 0 ? facts.plans : (await client.plans(options)).items,
       })
     }
   }

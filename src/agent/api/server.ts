@@ -63,6 +63,9 @@ import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes
 /** How often the status is built even without a request, to record when a condition changes. */
 const stampIntervalMs = 1_000
 
+/** The work for a status grows with the site, so there is one interval for every so many nodes. */
+const nodesPerStamp = 25
+
 /** Minimum time between two lines for a watcher. */
 const watchIntervalMs = 250
 
@@ -137,7 +140,10 @@ export class ApiServer {
       process.umask(before)
     })
     chmodSync(socketPath, 0o600)
+    let intervalsLeft = 0
     this.#stamping = setInterval(() => {
+      if (--intervalsLeft > 0) return
+      intervalsLeft = this.#components.agent.view().membership.members.length / nodesPerStamp
       const status = this.status()
       this.#components.recording?.onStatus(status)
       this.#components.agent.showUnreached()

@@ -28,6 +28,7 @@ export function streamSite(service: SiteService, response: ServerResponse): Prom
           ? {
               ...report,
               usage: null,
+              paths: report?.paths.map(({ to, kind, relay }) => [to, kind, relay]),
               problems: report?.problems.map(({ message }) => message),
               waiting: report?.waiting.map(({ message }) => message),
             }

@@ -73,7 +73,7 @@ export class SiteObserver {
 
   /** How often a stream should be updated. The work for each line grows with the site. */
   get intervalMs(): number {
-    return Math.max(500, 25 * this.#init.view().membership.members.length)
+    return Math.min(9_000, Math.max(500, 45 * this.#init.view().membership.members.length))
   }
 
   /** Asks the nodes that are due, and waits a few seconds at most. Never rejects. */
@@ -92,11 +92,12 @@ export class SiteObserver {
 
   /** From what is known now. */
   site(): SiteResource {
-    const { status, timeMs, scrub } = this.#init
-    const own = { outcome: 'answered', last: this.#ownReport() } as const
+    const { timeMs, scrub } = this.#init
+    const status = this.#init.status()
+    const own = { outcome: 'answered', last: this.#ownReport(() => status) } as const
     const view = this.#init.view()
     const heard = (id: NodeId) => (id === view.self ? own : this.#survey.heard(id))
-    return presentSite({ view, status: status(), heard, timeMs: timeMs(), scrub })
+    return presentSite({ view, status, heard, timeMs: timeMs(), scrub })
   }
 
   events(query: EventQuery): EventList {
@@ -129,8 +130,11 @@ export class SiteObserver {
     this.#events.forget()
   }
 
-  #ownReport(): { readonly report: NodeReport; readonly at: Instant } {
-    const { status, usage, scrub } = this.#init
+  #ownReport(status: () => NodeStatus = this.#init.status): {
+    readonly report: NodeReport
+    readonly at: Instant
+  } {
+    const { usage, scrub } = this.#init
     const view = this.#init.view()
     if (this.#report === undefined || view.now - this.#report.at >= reuseMs.report)
       this.#report = { report: nodeReport(view, status(), usage(), scrub), at: view.now }

@@ -46,7 +46,11 @@ export function nodeReport(
       forMs: age(wait.since),
     })),
     usage,
-    paths: paths.slice(0, pathsMax),
+    // Of many paths, a few that work would say nothing, and be most of the report.
+    paths:
+      paths.length <= pathsMax
+        ? paths
+        : paths.slice(0, Math.min(pathsMax, count('broken') + count('relayed'))),
     pathCounts: {
       lan: count('lan'),
       direct: count('direct'),

@@ -58,7 +58,7 @@ export class SiteEvents {
     const [name, count] = after.split('-')
     const seen = name === this.#name ? Number(count) : 0
     const from = view.now - sinceMs
-    const wanted = merged.filter(
+    const wanted = (seen === this.#merges ? [] : merged).filter(
       ({ at, records }) => at >= from && !records.some(({ entry }) => this.#arrivals.get(entry)! <= seen),
     )
     const shown = wanted.slice(-Math.min(limit, limitMax))

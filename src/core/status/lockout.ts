@@ -27,6 +27,7 @@ export function lockoutOf({ self, door, refused, plan, connected }: StatusInput)
   const members = plan?.plan.body.assignments.map(({ nodeId }) => nodeId) ?? []
   // Nodes that were banned together still reach each other.
   const refusers = refused.filter(isAboutSelf)
+  if (refusers.length === 0) return undefined
   const linked = members.filter((id) => connected.includes(id))
   if (linked.length >= refusers.length) return undefined
   return refusers.some(({ code }) => code === 'Banned') ? banned : tokenRotated
