@@ -32,6 +32,8 @@ export function executionChecker(world: () => World, violations: Violations, gra
   const statedCas = new Set<string>()
   /** What a machine held when it last asked for a start. There are several states if it took a plan in that turn. */
   const startedWith = new Map<number, readonly Held[]>()
+  /** What a machine held when it last began to put its data aside for an epoch. */
+  const clearingWith = new Map<number, Headers>()
   const planTakenAt = new Map<number, number>()
   /** When a machine last tried to stop k3s. The step may fail, and is tried again ever more rarely. */
   const triedToStopAt = new Map<number, number>()
@@ -138,19 +140,23 @@ export function executionChecker(world: () => World, violations: Violations, gra
     )
   }
 
+  /** Data of an earlier epoch stays until the new one is active. That of a dropped side goes immediately. */
+  const isOutdated = ({ key }: Etcd, chain: Headers): boolean => {
+    if (chain.length === 0 || grants?.isReplaced(key, chain) !== true) return false
+    const made = grants.of(key)!
+    const isOver = chain.some(
+      ({ phase, grant }) => phase === 'active' && (grant?.number ?? 0) > made.generation,
+    )
+    return isOver || !contains(chain, made)
+  }
+
   const checkCleared = ({ etcd }: K3sEvent, machine: Machine): void => {
     const { plan, record, chain } = heldBy(machine)
     const member = world().k3s.placeOf(machine.index).etcd
     if (etcd === undefined || member === undefined || plan === undefined) return
     if (!etcd.members.some((one) => one.id === member.memberId)) return
-    if (grants?.isReplaced(etcd.key, chain) === true) {
-      // Data of an earlier epoch stays until the new one is active. That of a dropped side goes immediately.
-      const made = grants.of(etcd.key)!
-      const isOver = chain.some(
-        ({ phase, grant }) => phase === 'active' && (grant?.number ?? 0) > made.generation,
-      )
-      if (isOver || !contains(chain, made)) return
-    }
+    // A heal may have moved the machine to another chain while the step ran.
+    if ([chain, clearingWith.get(machine.index) ?? []].some((headers) => isOutdated(etcd, headers))) return
     if (wasDropped(machine, chain) || isRestoredAgain(machine, etcd)) return
     const wasActive = chain.some(
       (header) => header.phase === 'active' && header.grant?.number === record?.grant,
@@ -251,6 +257,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
     stepping: (machine, step) => {
       const isForEpoch = step.kind === 'restore' || (step.kind === 'clear' && step.sealAs !== undefined)
       if (step.kind === 'stop' || isForEpoch) triedToStopAt.set(machine.index, world().timeline.now)
+      if (step.kind === 'clear') clearingWith.set(machine.index, isForEpoch ? headersOn(machine) : [])
       if (step.kind !== 'start' && step.kind !== 'configure') return
       const now = heldBy(machine)
       const before = heldBefore.get(machine.index)

@@ -51,6 +51,8 @@ export class Epochs {
   readonly #apart: ServedApart
   #certified: CertifiedPlan | undefined
   #shown = ''
+  /** While this node waits for a `heal` request of its own side: when it gives up. */
+  #waitsUntil: Instant | undefined
 
   constructor(context: NodeContext, parts: EpochParts) {
     this.#context = context
@@ -59,7 +61,9 @@ export class Epochs {
   }
 
   nextDeadline(): Instant {
-    return this.#apart.nextDeadline()
+    const { now } = this.#context.moment
+    const waitsUntil = this.#waitsUntil ?? now
+    return Math.min(this.#apart.nextDeadline(), waitsUntil > now ? waitsUntil : Infinity)
   }
 
   /** Takes a request from the local API. */
@@ -175,15 +179,20 @@ export class Epochs {
   /** A chain that this node has to move to now; undefined if there is none. */
   chooseRival(): Chain | undefined {
     const { history } = this.#parts
+    const { now } = this.#context.moment
+    const isDropped = history.rivals.some((rival) => this.#isTakenInBy(rival, []))
+    // The voters that it waits for may be gone for good.
+    this.#waitsUntil = isDropped ? (this.#waitsUntil ?? now + history.spec.timers.deadAfterMs) : undefined
+    const pending = now < (this.#waitsUntil ?? now) ? this.#mayBeChosen() : []
     return history.rivals.find((rival) => {
-      const isHealed = this.#isTakenInBy(rival)
+      const isHealed = this.#isTakenInBy(rival, pending)
       const mayFollow = isHealed || (history.continues(rival) && !this.staysOutOf(rival))
       return mayFollow && vetRival(history.chain, rival, this.#context.init.crypto) === undefined
     })
   }
 
   /** Whether a chain has taken in this node's history. If each has taken in the other, the later request counts (R9). */
-  #isTakenInBy(rival: Chain): boolean {
+  #isTakenInBy(rival: Chain, pending: readonly Pick<PlanHeader, 'request'>[]): boolean {
     const { history } = this.#parts
     const serialOf = (headers: readonly Pick<PlanHeader, 'request'>[], dropped: Chain): number => {
       const drop = historyOf(dropped.newest!.plan.header)
@@ -192,7 +201,7 @@ export class Epochs {
     }
     const theirs = serialOf(headersOf(rival), history.chain)
     if (theirs < 0) return false
-    const ours = serialOf([...headersOf(history.chain), ...this.#mayBeChosen()], rival)
+    const ours = serialOf([...headersOf(history.chain), ...pending], rival)
     if (theirs !== ours) return theirs > ours
     // Both sides must reach the same result, however their chains have grown.
     return historyOf(rival.newest!.plan.header) > historyOf(history.plan!.header)
