@@ -1,6 +1,7 @@
 import type { Duplex } from 'node:stream'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
 import type { RelayAddress } from '../../core/model/relay.ts'
+import { TokenBucket } from '../../core/model/token-bucket.ts'
 import type { OverlayPath, OverlayPeer, OverlayReach } from '../../core/overlay/intent.ts'
 import { OwnEndpoints } from '../../core/overlay/own-endpoints.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
@@ -16,10 +17,16 @@ import { RelayPool } from './relay-pool.ts'
 
 /** A new peer on the LAN answers within this time, and no relay is needed. */
 const newPeerMs = 300
+/** Each peer adds this to the time after which members without a public address are tried too: all start at once. */
+const perPeerMs = 100
+/** Frames that search for idle peers. At a large site, machines that are slow to answer must not be buried in them. */
+const [searchesPerSecond, searchesBurst] = [20, 128]
 /** Longest time between two looks at all paths. */
 const reviewMs = 2_000
 /** Steps that are due within this time are taken together. */
 const tickMs = 20
+/** Searches that are over their rate are tried again after this time. */
+const heldBackMs = 500
 
 /** The way to one peer, until it restarts. */
 export interface PeerRoute {
@@ -44,6 +51,7 @@ export class PathFinder {
   readonly #relays: RelayPool
   readonly #own = new OwnEndpoints()
   readonly #context: PathContext<Carrier> & { relays: readonly Carrier[] }
+  readonly #searches: TokenBucket
   #peers: ReadonlyMap<NodeId, PeerRoute> = new Map()
   #overlayHosts: ReadonlySet<string> = new Set()
   #timer: NodeJS.Timeout | undefined
@@ -54,6 +62,7 @@ export class PathFinder {
   constructor(components: PathFinderComponents) {
     const { clock, socket } = components
     this.#components = components
+    this.#searches = new TokenBucket(searchesPerSecond, searchesBurst, clock.now())
     this.#relays = new RelayPool({
       ...components,
       observed: (by, endpoint) => {
@@ -161,9 +170,10 @@ export class PathFinder {
   }
 
   #retry(): void {
+    const now = this.#components.clock.now()
     for (const peer of this.#peers.values()) {
       peer.path.retry()
-      peer.dueAt = 0
+      peer.dueAt = peer.path.dueAt(now)
     }
     this.#wakeAt(0)
   }
@@ -186,24 +196,41 @@ export class PathFinder {
       this.#context.relays = carriers
       this.#retry()
     }
-    for (const peer of this.#peers.values()) {
-      if (now >= peer.dueAt) this.#step(peer, now)
-      dueAt = Math.min(dueAt, peer.dueAt)
-    }
+    dueAt = Math.min(dueAt, this.#stepAll(now))
     this.#components.flush()
     this.#timerAt = Infinity
     this.#wakeAt(Math.max(dueAt, now + tickMs))
+  }
+
+  /** Returns when the next step is due. */
+  #stepAll(now: Instant): Instant {
+    let dueAt = Infinity
+    let isHeldBack = false
+    // Who has waited longest comes first.
+    for (const peer of [...this.#peers.values()].toSorted((a, b) => a.dueAt - b.dueAt)) {
+      const isDue = now >= peer.dueAt
+      if (isDue && peer.path.isIdleSearch(now)) {
+        isHeldBack ||= !this.#searches.take(2 + this.#context.relays.length, now)
+        if (isHeldBack) continue
+      }
+      if (isDue) this.#step(peer, now)
+      dueAt = Math.min(dueAt, peer.dueAt)
+    }
+    return isHeldBack ? Math.min(dueAt, now + heldBackMs) : dueAt
   }
 
   #review(now: Instant): void {
     this.#reviewAt = now + reviewMs
     let need: RelayNeed = 'none'
     const reached = new Set<NodeId>()
+    const searchAfterMs = Math.max(newPeerMs, perPeerMs * this.#peers.size)
     for (const { id, path, since } of this.#peers.values()) {
       const route = path.route(now)
       if (path.isMissing(now)) {
-        if (now - since >= newPeerMs) need = 'search'
-        else this.#reviewAt = Math.min(this.#reviewAt, since + newPeerMs)
+        const dueAt = [since + newPeerMs, since + searchAfterMs].find((at) => at > now)
+        this.#reviewAt = Math.min(this.#reviewAt, dueAt ?? Infinity)
+        if (dueAt === undefined) need = 'search'
+        else if (need === 'none' && now - since >= newPeerMs) need = 'standby'
       } else if (route !== undefined) {
         if (!isDetour(route)) reached.add(id)
         if (need === 'none' && (isDetour(route) || !path.isOnLan)) need = 'standby'

@@ -4,6 +4,7 @@ import type { Instant } from '../model/ids.ts'
 const busyMs = 3_000
 /** A peer sends something at least every 12 s. A path that is silent for this long is pinged. */
 export const silentMs = 13_000
+/** Or once a round trip, if that is longer. */
 const pingEveryMs = 500
 /** Pings without a pong after which other paths are tried, and after which this one is given up. */
 const doubtfulPings = 3
@@ -69,6 +70,6 @@ export class PathProof<R> {
 
   pinged(now: Instant): void {
     this.#pings++
-    this.#pingAt = now + pingEveryMs
+    this.#pingAt = now + Math.max(pingEveryMs, this.#roundTripMs)
   }
 }

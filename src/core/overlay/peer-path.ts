@@ -23,8 +23,10 @@ const afterPunchMs = 120_000
 const calledDelayMs = 600
 const punchRounds = 3
 const punchEveryMs = 400
-/** How long a ping is remembered, and how many. */
-const pingLastsMs = 5_000
+/** How often a route is pinged that the peer uses and this node does not. It is tried faster while there is no direct path. */
+const echoEveryMs = 5_000
+/** How long a ping is remembered, and how many. A late pong must count: the search would add to the load that delays it. */
+const pingLastsMs = 30_000
 const pingsMax = 128
 
 /** A relay at which this node is registered. */
@@ -135,6 +137,11 @@ export class PeerPath<D extends Detour> {
   isMissing(now: Instant): boolean {
     if (this.#answersPings) return this.proof?.isDoubtful ?? true
     return this.#heard === undefined || now - this.#heard.at >= silentMs
+  }
+
+  /** Whether it is being searched for although no packet waits. */
+  isIdleSearch(now: Instant): boolean {
+    return this.isMissing(now) && this.#usedAt <= this.#searchedAt
   }
 
   announce(endpoints: readonly UdpEndpoint[]): void {
@@ -260,7 +267,7 @@ export class PeerPath<D extends Detour> {
 
   /** Pings a route that the peer uses and this node does not. Returns false if that was done lately. */
   #echo(route: Route<D>, now: Instant): boolean {
-    const pauseMs = this.#direct === undefined && !isDetour(route) ? punchEveryMs : pingLastsMs
+    const pauseMs = this.#direct === undefined && !isDetour(route) ? punchEveryMs : echoEveryMs
     const isRecent = (ping: Ping<D>): boolean =>
       ping.isEcho && now - ping.at < pauseMs && isSameRoute(ping.route, route)
     if (this.#pings.some(isRecent)) return false

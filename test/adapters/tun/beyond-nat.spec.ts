@@ -179,3 +179,19 @@ it('an idle node sends each relayed peer little more than its keepalives', async
   expect(node!.sent.length - before).toBeLessThanOrEqual(9 * 7 + 2 * 13)
   expect(node!.overlay.state().peers.map(({ path }) => path?.kind)).toEqual(Array(9).fill('relayed'))
 })
+
+describe('a large LAN whose machines are so busy that they answer after 8 s', () => {
+  it('finds all paths, and sends little meanwhile', async () => {
+    const net = new PlayedInternet()
+    net.delayMs = 4_000
+    for (let host = 1; host <= 20; host++) (await net.place(`10.0.0.${host}`)).relay = 'private'
+    // Busy machines do not answer on streams either.
+    vi.spyOn(net, 'connect').mockRejectedValue(new Error('no response'))
+    const cross = vi.spyOn(net, 'cross')
+    await net.join()
+    await pass(60_000)
+    const [a, ...others] = net.nodes
+    expect(others.map((other) => pathOf(a!, other)?.rttMs)).toEqual(others.map(() => 8_000))
+    expect(cross.mock.calls.length / 20 / 60, 'datagrams a second, of each node').toBeLessThan(25)
+  })
+})
