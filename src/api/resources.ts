@@ -173,6 +173,8 @@ export interface PeerItem {
 export interface PeerList extends ResourceList<'PeerList', PeerItem> {
   /** Dropped overlay packets that belong to no peer, by reason. */
   readonly overlayDrops: Readonly<Record<string, number>>
+  /** Each `muster relay` that the configuration or the token names. */
+  readonly relays?: readonly { readonly host: string; readonly port: number; readonly connected: boolean }[]
 }
 
 /** An address at which other places see a machine. */

@@ -50,7 +50,7 @@ import type { NodeFacts } from '../core/model/member.ts'
 import { announce, levelOf } from '../core/model/level.ts'
 import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
-import { relayName, splitRelays } from '../core/model/relay.ts'
+import { type RelayAddress, relayName, splitRelays } from '../core/model/relay.ts'
 import type { SiteExchange } from '../core/model/site-ports.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
@@ -65,6 +65,7 @@ import type {
   OverlayDevice,
   PeerAddress,
   Reach,
+  RelayStatus,
   RunProgram,
   Store,
   StoredState,
@@ -124,7 +125,7 @@ export interface Components {
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
   /** Those of the token and the configuration. A relay from the public DHT may be permanently gone. */
-  readonly namedRelays: () => Reach['relays']
+  readonly namedRelays: () => readonly (RelayStatus & { readonly address: RelayAddress })[]
   readonly publicDht: Outreach['publicDht']
   readonly operators: Pick<NetworkHooks, 'serveOperators'>
   readonly overlay: OverlayDevice
@@ -350,7 +351,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       operators: network,
       overlay,
       distribution,
-      namedRelays: () => network.reach().relays.filter(({ name }) => relays.map(relayName).includes(name)),
+      namedRelays: () =>
+        network.reach().relays.flatMap((status) => {
+          const address = relays.find((relay) => relayName(relay) === status.name)
+          return address === undefined ? [] : [{ ...status, address }]
+        }),
       publicDht: outreach.publicDht,
       kubeNodes: createKubeNodes(root),
       installations: await installationsOf(init),

@@ -11,7 +11,7 @@ import { serverUrl } from '../../core/k3s/files.ts'
 import type { PublicDhtState } from '../../core/model/peer.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
-import type { NodeStatus, StatusInput } from '../../core/status/types.ts'
+import type { NodeStatus } from '../../core/status/types.ts'
 import { why } from '../../core/status/why.ts'
 import type { Network, Distribution } from '../../core/ports.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
@@ -22,7 +22,7 @@ import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
-import type { NetworkInspection } from '../../components/index.ts'
+import type { Components, NetworkInspection } from '../../components/index.ts'
 import type { Observing } from '../observing.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
@@ -81,7 +81,7 @@ export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
   readonly inspectNetwork: () => Promise<NetworkInspection>
-  readonly namedRelays?: () => StatusInput['relays']
+  readonly namedRelays?: Components['namedRelays']
   readonly publicDht?: () => PublicDhtState | undefined
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
@@ -208,7 +208,14 @@ export class ApiServer {
       'GET /v1/support': ({ node }) => site.support(node),
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
-      'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
+      'GET /v1/peers': () => ({
+        ...presentPeers(agent.view(), network.peers()),
+        relays: (this.#components.namedRelays?.() ?? []).map(({ address: { host, port }, state }) => ({
+          host,
+          port,
+          connected: state === 'connected',
+        })),
+      }),
       'GET /v1/netcheck': async () => {
         const inspection = await this.#components.inspectNetwork()
         return netcheckOf({ ...inspection, ownHosts: interfaceAddresses(), names: hostnames(agent.view()) })

@@ -1,12 +1,13 @@
 import { rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { callRoute } from '../../api/call.ts'
-import type { PeerItem } from '../../api/resources.ts'
+import type { PeerItem, PeerList } from '../../api/resources.ts'
 import { tokenPrimitives } from '../wiring/boot.ts'
 import { readConfig } from '../../config/index.ts'
 import type { AgentHealth, HealthObservation, MountHealth } from '../model/health.ts'
 import { systemPaths } from '../model/layout.ts'
 import type { MountPoint } from '../model/mount-points.ts'
+import { relayName } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import { parseToken } from '../../core/token/text.ts'
 import { readMount } from '../install/mounted.ts'
@@ -100,6 +101,7 @@ async function queryAgent(socketPath: string): Promise<AgentHealth | undefined> 
     return {
       connected,
       answering: connected.length > 0 ? [] : await listeningPeers(peers.items.slice(0, probedPeersMax)),
+      answeringRelays: connected.length > 0 ? [] : await listeningRelays(peers.relays ?? []),
       k3sReady: status.conditions.some(({ type, status: state }) => type === 'K3sReady' && state === 'true'),
       servers: servers.length,
       serversAlive: servers.filter(({ liveness }) => liveness === 'alive').length,
@@ -112,13 +114,22 @@ async function queryAgent(socketPath: string): Promise<AgentHealth | undefined> 
 
 /** Ids of the peers where something listens: they are switched on and can be reached. */
 async function listeningPeers(peers: readonly PeerItem[]): Promise<readonly string[]> {
-  const listen = await Promise.all(peers.map(({ endpoint }) => isListening(endpoint)))
+  const listen = await Promise.all(
+    peers.map(({ endpoint }) =>
+      isListening(multiaddrHost(endpoint), Number(/\/tcp\/(\d+)/.exec(endpoint)?.[1])),
+    ),
+  )
   return peers.filter((_, index) => listen[index]).map(({ nodeId }) => nodeId)
 }
 
-function isListening(endpoint: string): Promise<boolean> {
-  const host = multiaddrHost(endpoint)
-  const port = Number(/\/tcp\/(\d+)/.exec(endpoint)?.[1])
+/** Names of the relays where something listens, unless the agent is connected to one. */
+async function listeningRelays(relays: NonNullable<PeerList['relays']>): Promise<readonly string[]> {
+  if (relays.some(({ connected }) => connected)) return []
+  const listen = await Promise.all(relays.map(({ host, port }) => isListening(host, port)))
+  return relays.filter((_, index) => listen[index]).map(relayName)
+}
+
+function isListening(host: string | undefined, port: number): Promise<boolean> {
   if (host === undefined || Number.isNaN(port)) return Promise.resolve(false)
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: probeTimeoutMs })

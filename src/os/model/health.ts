@@ -19,6 +19,8 @@ export interface AgentHealth {
   readonly connected: readonly string[]
   /** Node ids of machines that answer but are not connected. Checked only if none is connected. */
   readonly answering: readonly string[]
+  /** Relays that answer, although the agent is connected to no relay and no peer. */
+  readonly answeringRelays?: readonly string[]
   readonly k3sReady: boolean
   /** Servers of the newest plan, and how many of them seem alive, this one included. */
   readonly servers: number
@@ -197,6 +199,12 @@ function judgeNetwork(observation: HealthObservation, baseline: HealthBaseline |
     return { tier: 'network', state: 'good', reasons: [reason] }
   }
   if (isUnplugged(observation, baseline)) return { tier: 'network', state: 'excused', reasons: [unplugged] }
+  // Behind NAT, no peer can be probed.
+  const [relay] = agent?.answeringRelays ?? []
+  if (relay !== undefined) {
+    const reason = `none of the ${known.length} known peers is connected, nor relay ${relay}, which is reachable`
+    return { tier: 'network', state: 'waiting', reasons: [reason] }
+  }
   const answering = known.filter((id) => agent?.answering.includes(id))
   const missing = numberOf(baseline, 'links') - links
   // A baseline of an older version does not say what the links had.

@@ -167,6 +167,7 @@ describe('a look at a machine', () => {
     const listener = createServer((socket) => socket.destroy())
     await once(listener.listen(0, '::1'), 'listening')
     const { port } = listener.address() as AddressInfo
+    const relays = [1, port].map((at) => ({ host: '::1', port: at, connected: false }))
     const peers = (...others: readonly object[]): void =>
       fake!.answer({
         '/v1/status': { conditions: [], waiting: [] },
@@ -178,11 +179,18 @@ describe('a look at a machine', () => {
             { nodeId: 'd', connected: false, endpoint: '' },
             ...others,
           ],
+          relays,
         },
       })
     try {
       peers()
-      expect((await observeHealth(machine.root, fake.socket)).agent?.answering).toEqual(['b'])
+      expect((await observeHealth(machine.root, fake.socket)).agent).toMatchObject({
+        answering: ['b'],
+        answeringRelays: [`[::1]:${port}`],
+      })
+      relays[0]!.connected = true
+      peers()
+      expect((await observeHealth(machine.root, fake.socket)).agent?.answeringRelays).toEqual([])
       peers({ nodeId: 'e', connected: true, endpoint: '' })
       expect((await observeHealth(machine.root, fake.socket)).agent).toMatchObject({
         connected: ['e'],

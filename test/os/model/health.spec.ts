@@ -83,6 +83,14 @@ describe('a boot after an upgrade', () => {
     })
   })
 
+  it('is not excused behind NAT if a relay can be reached, and the agent does not connect to it', () => {
+    const alone = { ...agent, connected: [], answeringRelays: ['relay.example.org'] }
+    expect(judgeHealth({ ...well, agent: alone }, before)).toMatchObject({
+      verdict: 'waiting',
+      awaited: expect.stringContaining('nor relay relay.example.org, which is reachable') as unknown,
+    })
+  })
+
   it('needs sshd where it ran before', () => {
     const open = { ...well, sshd: true }
     expect(state({ ...well, sshd: false }, 'machine', baselineOf(open))).toBe('waiting')
