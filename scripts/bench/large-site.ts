@@ -11,10 +11,11 @@ import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import { lastStart, uptime } from './clock.ts'
 import { residentMegabytes } from './cluster.ts'
 import type { Figure } from './figures.ts'
+import { median } from './figures.ts'
 import { controlBytes, countControl } from './traffic.ts'
 
 /** Asking so many agents takes time from them, so this is also the resolution of the times. */
-const lookIntervalMs = 2_000
+const lookIntervalMs = 10_000
 const giveUpMs = 900_000
 
 /** All agents share this machine's cores. Probes every second would fail for that alone, and each failure makes work. */
@@ -47,10 +48,13 @@ export async function measureLargeSite(
     const figures: Figure[] = []
     const add = (what: string, unit: string, values: readonly number[]): void => {
       figures.push({ what: `${nodes} agents: ${what}`, unit, values })
-      process.stdout.write(`${what}; load ${loadavg()[0]?.toFixed(1)}\n`)
+      process.stdout.write(
+        `${what}: median ${median(values).toFixed(1)} ${unit}; load ${loadavg()[0]?.toFixed(1)}\n`,
+      )
     }
     await reach(lab, 'chartered')
     add('initial plan held by all, from the last start', 's', [uptime() - start])
+    add('resident memory of each at that time', 'MB', pidsOf(lab).map(residentMegabytes))
     await reach(lab, 'active')
     add('active on all, from the last start', 's', [uptime() - start])
     add('processor time of each until then', 's', pidsOf(lab).map(processorSeconds))
@@ -85,8 +89,8 @@ export async function measureLargeSite(
 async function startInTurn(lab: Lab): Promise<void> {
   for (const [index, { name }] of lab.hosts.entries()) {
     await lab.start(name)
-    for (let look = 0; look < 20 && index < lab.hosts.length - 1; look++) {
-      await sleep(300)
+    for (let look = 0; look < 60 && index < lab.hosts.length - 1; look++) {
+      await sleep(1_000)
       const status = await callAgent<StatusResource>(lab.socket(name), 'GET', '/v1/status').catch(
         () => undefined,
       )

@@ -1,4 +1,5 @@
-import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac, createSecretKey, randomBytes } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import type { RemoteInfo, Socket } from 'node:dgram'
 import type { NodeId } from '../../core/model/ids.ts'
@@ -36,12 +37,12 @@ export interface BeaconCall {
 }
 
 /** The beacon's own key. */
-function beaconKey(admissionKey: Uint8Array): Buffer {
-  return createHmac('sha256', admissionKey).update('muster beacon 1').digest()
+function beaconKey(admissionKey: Uint8Array): KeyObject {
+  return createSecretKey(createHmac('sha256', admissionKey).update('muster beacon 1').digest())
 }
 
 /** @param from the sender's IP address, without a zone */
-export function sealCall(key: Uint8Array, call: BeaconCall, from: string): Buffer {
+export function sealCall(key: KeyObject, call: BeaconCall, from: string): Buffer {
   const nonce = randomBytes(nonceBytes)
   const head = Buffer.alloc(headBytes)
   head.write(call.session, 'hex')
@@ -54,7 +55,7 @@ export function sealCall(key: Uint8Array, call: BeaconCall, from: string): Buffe
 }
 
 /** Undefined for everything that is not a packet of this network, sent from this address. */
-export function openCall(key: Uint8Array, packet: Uint8Array, from: string): BeaconCall | undefined {
+export function openCall(key: KeyObject, packet: Uint8Array, from: string): BeaconCall | undefined {
   if (packet[0] !== packetVersion || packet.byteLength > packetBytesMax) return undefined
   if (packet.byteLength < 1 + nonceBytes + headBytes + tagBytes) return undefined
   try {
@@ -99,7 +100,7 @@ interface JoinedLink {
 export class Beacon {
   readonly #init: BeaconInit
   /** The first one seals, all open. */
-  #keys: readonly Buffer[] = []
+  #keys: readonly KeyObject[] = []
   readonly #links = new Map<string, JoinedLink>()
   readonly #lastSeen = new Map<NodeId, { readonly session: string; readonly counter: number }>()
   #timer: NodeJS.Timeout | undefined
@@ -111,10 +112,6 @@ export class Beacon {
     this.setKeys(init.admissionKeys)
   }
 
-  start(): void {
-    this.#announceAndSchedule()
-  }
-
   stop(): void {
     clearTimeout(this.#timer)
     for (const key of [...this.#links.keys()]) this.#leave(key)
@@ -124,9 +121,9 @@ export class Beacon {
     this.#keys = admissionKeys.map(beaconKey)
   }
 
+  /** Takes effect after the next announcement. */
   setInterval(intervalMs: number): void {
     this.#intervalMs = intervalMs
-    this.#announceAndSchedule()
   }
 
   /** Joins new links and leaves lost ones. Retries failed ones: a tentative IPv6 address cannot be used at first. */
@@ -170,7 +167,7 @@ export class Beacon {
         socket.setMulticastTTL(1)
         socket.setMulticastLoopback(true)
         joined.ready = true
-        this.#announce(joined)
+        this.#send(joined)
       } catch (error) {
         socket.emit('error', error)
       }
@@ -187,17 +184,15 @@ export class Beacon {
     }
   }
 
-  #announceAndSchedule(): void {
+  /** Announces this node now, and then at the interval. */
+  announce(): void {
     clearTimeout(this.#timer)
-    for (const joined of this.#links.values()) this.#announce(joined)
+    for (const joined of this.#links.values()) this.#send(joined)
     // A little jitter, so that machines that were switched on together do not keep sending at the same moment.
-    this.#timer = setTimeout(
-      () => this.#announceAndSchedule(),
-      this.#intervalMs * (0.85 + Math.random() * 0.3),
-    )
+    this.#timer = setTimeout(() => this.announce(), this.#intervalMs * (0.85 + Math.random() * 0.3))
   }
 
-  #announce(joined: JoinedLink): void {
+  #send(joined: JoinedLink): void {
     const [key] = this.#keys
     if (!joined.ready || key === undefined) return
     const { self, port, session } = this.#init

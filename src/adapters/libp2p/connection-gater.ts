@@ -63,6 +63,10 @@ export class ConnectionGater {
     return this.#banned.has(peer)
   }
 
+  get memberCount(): number {
+    return this.#members.size
+  }
+
   isMember(peer: NodeId): boolean {
     return this.#members.has(peer)
   }

@@ -5,25 +5,28 @@ import type { DiscoveredVia } from '../../core/ports.ts'
 import { Beacon } from './beacon.ts'
 import { wantsDht } from './host.ts'
 import type { LinkScan } from './interfaces.ts'
-import type { Mdns } from './mdns.ts'
+import type { Mdns, MdnsIntervals } from './mdns.ts'
 import { OldTokenNotifier } from './old-token-notifier.ts'
 import { describe } from './peer-link.ts'
 import type { Rendezvous } from './rendezvous.ts'
 import type { HandshakeKeyring, NetworkInit, NetworkLogger } from './settings.ts'
 
-/** Intervals of all methods (DHT: the longest). All members answer an mDNS query, so more members make it rarer. */
+/**
+ * Intervals of all methods (DHT: the longest). Every machine on a link receives every beacon, query and answer, so each
+ * node sends fewer the more there are. A new node has no peers yet, and is heard as quickly at a large site as at a small one.
+ */
 export function discoveryIntervals(
   phase: 'forming' | 'settled',
   members: number,
-): { readonly mdnsMs: number; readonly beaconMs: number; readonly dhtMs: number } {
-  return phase === 'forming'
-    ? { mdnsMs: 1_500 + 100 * inSteps(members), beaconMs: 1_000, dhtMs: 60_000 }
-    : { mdnsMs: 30_000 + 2_000 * inSteps(members), beaconMs: 20_000, dhtMs: 600_000 }
-}
-
-/** Rounds down in steps, because changing the mDNS interval reopens its socket. */
-function inSteps(members: number): number {
-  return members - (members % 16)
+): { readonly mdns: MdnsIntervals; readonly beaconMs: number; readonly dhtMs: number } {
+  // In steps, because changing the mDNS intervals reopens its socket.
+  const size = 2 ** Math.floor(Math.log2(Math.max(1, members)))
+  const [queryMs, beaconMs, dhtMs] = phase === 'forming' ? [1_500, 1_000, 60_000] : [30_000, 20_000, 600_000]
+  return {
+    mdns: { queryMs: queryMs * Math.max(1, size / 2), answerMs: 200 * size },
+    beaconMs: Math.max(beaconMs, 250 * size),
+    dhtMs,
+  }
 }
 
 export interface DiscoveryInit {
@@ -96,18 +99,19 @@ export class Discovery {
       })
     }
     this.#beacon?.update(scan)
-    this.#beacon?.start()
+    this.#beacon?.announce()
     this.#rendezvous?.setLongestWait(discoveryIntervals(this.#phase, 0).dhtMs)
     this.#rendezvous?.start()
-    await this.#mdns?.setInterval(discoveryIntervals(this.#phase, 0).mdnsMs)
+    await this.#mdns?.setIntervals(discoveryIntervals(this.#phase, 0).mdns)
   }
 
   /** Follows the machine's links: joins new ones and retries failed ones. `changed`: they differ from the last scan. */
   update(scan: LinkScan, changed: boolean, members: number): void {
     this.#beacon?.update(scan)
-    const { mdnsMs } = discoveryIntervals(this.#phase, members)
+    const { beaconMs, mdns } = discoveryIntervals(this.#phase, members)
+    this.#beacon?.setInterval(beaconMs)
     if (changed) this.#mdns?.restart().catch((error: unknown) => this.#onMdnsError(error))
-    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#onMdnsError(error))
+    this.#mdns?.setIntervals(mdns).catch((error: unknown) => this.#onMdnsError(error))
   }
 
   /** Announces under the first secret, and listens for all. The DHT keeps its key until the next start. */
@@ -122,18 +126,19 @@ export class Discovery {
     if (phase === this.#phase) return
     this.#phase = phase
     this.#phaseStartedAt = performance.now()
-    const { beaconMs, dhtMs, mdnsMs } = discoveryIntervals(phase, members)
+    const { beaconMs, dhtMs, mdns } = discoveryIntervals(phase, members)
     this.#beacon?.setInterval(beaconMs)
+    this.#beacon?.announce()
     this.#rendezvous?.setLongestWait(dhtMs)
-    this.#mdns?.setInterval(mdnsMs).catch((error: unknown) => this.#onMdnsError(error))
+    this.#mdns?.setIntervals(mdns).catch((error: unknown) => this.#onMdnsError(error))
   }
 
   /** Milliseconds until the next discovery round, without jitter; undefined if no method is in use. */
   nextCallInMs(members: number): number | undefined {
-    const { beaconMs, dhtMs, mdnsMs } = discoveryIntervals(this.#phase, members)
+    const { beaconMs, dhtMs, mdns } = discoveryIntervals(this.#phase, members)
     const intervals = [
       ...(this.#beacon === undefined ? [] : [beaconMs]),
-      ...(this.#mdns === undefined ? [] : [mdnsMs]),
+      ...(this.#mdns === undefined ? [] : [mdns.queryMs]),
       ...(this.#rendezvous === undefined ? [] : [dhtMs]),
     ]
     if (intervals.length === 0) return undefined

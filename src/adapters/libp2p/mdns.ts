@@ -2,13 +2,18 @@ import { mdns as libp2pMdns } from '@libp2p/mdns'
 import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../core/model/ids.ts'
+import { sameData } from '../../core/model/same-data.ts'
 import { TokenBucket } from '../../core/model/token-bucket.ts'
 import { libp2pLogger } from './settings.ts'
 import type { NetworkLogger } from './settings.ts'
 
-/** Every host on the link receives each answer, so more than a few per second are of no use. */
-const answersPerSecond = 5
 const answersBurst = 10
+
+export interface MdnsIntervals {
+  readonly queryMs: number
+  /** Between two answers, on average. Queries that come faster are not answered. */
+  readonly answerMs: number
+}
 
 export interface MdnsInit {
   /** A DNS label from the current secret. */
@@ -25,20 +30,18 @@ export interface MdnsInit {
  */
 export class Mdns {
   readonly #init: MdnsInit
-  readonly #addressManager: AddressManager
   #running: (PeerDiscovery & Partial<Startable>) | undefined
-  #intervalMs = 0
+  #intervals: MdnsIntervals | undefined
   #change: Promise<void> = Promise.resolve()
 
   constructor(init: MdnsInit) {
     this.#init = init
-    this.#addressManager = addressesOnly(init.addresses, () => performance.now())
   }
 
-  /** Sends queries at this interval from now on. Does nothing if the interval is the same. */
-  setInterval(intervalMs: number): Promise<void> {
-    if (this.#intervalMs === intervalMs) return this.#change
-    this.#intervalMs = intervalMs
+  /** Starts with these intervals, or changes to them. Does nothing if they are the same. */
+  setIntervals(intervals: MdnsIntervals): Promise<void> {
+    if (sameData(this.#intervals, intervals)) return this.#change
+    this.#intervals = intervals
     return this.restart()
   }
 
@@ -49,19 +52,20 @@ export class Mdns {
   }
 
   stop(): Promise<void> {
-    this.#intervalMs = 0
+    this.#intervals = undefined
     return this.restart()
   }
 
   async #replace(): Promise<void> {
     await this.#running?.stop?.()
     this.#running = undefined
-    if (this.#intervalMs === 0) return
-    const { tag, logger } = this.#init
+    if (this.#intervals === undefined) return
+    const { tag, addresses, logger } = this.#init
+    const addressManager = addressesOnly(addresses, this.#intervals.answerMs, () => performance.now())
     const discovery: PeerDiscovery & Partial<Startable> = libp2pMdns({
       serviceTag: `_${tag()}._udp.local`,
-      interval: this.#intervalMs,
-    })({ logger: libp2pLogger(logger), addressManager: this.#addressManager })
+      interval: this.#intervals.queryMs,
+    })({ logger: libp2pLogger(logger), addressManager })
     discovery.addEventListener('peer', (event) => this.#found(event.detail))
     this.#running = discovery
     await discovery.start?.()
@@ -81,7 +85,11 @@ type AddressManager = Parameters<ReturnType<typeof libp2pMdns>>[0]['addressManag
  * The part of an address manager that mDNS uses. mDNS asks for our addresses on every query, and does not answer if
  * there are none. The rate limit keeps an outsider's small queries from making every node on the link respond.
  */
-export function addressesOnly(addresses: () => Multiaddr[], clock: () => number): AddressManager {
-  const answers = new TokenBucket(answersPerSecond, answersBurst, clock())
+export function addressesOnly(
+  addresses: () => Multiaddr[],
+  answerMs: number,
+  clock: () => number,
+): AddressManager {
+  const answers = new TokenBucket(1_000 / answerMs, answersBurst, clock())
   return { getAddresses: () => (answers.take(1, clock()) ? addresses() : []) } as AddressManager
 }

@@ -70,9 +70,9 @@ export interface NetworkHooks {
   setMappedAddresses(endpoints: readonly string[]): void
   /** Dials a multiaddr that ends in `/p2p/ID` for a while. It counts for nothing until the handshake proves the token. */
   addFoundPeer(address: string): void
-  /** Stays connected to this `muster relay` too, up to `relaysMax` in all. */
+  /** Stays connected to this `muster relay` too, up to `relaysMax` in all. Then it replaces one that fails. */
   addRelay(address: RelayAddress): void
-  /** Calls back now, and whenever the list of every `muster relay` grows. */
+  /** Calls back now, and whenever the list of every `muster relay` changes. */
   watchRelays(listener: (relays: readonly RelayAddress[]) => void): void
   /** True while there is no plan, or a peer that the core keeps has no link. */
   isAnybodyMissing(): boolean
@@ -347,7 +347,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
 
   setPace(phase: 'forming' | 'settled'): void {
     this.#phase = phase
-    this.#discovery?.setPhase(phase, this.#book.connectedCount)
+    this.#discovery?.setPhase(phase, this.#siteSize)
   }
 
   peers(): readonly PeerStatus[] {
@@ -386,7 +386,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   }
 
   nextCallInMs(): number | undefined {
-    return this.#discovery?.nextCallInMs(this.#book.connectedCount)
+    return this.#discovery?.nextCallInMs(this.#siteSize)
   }
 
   serveOperators(gate: OperatorGate): void {
@@ -394,6 +394,12 @@ class Libp2pNetwork implements Network, NetworkHooks {
   }
 
   // -- finding and dialling
+
+  /** How many other nodes there are, by what a stranger cannot influence. A node without links looks for others quickly. */
+  get #siteSize(): number {
+    const links = this.#book.connectedCount
+    return links === 0 ? 0 : Math.max(links, this.#gater.memberCount - 1)
+  }
 
   #onFound(
     peer: NodeId,
@@ -595,7 +601,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
 
   #rescan(): void {
     const changed = this.#own.rescan()
-    this.#discovery?.update(this.#own.scan, changed, this.#book.connectedCount)
+    this.#discovery?.update(this.#own.scan, changed, this.#siteSize)
     if (changed || ++this.#scans % scansPerUpdate === 0) this.#reach.update()
     if (!changed) return
     for (const { links } of this.#book.all()) for (const link of links) link.probe()

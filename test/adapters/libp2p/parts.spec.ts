@@ -1,5 +1,6 @@
 // Proves the parts that decide without a network: queues, admission, beacon packets, back-off, what libp2p remembers,
 // refusals, links.
+import { createSecretKey } from 'node:crypto'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
@@ -101,12 +102,13 @@ describe('admission', () => {
 })
 
 describe('beacon packets', () => {
+  const key = createSecretKey(new Uint8Array(32).fill(3))
   const call = { peer: `12D3KooW${'x'.repeat(44)}`, port: 4710, session: '0011223344556677', counter: 41 }
 
   it('say who calls to those who have the key, and nothing to others', () => {
     const packet = sealCall(key, call, '10.0.0.9')
     expect(openCall(key, packet, '10.0.0.9')).toEqual(call)
-    expect(openCall(new Uint8Array(32), packet, '10.0.0.9')).toBeUndefined()
+    expect(openCall(createSecretKey(new Uint8Array(32)), packet, '10.0.0.9')).toBeUndefined()
     expect(packet.includes(call.peer)).toBe(false)
   })
 
@@ -156,16 +158,31 @@ describe('pace', () => {
   it('keeps multicast of a settled network of any size under 8 kbit/s a node', () => {
     // Each query makes every member answer: about 600 bytes each on the wire. A beacon call has 150 bytes, twice.
     for (const members of [1, 15, 16, 50, 300, 1_000]) {
-      const { mdnsMs, beaconMs } = discoveryIntervals('settled', members)
-      const bits = (members * 600 * 8) / (mdnsMs / 1_000) + (300 * 8) / (beaconMs / 1_000)
+      const { mdns, beaconMs } = discoveryIntervals('settled', members)
+      const bits = (members * 600 * 8) / (mdns.queryMs / 1_000) + (300 * 8) / (beaconMs / 1_000)
       expect(bits).toBeLessThan(8_000)
     }
   })
+
+  it.each(['forming', 'settled'] as const)(
+    'lets a %s node of any site receive under 30 packets a second',
+    (phase) => {
+      for (const nodes of [2, 4, 5, 16, 32, 60, 256, 1_000]) {
+        const { mdns, beaconMs } = discoveryIntervals(phase, nodes - 1)
+        const queries = (nodes * 1_000) / mdns.queryMs
+        const answers = nodes * Math.min(queries, 1_000 / mdns.answerMs)
+        // One beacon for each address family.
+        const beacons = (2 * nodes * 1_000) / beaconMs
+        expect(queries + answers + beacons).toBeLessThan(30)
+      }
+    },
+  )
 
   it('answers a hundred mDNS queries in a second fifteen times, and one in a while each time', () => {
     let now = 0
     const { getAddresses } = addressesOnly(
       () => [multiaddr('/ip4/10.0.0.1/tcp/1')],
+      discoveryIntervals('forming', 0).mdns.answerMs,
       () => now,
     )
     const answers = (queries: number, everyMs: number): number => {

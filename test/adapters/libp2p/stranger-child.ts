@@ -91,6 +91,6 @@ async function announce(id: string, hosts: readonly string[], intervalMs: number
     onFound: (peer) => say({ found: peer }),
     logger: { debug: () => undefined, info: () => undefined, warn: () => undefined },
   })
-  await mdns.setInterval(intervalMs)
+  await mdns.setIntervals({ queryMs: intervalMs, answerMs: 200 })
   say({ announced: id })
 }
