@@ -116,7 +116,8 @@ export async function startHost(
       denyInboundConnection: (connection) => !hooks.usable(connection.remoteAddr),
     },
     services: {
-      identify: identify({ runOnConnectionOpen: true, timeout: limits.handshakeTimeoutMs }),
+      // Only the DHT needs to know which protocols a peer has.
+      identify: identify({ runOnConnectionOpen: wantsDht(init), timeout: limits.handshakeTimeoutMs }),
       ping: ping(),
       parts: ({ upgrader, transportManager }: Parts) => ({ upgrader, transportManager }),
       ...(await dhtService(init, keys)),

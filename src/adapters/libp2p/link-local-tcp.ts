@@ -6,9 +6,11 @@ import type {
   CreateListenerOptions,
   DialTransportOptions,
   Listener,
+  MultiaddrConnection,
   Transport,
   Upgrader,
 } from '@libp2p/interface'
+import type { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Server, Socket } from 'node:net'
 import { nonceIn } from './dial-back.ts'
@@ -61,7 +63,7 @@ class LinkLocalTcp implements Transport {
       ...options,
       ...(host === undefined ? {} : { host }),
       signal: AbortSignal.any([options.signal, connecting.signal]),
-      upgrader: withConnectCallback(options.upgrader, () => clearTimeout(timer)),
+      upgrader: intercept(options.upgrader, () => clearTimeout(timer)),
     }
     try {
       return await this.#inner.dial(address, bounded)
@@ -71,7 +73,7 @@ class LinkLocalTcp implements Transport {
   }
 
   createListener(options: CreateListenerOptions): Listener {
-    const listener = this.#inner.createListener(options)
+    const listener = this.#inner.createListener({ ...options, upgrader: intercept(options.upgrader) })
     const server = (listener as unknown as { readonly server?: Server }).server
     server?.prependListener('connection', hideZone)
     server?.on('connection', (socket) => {
@@ -96,12 +98,29 @@ class LinkLocalTcp implements Transport {
 }
 
 /** An upgrader that calls back when the transport hands it a connection. */
-function withConnectCallback(upgrader: Upgrader, connected: () => void): Upgrader {
+function intercept(upgrader: Upgrader, connected: () => void = () => undefined): Upgrader {
   const upgradeOutbound: Upgrader['upgradeOutbound'] = (connection, options) => {
     connected()
-    return upgrader.upgradeOutbound(connection, options)
+    return upgrader.upgradeOutbound(inOnePacket(connection), options)
   }
-  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }) as Upgrader
+  const upgradeInbound: Upgrader['upgradeInbound'] = (connection, options) =>
+    upgrader.upgradeInbound(inOnePacket(connection), options)
+  return Object.create(upgrader, {
+    upgradeOutbound: { value: upgradeOutbound },
+    upgradeInbound: { value: upgradeInbound },
+  }) as Upgrader
+}
+
+/** `@libp2p/tcp` writes the two bytes of a Noise message's length separately, which doubles the number of packets. */
+function inOnePacket(connection: MultiaddrConnection): MultiaddrConnection {
+  const tcpConnection = connection as AbstractMultiaddrConnection
+  const send = tcpConnection.sendData.bind(tcpConnection)
+  tcpConnection.sendData = (data) => {
+    const whole = data.sublist(0, 0)
+    whole.append(data.subarray())
+    return send(whole)
+  }
+  return connection
 }
 
 function zonedHost(address: Multiaddr): string | undefined {
