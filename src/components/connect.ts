@@ -22,6 +22,8 @@ export interface ConnectInit {
   readonly subnetwork: string | undefined
   readonly key: OperatorKey
   readonly relays: readonly RelayAddress[]
+  /** Servers of the public DHT, if the site uses it. */
+  readonly dhtBootstrap?: readonly string[] | undefined
   readonly environment: Environment
 }
 
@@ -31,6 +33,7 @@ export function openOperatorClient({
   subnetwork = '',
   key,
   relays,
+  dhtBootstrap,
   environment,
 }: ConnectInit): Promise<OperatorClient> {
   const keys = keysOf(token, tokenPrimitives)
@@ -40,6 +43,7 @@ export function openOperatorClient({
     ),
     relayKey: relayKeyOf(keys, tokenPrimitives),
     relays,
+    dhtBootstrap,
     environment,
     prove: (challenge) =>
       signRequest(key.privateKeyText, connectClaim(keys.networkId, challenge), 'muster/connect/1'),

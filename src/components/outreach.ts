@@ -4,7 +4,6 @@ import type { PortMapperInit } from '../adapters/port-mapping/port-mapper.ts'
 import type { AgentConfig } from '../config/index.ts'
 import type { NodeId } from '../core/model/ids.ts'
 import type { PublicDhtState } from '../core/model/peer.ts'
-import { splitRelays } from '../core/model/relay.ts'
 
 export interface OutreachInit {
   readonly config: Pick<AgentConfig, 'listen' | 'discovery'>
@@ -53,9 +52,10 @@ export async function createOutreach(init: OutreachInit): Promise<Outreach> {
       },
       search: {
         isAnybodyMissing: () => network.isAnybodyMissing(),
-        onHint: ({ endpoint, owner }) => {
-          if (owner !== 'relay') return network.addFoundPeer(`${endpoint}/p2p/${owner}`)
-          for (const relay of splitRelays([`${endpoint}/tls/ws`]).relays) network.addRelay(relay)
+        onHint: (hint) => {
+          const relay = searching.relayIn(hint)
+          if (relay === undefined) network.addFoundPeer(`${hint.endpoint}/p2p/${hint.owner}`)
+          else network.addRelay(relay)
         },
       },
       logger,

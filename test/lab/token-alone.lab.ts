@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import type { Lab } from '../../src/lab/lab.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
 import type { PlaceLayout } from '../../src/lab/places.ts'
 import { silentPairs, timeFactor, until, withLab } from '../support/site.ts'
 import { hasKubo, type KuboServers, startKubo } from './support/kubo.ts'
@@ -64,7 +65,7 @@ function withDht(
   moreConfig: string,
   test: (lab: Lab, kubo: KuboServers) => Promise<void>,
 ): Promise<void> {
-  const internet = { kind: 'public', hosts: 0, extras: ['dht', 'server'] } as const
+  const internet = { kind: 'public', hosts: 0, extras: ['dht', 'server', 'laptop'] } as const
   const options = {
     name: `dht-${name}`,
     places: [...places, internet],
@@ -84,6 +85,20 @@ function withDht(
   })
 }
 
+/** `muster connect` with the site's file, which names no address. */
+async function connectLaptop(lab: Lab): Promise<void> {
+  const flags = [
+    '--config',
+    join(lab.hosts[0]!.root, 'etc/muster/config.yaml'),
+    '--key',
+    operatorKeyOf(lab.state),
+  ]
+  const directory = `MUSTER_CONNECT_DIRECTORY=${join(lab.state.directory, 'connect')}`
+  const connect = await lab.spawn('laptop', ['env', directory, 'muster', 'connect', ...flags])
+  await connect.printed('KUBECONFIG', waitMs)
+  await connect.stop()
+}
+
 async function becomeOneCluster(lab: Lab, kubo: KuboServers): Promise<void> {
   await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
   const said = await until(lab, 'one active cluster', 240, (now) =>
@@ -91,6 +106,7 @@ async function becomeOneCluster(lab: Lab, kubo: KuboServers): Promise<void> {
   )
   expect(await silentPairs(lab, said)).toEqual([])
   expect(await kubo.accepted()).toBeGreaterThan(0)
+  await connectLaptop(lab)
   // Longer than the first two pauses between searches.
   const isQuiet = async (): Promise<boolean> => {
     const before = await kubo.accepted()

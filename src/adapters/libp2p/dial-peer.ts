@@ -3,8 +3,8 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
-import { isInside, isPublic } from './link-path.ts'
+import { isPrivate, isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
+import { isInside } from './link-path.ts'
 import { isUnverified, takeUnverified } from './peer-book.ts'
 import type { PeerRecord } from './peer-book.ts'
 import { describe } from './peer-link.ts'
@@ -122,7 +122,7 @@ function rankOf(endpoint: string, networks: readonly string[]): number {
   if (endpoint.startsWith('/ip6zone')) return ranks.linkLocal
   const host = multiaddrHost(endpoint) ?? ''
   if (!isRoutable(host) || isInside(host, networks)) return ranks.onLink
-  return isPublic(host) ? ranks.public : ranks.private
+  return isPrivate(host) ? ranks.private : ranks.public
 }
 
 const reasons: readonly (readonly [RegExp, string])[] = [

@@ -5,7 +5,7 @@ import { contains, parsePrefix } from '../../core/addresses/prefix.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { boolean, CodecError, decodeStrict, integer, list, ownState, text } from '../../core/model/codec.ts'
 import { endpointsMax } from '../../core/model/limits.ts'
-import { isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
+import { isPrivate, isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
 import type { LinkPath } from '../../core/ports.ts'
 import { isCircuit, portOf } from './endpoints.ts'
 
@@ -56,22 +56,15 @@ export function decodeReport(bytes: Uint8Array): AddressReport | undefined {
 export function pathOf(endpoint: string, own: AddressReport, theirs: AddressReport | undefined): LinkPath {
   if (isCircuit(endpoint)) return 'relayed'
   const isNear = ({ seenHost, networks }: AddressReport): boolean => isInside(seenHost, networks)
-  if (theirs === undefined) return isNear(own) || !isPublic(own.seenHost) ? 'lan' : 'direct'
+  if (theirs === undefined) return isNear(own) || isPrivate(own.seenHost) ? 'lan' : 'direct'
   if (!isUntranslated(own, theirs)) return 'direct'
-  const isPrivate = !isPublic(own.seenHost) && !isPublic(theirs.seenHost)
-  return isPrivate || isNear(own) || isNear(theirs) ? 'lan' : 'direct'
+  const arePrivate = isPrivate(own.seenHost) && isPrivate(theirs.seenHost)
+  return arePrivate || isNear(own) || isNear(theirs) ? 'lan' : 'direct'
 }
 
 /** Whether each end is seen at one of its own addresses. */
 export function isUntranslated(own: AddressReport, theirs: AddressReport): boolean {
   return isAmong(own.seenHost, theirs.networks) && isAmong(theirs.seenHost, own.networks)
-}
-
-const privateNetworks = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7']
-
-/** Whether an IP address can mean the same machine everywhere. */
-export function isPublic(host: string): boolean {
-  return isRoutable(host) && !isInside(host, privateNetworks)
 }
 
 /** Whether an IP address lies in one of these networks. */

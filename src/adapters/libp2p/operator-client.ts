@@ -7,7 +7,9 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { encodeCanonical } from '../../core/model/codec.ts'
 import type { ConnectChallenge, ConnectProof, TunnelTarget } from '../../core/model/connect.ts'
 import type { NodeId } from '../../core/model/ids.ts'
+import type { PublicDhtState } from '../../core/model/peer.ts'
 import type { RelayAddress } from '../../core/model/relay.ts'
+import { relayName, relaysMax } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import type { PeerAddress, RelayStatus } from '../../core/ports.ts'
 import type { Environment } from '../../system/proxy.ts'
@@ -19,6 +21,8 @@ import { connectionOf, duplexOf } from './duplex.ts'
 import { endpointName, isCircuit, portOf, relayOf, resolveEndpoint } from './endpoints.ts'
 import type { SessionVerdict } from './operator-protocol.ts'
 import { sessionProtocol, shortFrames, tunnelProtocol, tunnelsMax } from './operator-protocol.ts'
+import type { Hint } from './public-dht-record.ts'
+import { PublicDht, relayIn } from './public-dht.ts'
 import { RelayClient } from './relay-client.ts'
 import type { HandshakeKeys, NetworkLogger } from './settings.ts'
 import { defaultLimits as limits, libp2pLogger } from './settings.ts'
@@ -40,6 +44,8 @@ export interface OperatorClientInit {
   readonly handshakes: readonly HandshakeKeys[]
   readonly relayKey: Uint8Array
   readonly relays: readonly RelayAddress[]
+  /** Servers of the public DHT, if the site uses it. */
+  readonly dhtBootstrap?: readonly string[] | undefined
   readonly environment: Environment
   readonly prove: (challenge: ConnectChallenge) => ConnectProof
 }
@@ -53,7 +59,10 @@ export async function startOperatorClient(init: OperatorClientInit): Promise<Ope
 export class OperatorClient {
   readonly #init: OperatorClientInit
   readonly #host: BareHost
-  readonly #relays: readonly RelayClient[]
+  readonly #identitySeed: Uint8Array
+  readonly #relays: RelayClient[] = []
+  readonly #dht: PublicDht | undefined
+  readonly #found = new Set<string>()
   readonly #sessions = new Map<NodeId, OperatorSession>()
   readonly #opening = new Map<NodeId, Promise<OperatorSession>>()
   readonly #stopping = new AbortController()
@@ -61,13 +70,28 @@ export class OperatorClient {
   constructor(init: OperatorClientInit, identitySeed: Uint8Array, host: BareHost) {
     this.#init = init
     this.#host = host
-    const { relayKey, environment } = init
-    const shared = { relayKey, environment, identitySeed, limits, logger: quiet, end: undefined }
-    const unheard = { found: () => undefined, changed: () => undefined }
-    this.#relays = init.relays.map(
-      (address) => new RelayClient({ ...shared, ...unheard, address, role: 'visitor' }),
-    )
-    for (const relay of this.#relays) relay.start()
+    this.#identitySeed = identitySeed
+    for (const address of init.relays) this.#addRelay(address)
+    if (init.dhtBootstrap === undefined) return
+    this.#dht = new PublicDht({
+      relayKeys: [init.relayKey],
+      bootstrap: init.dhtBootstrap,
+      secret: identitySeed,
+      owner: '',
+      addresses: () => ({ known: [], guessedPort: undefined }),
+      search: { isAnybodyMissing: () => this.#sessions.size === 0, onHint: (hint) => this.#takeHint(hint) },
+      logger: quiet,
+    })
+  }
+
+  /** Undefined if the site does not use it. */
+  get publicDht(): PublicDhtState | undefined {
+    return this.#dht?.state
+  }
+
+  /** Multiaddrs of the nodes that the public DHT has named. */
+  get found(): readonly string[] {
+    return [...this.#found]
   }
 
   get relays(): readonly RelayStatus[] {
@@ -81,6 +105,7 @@ export class OperatorClient {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
+    await this.#dht?.stop()
     await this.#host.libp2p.stop()
     await Promise.all(this.#relays.map((relay) => relay.stop()))
   }
@@ -116,6 +141,23 @@ export class OperatorClient {
       stream.abort(error as Error)
       throw error
     }
+  }
+
+  #addRelay(address: RelayAddress): void {
+    if (this.#relays.some(({ name }) => name === relayName(address))) return
+    const { relayKey, environment } = this.#init
+    const shared = { relayKey, environment, identitySeed: this.#identitySeed, limits, logger: quiet }
+    const unheard = { end: undefined, found: () => undefined, changed: () => undefined }
+    const relay = new RelayClient({ ...shared, ...unheard, address, role: 'visitor' })
+    this.#relays.push(relay)
+    relay.start()
+  }
+
+  #takeHint(hint: Hint): void {
+    if (this.#stopping.signal.aborted) return
+    const relay = relayIn(hint)
+    if (relay === undefined) this.#found.add(`${hint.endpoint}/p2p/${hint.owner}`)
+    else if (this.#relays.length < relaysMax) this.#addRelay(relay)
   }
 
   /** Tries the relays and nodes that are connected already, and then the node's own addresses and relays. */

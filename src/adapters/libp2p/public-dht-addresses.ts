@@ -1,5 +1,6 @@
 import { Resolver } from 'node:dns/promises'
-import { isInside, isPublic } from './link-path.ts'
+import { isPrivate } from '../../core/overlay/path.ts'
+import { isInside } from './link-path.ts'
 
 // The addresses that the host for the public DHT may dial.
 
@@ -18,7 +19,7 @@ const special = ['0.0.0.0/8', '224.0.0.0/3', '2002::/16']
 export function isStrangerDialable(address: string): boolean {
   const [, kind = '', host = '', port] = plainTcp.exec(address) ?? []
   const isGlobal = kind === 'ip4' || (kind === 'ip6' && isInside(host, ['2000::/3']))
-  return isGlobal && Number(port) >= 1_024 && isPublic(host) && !isInside(host, special)
+  return isGlobal && Number(port) >= 1_024 && !isPrivate(host) && !isInside(host, special)
 }
 
 /** The TXT records of a name. */

@@ -9,11 +9,10 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isPrivate, multiaddrHost } from '../../core/overlay/path.ts'
 import { BoundedDatastore } from './bounded-datastore.ts'
 import { peerOf } from './endpoints.ts'
 import { hostKey } from './host-key.ts'
-import { isPublic } from './link-path.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import { isStrangerDialable, resolveBootstrap } from './public-dht-addresses.ts'
 import { libp2pLogger, type NetworkLogger } from './settings.ts'
@@ -53,7 +52,7 @@ export class PublicDhtHost {
     await libp2p.unhandle('/ipfs/id/1.0.0')
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, observedAddr } }) => {
       const host = multiaddrHost(observedAddr?.toString() ?? '')
-      if (host !== undefined && isPublic(host)) this.#seenAt.set(peerId.toString(), host)
+      if (host !== undefined && !isPrivate(host)) this.#seenAt.set(peerId.toString(), host)
     })
     const servers = Map.groupBy(this.#bootstrap, (address) => peerOf(address)).values()
     await Promise.any(

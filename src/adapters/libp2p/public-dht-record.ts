@@ -1,9 +1,8 @@
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { base32nopad } from '@scure/base'
-import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isPrivate, multiaddrHost } from '../../core/overlay/path.ts'
 import { isNamed } from './endpoints.ts'
-import { isPublic } from './link-path.ts'
 
 // What a network leaves in the public DHT: provider records under a key of the day. A record has only addresses, and any
 // server that stores it could add some. So each address carries a sealed note in the place of a TLS server name:
@@ -71,7 +70,7 @@ export function openHint(address: string, keys: DayKeys): Hint | undefined {
   const [, endpoint, name] =
     /^(\/\w+\/[^/]+\/tcp\/\d+)\/tls\/sni\/([a-z2-7.]{1,253})\/ws$/.exec(address) ?? []
   if (endpoint === undefined || name === undefined) return undefined
-  if (!isNamed(endpoint) && !isPublic(multiaddrHost(endpoint) ?? '')) return undefined
+  if (!isNamed(endpoint) && isPrivate(multiaddrHost(endpoint) ?? '')) return undefined
   try {
     const sealed = base32nopad.decode(name.replaceAll('.', '').toUpperCase())
     const body = sealed.subarray(nonceBytes, -tagBytes)

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { PublicDhtState } from '../../core/model/peer.ts'
+import { type RelayAddress, splitRelays } from '../../core/model/relay.ts'
 import { endpointName, tcpEndpoint } from './endpoints.ts'
 import { describe } from './peer-link.ts'
 import type { PublicDhtHost } from './public-dht-host.ts'
@@ -53,6 +54,11 @@ export interface PublicDhtInit {
   readonly logger: NetworkLogger
   readonly times?: Partial<PublicDhtTimes>
   readonly unixMs?: () => number
+}
+
+/** The `muster relay` that a hint names; undefined if it names a node. */
+export function relayIn({ endpoint, owner }: Hint): RelayAddress | undefined {
+  return owner === 'relay' ? splitRelays([`${endpoint}/tls/ws`]).relays[0] : undefined
 }
 
 /**

@@ -3,12 +3,12 @@ import type { NodeId } from '../../core/model/ids.ts'
 import { shortId } from '../../core/model/ids.ts'
 import type { RelayAddress } from '../../core/model/relay.ts'
 import { relayName, relaysMax } from '../../core/model/relay.ts'
-import { multiaddrHost } from '../../core/overlay/path.ts'
+import { isPrivate, multiaddrHost } from '../../core/overlay/path.ts'
 import type { RelayStatus } from '../../core/ports.ts'
 import type { CircuitEnd } from './circuits.ts'
 import { reserve } from './circuits.ts'
 import { isCircuit, relayOf, withoutPeer } from './endpoints.ts'
-import { isAmong, isPublic } from './link-path.ts'
+import { isAmong } from './link-path.ts'
 import type { PeerBook, PeerRecord } from './peer-book.ts'
 import { directLink } from './peer-book.ts'
 import type { PeerLink } from './peer-link.ts'
@@ -93,7 +93,8 @@ export class Relays {
 
   /** Returns whether it is new, and there was room for it. */
   add(address: RelayAddress): boolean {
-    if (this.#addresses.has(relayName(address)) || this.#addresses.size >= relaysMax) return false
+    if (this.#addresses.has(relayName(address))) return false
+    if (this.#addresses.size >= relaysMax && !this.#dropDeadRelay()) return false
     this.#addresses.set(relayName(address), address)
     if (this.#end !== undefined) void this.#connect(address)
     return true
@@ -143,6 +144,20 @@ export class Relays {
     }
   }
 
+  /** Forgets the oldest relay that fails and is not configured, such as one whose address has changed. */
+  #dropDeadRelay(): boolean {
+    const configured = this.#init.init.relaying?.relays.map(relayName) ?? []
+    const at = this.#clients.findIndex(
+      ({ name, status }) => status.state === 'failed' && !configured.includes(name),
+    )
+    const dead = this.#clients[at]
+    if (dead === undefined) return false
+    this.#clients.splice(at, 1)
+    this.#addresses.delete(dead.name)
+    void dead.stop()
+    return true
+  }
+
   async #reserve(link: PeerLink, endpoint: string): Promise<void> {
     const { limits } = this.#init
     this.#asked.set(link, performance.now() + limits.relayBackoffMaxMs)
@@ -168,7 +183,7 @@ export class Relays {
         const host = multiaddrHost(endpoint)
         // IPv6 has no NAT, and a machine often gets such an address after its links are up.
         if (isCircuit(endpoint) || host?.includes(':') === true) return false
-        return host === undefined || (isPublic(host) && !isAmong(host, report.networks))
+        return host === undefined || (!isPrivate(host) && !isAmong(host, report.networks))
       }
       const wasDialled = link.path === 'direct' && link.opener !== link.peer
       const endpoint = wasDialled ? withoutPeer(link.endpoint) : record.announced.find(isBeyond)

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findGateway, type Gateway } from './gateway.ts'
-import { externalAddressOf, isPrivate, searchRouter } from './probe.ts'
+import { externalAddressOf, isUnreachable, searchRouter } from './probe.ts'
 import type { Lease, LocalPort, MappingProtocol, Router } from './router.ts'
 
 /** Where the router forwards this node's ports. A port that it refused is undefined. */
@@ -81,7 +81,7 @@ export class PortMapper {
 
   async #renew(signal: AbortSignal): Promise<Mapped> {
     const { router, externalAddress: address } = await this.#findRouter(signal)
-    if (isPrivate(address)) throw new Error(`the router is behind another NAT: its address is ${address}`)
+    if (isUnreachable(address)) throw new Error(`the router is behind another NAT: its address is ${address}`)
     const { linkPort, overlayPort } = this.#init
     const refusals: unknown[] = []
     const map = async (local: LocalPort, preferred?: number): Promise<number | undefined> => {

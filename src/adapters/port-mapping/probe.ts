@@ -1,4 +1,5 @@
-import { BlockList, isIPv4 } from 'node:net'
+import { isIPv4 } from 'node:net'
+import { isPrivate } from '../../core/overlay/path.ts'
 import { findGateway, type Gateway } from './gateway.ts'
 import { natPmpRouter } from './nat-pmp.ts'
 import type { MappingProtocol, Router } from './router.ts'
@@ -21,24 +22,9 @@ export interface FoundRouter {
   readonly externalAddress: string
 }
 
-const privateNetworks = new BlockList()
-for (const network of [
-  '0.0.0.0/8',
-  '10.0.0.0/8',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '172.16.0.0/12',
-  '192.168.0.0/16',
-  '224.0.0.0/3',
-]) {
-  const [address = '', bits] = network.split('/')
-  privateNetworks.addSubnet(address, Number(bits))
-}
-
-/** Whether no machine on the internet can reach this IPv4 address. */
-export function isPrivate(address: string): boolean {
-  return privateNetworks.check(address)
+/** Whether no machine on the internet can reach this IPv4 address: it is private, multicast or reserved. */
+export function isUnreachable(address: string): boolean {
+  return isPrivate(address) || Number.parseInt(address, 10) >= 224
 }
 
 /** A router's external address. Rejects if it has none. */
@@ -66,6 +52,6 @@ export async function probePortMapping(signal: AbortSignal): Promise<PortMapping
     gateway: gateway?.address,
     protocols: found.map(({ router }) => router.protocol),
     externalAddress,
-    isBehindNat: externalAddress !== undefined && isPrivate(externalAddress),
+    isBehindNat: externalAddress !== undefined && isUnreachable(externalAddress),
   }
 }

@@ -84,7 +84,8 @@ async function connect(invocation: Invocation): Promise<void> {
     ...inToken.peers,
   ]
   const relays = [...(await relaysOf(flags)), ...(config?.discovery.relays ?? []), ...inToken.relays]
-  if (peers.length + relays.length === 0)
+  const dhtBootstrap = config?.discovery.publicDht?.bootstrap
+  if (peers.length + relays.length === 0 && dhtBootstrap === undefined)
     throw usage(
       'the site names no relay and no peer: pass --relay HOST, or --peer with the address of a reachable node',
     )
@@ -103,6 +104,7 @@ async function connect(invocation: Invocation): Promise<void> {
     key,
     relays: [...new Map(relays.map((relay) => [relayName(relay), relay])).values()],
     peers: [...new Set(peers)],
+    dhtBootstrap,
     pinned,
     environment: terminal.environment,
     directory: connectDirectory(terminal.environment),

@@ -21,6 +21,13 @@ const callTimeoutMs = 20_000
 const aliveTries = 3
 const retryPauseMs = 1_000
 
+const dhtTexts = {
+  searching: 'searching the public DHT',
+  nothing: 'the public DHT has no address of this network',
+  unreachable: 'no server of the public DHT responds',
+  found: '',
+} as const
+
 export interface RemoteSiteInit {
   /** Multiaddrs of nodes that can be dialled. */
   readonly peers: readonly string[]
@@ -132,7 +139,7 @@ export class RemoteSite {
     const endpointsOf = (id: NodeId): readonly string[] =>
       this.#nodes.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
     const attempts = [
-      ...peers.map((endpoint) => client.sessionAt(endpoint)),
+      ...[...peers, ...sample(client.found, candidatesMax)].map((endpoint) => client.sessionAt(endpoint)),
       ...sample(ids, candidatesMax).map((id) => client.sessionWith({ id, endpoints: endpointsOf(id) })),
     ].map(async (attempt) => {
       const session = await attempt
@@ -150,7 +157,12 @@ export class RemoteSite {
           : `relay ${name}: ${error || (state === 'connected' ? 'no node is connected to it' : state)}`,
       )
       const tried = [
-        ...new Set([...relays, ...failures.map(errorText), ...[...this.#banned].map(bannedText)]),
+        ...new Set([
+          dhtTexts[client.publicDht?.kind ?? 'found'],
+          ...relays,
+          ...failures.map(errorText),
+          ...[...this.#banned].map(bannedText),
+        ]),
       ].filter(Boolean)
       throw failures.find((each) => each instanceof KeyRefused) ?? new Error(tried.join('; '))
     }

@@ -45,6 +45,22 @@ const up = (host: TestHost, peer: TestHost, from = 0) =>
   host.event('peer-up', (event) => event.peer === peer.id, 30_000, from)
 
 describe.skipIf(!canNetns)('muster relay (skipped without root and network namespaces)', () => {
+  it('is reached at its ninth address, and a configured one is never forgotten', async () => {
+    const net = await loopback()
+    startRelay(net, ['one'])
+    const a = await startNode(net, 0, { relays: [{ ...relay, port: 1 }] })
+    for (let port = 2; port <= 8; port++) a.tell({ do: 'add-relay', relay: { ...relay, port } })
+    await a.status(
+      'eight failures',
+      (_, { relays }) => relays.filter(({ error }) => error !== '').length === 8,
+    )
+    a.tell({ do: 'add-relay', relay })
+    await a.status('the new relay in place of the second', (_, { relays }) => {
+      const names = relays.map(({ name }) => name.replace(relay.host, '')).join(' ')
+      return names === ':1 :3 :4 :5 :6 :7 :8 ' && relays.at(-1)?.state === 'connected'
+    })
+  })
+
   it('links nodes that started before it, again after its restart, and gives way to a direct link', async () => {
     const net = await loopback()
     const [a, b] = await Promise.all([startNode(net, 0), startNode(net, 1, { relays: [] })])

@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { gatewayIn } from '../../../src/adapters/port-mapping/gateway.ts'
 import { isResponse } from '../../../src/adapters/port-mapping/nat-pmp.ts'
-import { isPrivate } from '../../../src/adapters/port-mapping/probe.ts'
+import { isUnreachable } from '../../../src/adapters/port-mapping/probe.ts'
 import { locationIn, servicesIn } from '../../../src/adapters/port-mapping/upnp.ts'
 
 const gateway = { address: '192.168.1.1', localAddress: '192.168.1.2' }
@@ -64,7 +64,7 @@ it('follows no address but that of the gateway', () => {
 })
 
 it('knows a router behind another NAT by its address', () => {
-  expect(['100.64.0.1', '192.168.0.2', '10.1.1.1', '203.0.113.1'].map(isPrivate)).toEqual([
+  expect(['100.64.0.1', '192.168.0.2', '10.1.1.1', '203.0.113.1'].map(isUnreachable)).toEqual([
     true,
     true,
     true,
