@@ -54,6 +54,7 @@ const long = [
   'token-alone',
   'dashboard',
   'observing',
+  'secrets',
   'connect',
 ].map((name) => `test/lab/${name}.lab.ts`)
 

@@ -11,7 +11,7 @@ import { serverUrl } from '../../core/k3s/files.ts'
 import type { PublicDhtState } from '../../core/model/peer.ts'
 import { isWitness } from '../../core/model/member.ts'
 import { ConditionLog, waitFor } from '../../core/status/condition-log.ts'
-import type { NodeStatus, StatusInput } from '../../core/status/types.ts'
+import type { NodeStatus } from '../../core/status/types.ts'
 import { why } from '../../core/status/why.ts'
 import type { Network, Distribution } from '../../core/ports.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
@@ -23,7 +23,7 @@ import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import type { Encryption } from '../encryption/index.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
-import type { NetworkInspection } from '../../components/index.ts'
+import type { Components, NetworkInspection } from '../../components/index.ts'
 import type { Observing } from '../observing.ts'
 import { nodeStatus } from '../status.ts'
 import type { BackupService } from './backups.ts'
@@ -64,6 +64,9 @@ import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes
 /** How often the status is built even without a request, to record when a condition changes. */
 const stampIntervalMs = 1_000
 
+/** The work for a status grows with the site, so there is one interval for every so many nodes. */
+const nodesPerStamp = 25
+
 /** Minimum time between two lines for a watcher. */
 const watchIntervalMs = 250
 
@@ -79,7 +82,7 @@ export interface ApiComponents {
   readonly agent: Agent
   readonly network: Pick<Network, 'peers' | 'nextCallInMs'>
   readonly inspectNetwork: () => Promise<NetworkInspection>
-  readonly namedRelays?: () => StatusInput['relays']
+  readonly namedRelays?: Components['namedRelays']
   readonly publicDht?: () => PublicDhtState | undefined
   readonly distribution: Pick<Distribution, 'kubeconfig'>
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
@@ -139,7 +142,10 @@ export class ApiServer {
       process.umask(before)
     })
     chmodSync(socketPath, 0o600)
+    let intervalsLeft = 0
     this.#stamping = setInterval(() => {
+      if (--intervalsLeft > 0) return
+      intervalsLeft = this.#components.agent.view().membership.members.length / nodesPerStamp
       const status = this.status()
       this.#components.recording?.onStatus(status)
       this.#components.agent.showUnreached()
@@ -205,7 +211,14 @@ export class ApiServer {
       'GET /v1/support': ({ node }) => site.support(node),
       'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(this.status(), agent.view().now) }),
       'GET /v1/members': () => dated(presentMembers(agent.view())),
-      'GET /v1/peers': () => presentPeers(agent.view(), network.peers()),
+      'GET /v1/peers': () => ({
+        ...presentPeers(agent.view(), network.peers()),
+        relays: (this.#components.namedRelays?.() ?? []).map(({ address: { host, port }, state }) => ({
+          host,
+          port,
+          connected: state === 'connected',
+        })),
+      }),
       'GET /v1/netcheck': async () => {
         const inspection = await this.#components.inspectNetwork()
         return netcheckOf({ ...inspection, ownHosts: interfaceAddresses(), names: hostnames(agent.view()) })
