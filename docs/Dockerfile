@@ -111,6 +111,7 @@ RUN sed -i 's/^Components: main$/& non-free-firmware/' /etc/apt/sources.list.d/d
       systemd-resolved \
       systemd-sysv \
       systemd-timesyncd \
+      tpm2-tools \
       tzdata \
       tzdata-legacy \
       udev \

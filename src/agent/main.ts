@@ -160,8 +160,12 @@ async function run(
     const now = (): number => Math.round(clock.now())
     const view = (): NodeGlance => node.glance()
     const time = await createTimekeeping({ components, config, root: options.root, view, logger })
-    const connected = (): readonly string[] => network.peers().flatMap((peer) => (peer.connected ? [peer.id] : []))
-    const encryption = await startEncryption({ components, config, root: options.root, view, connected, logger }, ended.signal)
+    const connected = (): readonly string[] =>
+      network.peers().flatMap((peer) => (peer.connected ? [peer.id] : []))
+    const encryption = await startEncryption(
+      { components, config, root: options.root, view, connected, logger },
+      ended.signal,
+    )
     const backups: BackupController = new BackupController({
       files: components.backupFiles,
       distribution,

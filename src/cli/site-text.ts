@@ -25,7 +25,11 @@ const nodeColumns: readonly Column<SiteNode>[] = [
   { title: 'VERSION', of: ({ version }) => version },
   { title: 'K3S', of: ({ k3sVersion }) => k3sVersion, wide: true },
   { title: 'IMAGE', of: ({ imageVersion }) => imageVersion, wide: true },
-  { title: 'PROTECTION', of: reported(({ protection }) => protection && protectionText(protection)), wide: true },
+  {
+    title: 'PROTECTION',
+    of: reported(({ protection }) => protection && protectionText(protection)),
+    wide: true,
+  },
   { title: 'LOAD', of: reported(({ usage }) => usage?.load.toFixed(1)) },
   {
     title: 'MEM',

@@ -87,7 +87,14 @@ export async function openBackup(
       : { name: nameOf(source.id), wanted: source.id, parts: remoteParts(session, source.id) }
   const keyFile = await session.key()
   const { publicKey } = await readOperatorKey(keyFile.path)
-  const { id, manifest, plan, siteConfig, recoveryKeys = [], fileKey } = await unsealBackup(parts, {
+  const {
+    id,
+    manifest,
+    plan,
+    siteConfig,
+    recoveryKeys = [],
+    fileKey,
+  } = await unsealBackup(parts, {
     name,
     id: wanted,
     crypto: verifyingCrypto(),
@@ -99,7 +106,14 @@ export async function openBackup(
       throw new MusterError('ERR_BACKUP_KEY', { name, detail })
     },
   })
-  return { id, manifest, plan: plan.plan, siteConfig, recoveryKeys, keyFor: (nodeId) => wrapFileKey(fileKey, nodeId) }
+  return {
+    id,
+    manifest,
+    plan: plan.plan,
+    siteConfig,
+    recoveryKeys,
+    keyFor: (nodeId) => wrapFileKey(fileKey, nodeId),
+  }
 }
 
 /** Saves a new backup, or the one whose id begins with these digits. */

@@ -434,10 +434,7 @@ export class MusterClient {
     return backupIdentity(this.#session(options))
   }
 
-  /**
-   * The key that unlocks the encrypted disk of a node whose TPM refuses. It is a secret, and needs the operator key. The node
-   * may be down: other nodes keep its key. With `backup` (a file) or `code` (from its screen), no agent is needed.
-   */
+  /** The secret that unlocks a node's encrypted disk, opened with the operator key. The node may be down. */
   async recoveryKey(source: RecoveryKeySource, options?: RequestOptions): Promise<string> {
     const { recoveryKey } = await import('./recovery-key.ts')
     return recoveryKey(this.#session(options), source)

@@ -30,7 +30,9 @@ async function codesOf(
 ): Promise<Readonly<Record<string, string>>> {
   if (backup === undefined) {
     const { codes } = await session.call('GET /v1/recovery-key', { node }).catch((error: unknown) => {
-      throw hasCode(error, 'ERR_USAGE') ? unavailable('this node runs muster 0.2.0 or older: ask another one') : error
+      throw hasCode(error, 'ERR_USAGE')
+        ? unavailable('this node runs muster 0.2.0 or older: ask another one')
+        : error
     })
     return codes
   }

@@ -96,7 +96,11 @@ it.each([
     ['--machines', '3', '--with', 'iso', '--ssh-key', 'ssh-ed25519 AAAA'],
     'is not a public key',
   ],
-  ['encryption without the OS', ['--machines', '3', '--with', 'package', '--encrypt', 'tpm'], 'needs --with iso'],
+  [
+    'encryption without the OS',
+    ['--machines', '3', '--with', 'package', '--encrypt', 'tpm'],
+    'needs --with iso',
+  ],
   ['a number that is none', ['--machines', 'three', '--with', 'package'], '--machines'],
 ])('refuses %s, and writes nothing', async (_, words, reason) => {
   const ran = await init(...words)

@@ -26,7 +26,12 @@ it.skipIf(isSkipped)(`a site keeps the recovery key of a node that is down${skip
   writeLabImage(at('image'), { version: '1', faults: {} })
   try {
     await withLab({ name: 'recovery-keys', nodes: 2, controlPlane: 1, image: at('image') }, async (lab) => {
-      const said = await until(lab, 'both are ready', 200, (all) => all.size === 2 && [...all.values()].every(isReady))
+      const said = await until(
+        lab,
+        'both are ready',
+        200,
+        (all) => all.size === 2 && [...all.values()].every(isReady),
+      )
       const [server = '', worker = ''] = [...hostsOf(said, 'control-plane'), ...hostsOf(said, 'worker')]
       const { root } = lab.hosts.find(({ name }) => name === worker)!
       const recoveryKey = newRecoveryKey()
@@ -34,8 +39,14 @@ it.skipIf(isSkipped)(`a site keeps the recovery key of a node that is down${skip
       const disk = await installer.openDisk(join(root, diskPath), 'write')
       const config = regionOf((await readTable(disk))!, partitionNames.config, disk)!
       const volume = { key: randomBytes(64), passphrase: recoveryKey, label: '' }
-      await disk.write(config.offset, (await installer.openPlatform('').makeHeader(volume)).subarray(0, 2 * luksCopyBytes))
-      const files = { [join(systemPaths.config, keyPaths.recovery)]: recoveryKey, [systemPaths.unlocked]: 'tpm' }
+      await disk.write(
+        config.offset,
+        (await installer.openPlatform('').makeHeader(volume)).subarray(0, 2 * luksCopyBytes),
+      )
+      const files = {
+        [join(systemPaths.config, keyPaths.recovery)]: recoveryKey,
+        [systemPaths.unlocked]: 'tpm',
+      }
       for (const [path, text] of Object.entries(files)) {
         mkdirSync(dirname(join(root, path)), { recursive: true })
         writeFileSync(join(root, path), `${text}\n`)
@@ -48,7 +59,9 @@ it.skipIf(isSkipped)(`a site keeps the recovery key of a node that is down${skip
         (await own.conditions()).items.find(({ type }) => type === 'DiskEncrypted')?.message
       await expect.poll(message, patience).toContain('encrypted. The recovery key is on 1 other node.')
       const isEncrypted = async (): Promise<unknown> =>
-        Object.fromEntries((await client.site()).nodes.map(({ name, report }) => [name, report?.protection?.isEncrypted]))
+        Object.fromEntries(
+          (await client.site()).nodes.map(({ name, report }) => [name, report?.protection?.isEncrypted]),
+        )
       await expect.poll(isEncrypted, patience).toEqual({ [server]: false, [worker]: true })
 
       const deputyKey = newOperatorKey()
@@ -58,7 +71,10 @@ it.skipIf(isSkipped)(`a site keeps the recovery key of a node that is down${skip
       await client.addOperatorKey(at('deputy.key'))
       const inBackup = async (): Promise<string> => {
         await client.saveBackup(at('site.age'))
-        return new MusterClient({ key: at('deputy.key') }).recoveryKey({ node: worker, backup: at('site.age') })
+        return new MusterClient({ key: at('deputy.key') }).recoveryKey({
+          node: worker,
+          backup: at('site.age'),
+        })
       }
       await expect.poll(inBackup, patience).toBe(recoveryKey)
 

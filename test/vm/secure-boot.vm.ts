@@ -57,16 +57,21 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
     await vmUntil(lab, 'the first boot is good', 600, () => isGood.test(lab.console('m1')) || undefined)
     await reached(lab, 'ready', 240)
     expect(lab.console('m1')).toMatch(isUnlocked)
-    expect(await shell('muster machine status')).toMatch(/secure boot on\ntpm +2\.0\nencryption +LUKS2, unlocked by the TPM/)
+    expect(await shell('muster machine status')).toMatch(
+      /secure boot on\ntpm +2\.0\nencryption +LUKS2, unlocked by the TPM/,
+    )
     expect(await shell('muster status --site -o wide')).toContain('Secure Boot on, TPM 2.0, encrypted')
     expect(await shell('muster get conditions')).toMatch(/DiskEncrypted +true +Sealed/i)
-    expect(await shell('grep -ao "Microsoft [A-Za-z ]*UEFI CA 20.." /sys/firmware/efi/efivars/db-*')).toMatch(/ROM/)
+    expect(await shell('grep -ao "Microsoft [A-Za-z ]*UEFI CA 20.." /sys/firmware/efi/efivars/db-*')).toMatch(
+      /ROM/,
+    )
     await shell(`echo ${planted} >/opt/local-path-provisioner/text; sync`)
   })
 
   it('cannot unseal while it runs, gives no shell without a password, and has a recovery key for cryptsetup', async () => {
     expect(await tryToUnseal('signed', 'vda5')).toContain('(PCR 11)')
-    const rescue = 'echo id | timeout 20 script -qec "/usr/lib/systemd/systemd-sulogin-shell rescue" /dev/null || true'
+    const rescue =
+      'echo id | timeout 20 script -qec "/usr/lib/systemd/systemd-sulogin-shell rescue" /dev/null || true'
     expect(await shell(rescue)).toContain('root account is locked')
     const input = readFileSync(inLab('operator.key'), 'utf8')
     const script = `umask 077; cat >/run/operator.key
@@ -79,7 +84,10 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
   it('refuses an image of another signer before a byte is written', async () => {
     const before = await digestOfImages()
     const { code, said } = await upgrade(lab, 'm1', 'signed-by-stranger')
-    expect([code, said]).toEqual([1, expect.stringMatching(/ERR_IMAGE_SECURE_BOOT.*not in the firmware's db/s)])
+    expect([code, said]).toEqual([
+      1,
+      expect.stringMatching(/ERR_IMAGE_SECURE_BOOT.*not in the firmware's db/s),
+    ])
     await shell('umount /run/upgrade; sync')
     expect(await digestOfImages()).toBe(before)
   })
@@ -101,7 +109,10 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     expect(said.match(new RegExp(isUnlocked, 'g'))).toHaveLength(4)
     expect(said).toContain('the previous Secure Boot keys are removed')
     expect(runningVersion(await readSlots(lab, 'm1'))).toBe(versionOf('signed-next'))
-    const lists = Buffer.from(await shell('cd /sys/firmware/efi/efivars; cat PK-* KEK-* db-* | base64'), 'base64')
+    const lists = Buffer.from(
+      await shell('cd /sys/firmware/efi/efivars; cat PK-* KEK-* db-* | base64'),
+      'base64',
+    )
     const holds = (keys: 'owner' | 'next'): boolean[] =>
       ['PK', 'KEK', 'db'].map((key) => lists.includes(readFileSync(join(keysOf(keys), `${key}.cer`))))
     expect([holds('owner'), holds('next')]).toEqual([Array(3).fill(false), Array(3).fill(true)])
@@ -111,19 +122,27 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     await shell('bootctl set-oneshot muster-recovery.efi')
     const said = await reboot(/the recovery system is running|disk is locked/)
     expect(said).toMatch(isUnlocked)
-    const files = await vmUntil(lab, 'the recovery answers', 120, () => shell('cat /etc/secret').catch(() => undefined))
+    const files = await vmUntil(lab, 'the recovery answers', 120, () =>
+      shell('cat /etc/secret').catch(() => undefined),
+    )
     expect(files).toBe(password)
     expect(await shell('e2label /dev/mapper/muster-persistent')).toBe('muster-data\n')
   })
 
   it('has no secret on its raw disk', async () => {
-    const keys = (await shell('cd /config/keys; cat muster-* recovery; sed -n 3p /config/ssh/*key')).trim().split('\n')
+    const keys = (await shell('cd /config/keys; cat muster-* recovery; sed -n 3p /config/ssh/*key'))
+      .trim()
+      .split('\n')
     const token = /token: (\S+)/.exec(readFileSync(inLab('config.yaml'), 'utf8'))![1]!
     const search = (texts: readonly string[]): number | null =>
-      spawnSync('grep', ['-qaF', ...texts.flatMap((text) => ['-e', text]), lab.paths('m1').disk], { env: { LC_ALL: 'C' } }).status
+      spawnSync('grep', ['-qaF', ...texts.flatMap((text) => ['-e', text]), lab.paths('m1').disk], {
+        env: { LC_ALL: 'C' },
+      }).status
     expect(keys).toHaveLength(4)
     expect(search(['muster-receipt'])).toBe(0)
-    expect(search([token, password, planted, 'BEGIN OPENSSH PRIVATE KEY', 'BEGIN EC PRIVATE KEY', ...keys])).toBe(1)
+    expect(
+      search([token, password, planted, 'BEGIN OPENSSH PRIVATE KEY', 'BEGIN EC PRIVATE KEY', ...keys]),
+    ).toBe(1)
   })
 
   it('says that PCR 7 has changed, opens with its recovery key, and needs no one at the next boot', async () => {
@@ -164,7 +183,9 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     entry.write('panic=6', entry.indexOf('panic=5'))
     const target = `::/EFI/Linux/muster_${versionOf('signed-next')}.efi`
     writeFileSync(inLab('changed.efi'), entry)
-    execFileSync('mcopy', ['-o', '-i', `${other}@@1M`, inLab('changed.efi'), target], { env: { ...process.env, MTOOLS_SKIP_CHECK: '1' } })
+    execFileSync('mcopy', ['-o', '-i', `${other}@@1M`, inLab('changed.efi'), target], {
+      env: { ...process.env, MTOOLS_SKIP_CHECK: '1' },
+    })
     await boot({ disk: other }, /Error loading .*: (access denied|security violation)/)
 
     await lab.cut('m1')
@@ -172,7 +193,9 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     truncateSync(other, 2 ** 20)
     copyFileSync(isoOf('signed-next'), lab.state.settings.iso)
     await boot({ disk: other, otherDisk: disk }, /stays a live system/)
-    const said = await vmUntil(lab, 'the live system answers', 120, () => tryToUnseal('signed-next', 'vda5').catch(() => undefined))
+    const said = await vmUntil(lab, 'the live system answers', 120, () =>
+      tryToUnseal('signed-next', 'vda5').catch(() => undefined),
+    )
     expect(said).toContain('(PCR 11)')
     await lab.cut('m1')
   })
@@ -190,7 +213,9 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
       await isOff(machine)
     }
     const [encrypted, plain] = [Math.min(...seconds.m1), Math.min(...seconds.m2)]
-    process.stdout.write(`CPU seconds of a boot: encrypted ${seconds.m1.join(', ')}; plain ${seconds.m2.join(', ')}\n`)
+    process.stdout.write(
+      `CPU seconds of a boot: encrypted ${seconds.m1.join(', ')}; plain ${seconds.m2.join(', ')}\n`,
+    )
     expect(encrypted / plain).toBeLessThanOrEqual(1.15)
   })
 
@@ -200,10 +225,14 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     await watch(isGood)
     await shell('muster reset --level erase --force --timeout 1s')
     const said = await reboot(/is erased; powering off/)
-    const times = [...said.matchAll(/\[ *([\d.]+)\] muster: (?:erasing|.* is erased)/g)].map((found) => Number(found[1]))
+    const times = [...said.matchAll(/\[ *([\d.]+)\] muster: (?:erasing|.* is erased)/g)].map((found) =>
+      Number(found[1]),
+    )
     process.stdout.write(`erased in ${(times.at(-1)! - times[0]!).toFixed(1)} s\n`)
     await isOff('m1')
-    expect(spawnSync('grep', ['-qaE', 'muster-tpm2","keyslots|"type":"luks2"', lab.paths('m1').disk]).status).toBe(1)
+    expect(
+      spawnSync('grep', ['-qaE', 'muster-tpm2","keyslots|"type":"luks2"', lab.paths('m1').disk]).status,
+    ).toBe(1)
   })
 })
 
@@ -214,7 +243,12 @@ async function reboot(pattern: RegExp): Promise<string> {
 }
 
 function isOff(machine: string): Promise<true> {
-  return vmUntil(lab, `${machine} is off`, 240, () => !hasPower(lab.machines.find((one) => one.name === machine)!) || undefined)
+  return vmUntil(
+    lab,
+    `${machine} is off`,
+    240,
+    () => !hasPower(lab.machines.find((one) => one.name === machine)!) || undefined,
+  )
 }
 
 /** Runs the initrd's request to the TPM as root, with the signature of an installed image. Returns why it fails. */
@@ -232,7 +266,8 @@ async function digestOfImages(): Promise<string> {
   const { offset } = regionOf((await readTable(disk))!, partitionNames.config, disk)!
   const hash = createHash('sha1')
   // Up to the end of the LUKS2 header's metadata.
-  for await (const part of readRegion(disk, { offset: 0, bytes: offset + 131_072 }, 2 ** 23)) hash.update(part)
+  for await (const part of readRegion(disk, { offset: 0, bytes: offset + 131_072 }, 2 ** 23))
+    hash.update(part)
   await disk.close()
   return hash.digest('hex')
 }
@@ -240,7 +275,10 @@ async function digestOfImages(): Promise<string> {
 /** A real update of dbx, as fwupd makes it. */
 async function revokeStranger(): Promise<void> {
   const read = (keys: 'next' | 'stranger', file: string): Buffer => readFileSync(join(keysOf(keys), file))
-  const signer = { key: createPrivateKey(read('next', 'KEK.key')), certificate: new X509Certificate(read('next', 'KEK.cer')) }
+  const signer = {
+    key: createPrivateKey(read('next', 'KEK.key')),
+    certificate: new X509Certificate(read('next', 'KEK.cer')),
+  }
   const lists = certificateList(new X509Certificate(read('stranger', 'db.cer')))
   const update = signUpdate('dbx', lists, { signer, time: new Date(), mode: 'append' })
   const bytes = Buffer.concat([Buffer.from([0x67, 0, 0, 0]), update]).toString('base64')
@@ -253,11 +291,24 @@ async function addPlainMachine(): Promise<void> {
   const machine = await addMachine(name, false)
   const { disk, variables } = lab.paths(machine)
   copyFileSync(lab.paths('m1').variables, variables)
-  writeFileSync(inLab('plain.yaml'), readFileSync(inLab('config.yaml'), 'utf8').replace('encrypt: tpm', 'encrypt: none'))
+  writeFileSync(
+    inLab('plain.yaml'),
+    readFileSync(inLab('config.yaml'), 'utf8').replace('encrypt: tpm', 'encrypt: none'),
+  )
   const key = createPublicKey(readFileSync(join(imageCache, 'signing.key')))
   writeFileSync(inLab('image.pem'), key.export({ type: 'spki', format: 'pem' }))
   const source = `dir:${imageOf('signed-next')}`
-  muster('install', '--device', disk, '--source', source, '--config', inLab('plain.yaml'), '--key', inLab('image.pem'))
+  muster(
+    'install',
+    '--device',
+    disk,
+    '--source',
+    source,
+    '--config',
+    inLab('plain.yaml'),
+    '--key',
+    inLab('image.pem'),
+  )
   const watch = watchConsole(lab, machine)
   await lab.start(machine)
   await watch(isGood)

@@ -39,7 +39,12 @@ export function readFirstLine(line: Buffer): BackupContent {
   const { secrets, siteConfig, plan } = lineCodec.read(fields, '')
   const { recoveryKeys } = fields
   const encodedPlan = Uint8Array.from(Buffer.from(plan, 'base64'))
-  return { secrets, siteConfig: siteConfig ?? undefined, plan: decodeStrict(certifiedPlanCodec, encodedPlan), ...(recoveryKeys === undefined ? {} : { recoveryKeys: recoveryRecordsCodec.read(recoveryKeys, '') }) }
+  return {
+    secrets,
+    siteConfig: siteConfig ?? undefined,
+    plan: decodeStrict(certifiedPlanCodec, encodedPlan),
+    ...(recoveryKeys === undefined ? {} : { recoveryKeys: recoveryRecordsCodec.read(recoveryKeys, '') }),
+  }
 }
 
 const trailerBytes = 32

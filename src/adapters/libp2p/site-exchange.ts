@@ -16,7 +16,10 @@ export interface ExchangeProtocol {
   readonly requestBytesMax: number
 }
 
-export const recoveryKeysProtocol: ExchangeProtocol = { id: '/muster/recovery-keys/1', requestBytesMax: 64 * 1_024 }
+export const recoveryKeysProtocol: ExchangeProtocol = {
+  id: '/muster/recovery-keys/1',
+  requestBytesMax: 64 * 1_024,
+}
 
 /** A stream ends after this long, whatever the peer does. */
 const streamTimeoutMs = 10_000
@@ -34,7 +37,10 @@ export class Libp2pSite implements SiteExchange {
   #libp2p: Libp2p | undefined
   #respond: SiteResponder | undefined
 
-  constructor(gater: Gater, protocol: ExchangeProtocol = { id: siteProtocol, requestBytesMax: siteRequestBytesMax }) {
+  constructor(
+    gater: Gater,
+    protocol: ExchangeProtocol = { id: siteProtocol, requestBytesMax: siteRequestBytesMax },
+  ) {
     this.#protocol = protocol
     this.#gater = gater
   }

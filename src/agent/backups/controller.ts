@@ -41,7 +41,10 @@ const fullMs: number = 30 * 60_000
 /** How long a request for a backup may go without any server working on it. */
 const unservedMs: number = 3 * 60_000
 
-export interface BackupControllerInit extends Pick<SealerInit, 'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'> {
+export interface BackupControllerInit extends Pick<
+  SealerInit,
+  'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'
+> {
   readonly files: BackupFiles
   readonly distribution: Pick<Distribution, 'snapshot' | 'rehearse'>
   readonly chunks: ChunkExchange

@@ -105,7 +105,12 @@ export class Sealer {
       signer: membership.self,
     }
     const recoveryKeys = this.#init.recoveryKeys?.() ?? []
-    const content = { secrets, plan, siteConfig: await siteConfig(), ...(recoveryKeys.length > 0 ? { recoveryKeys } : {}) }
+    const content = {
+      secrets,
+      plan,
+      siteConfig: await siteConfig(),
+      ...(recoveryKeys.length > 0 ? { recoveryKeys } : {}),
+    }
     return files.seal({ draft, content, snapshot })
   }
 

@@ -86,7 +86,8 @@ export async function startEncryption(init: EncryptionInit, signal: AbortSignal)
       const nodeId = body && nodeNamed(body, node)
       if (nodeId === undefined) throw missing(`the plan has no node ${node}`)
       const record = await keys.find(nodeId)
-      if (record === undefined) throw missing(`no reachable node has one for ${node}, whose disk may not be encrypted`)
+      if (record === undefined)
+        throw missing(`no reachable node has one for ${node}, whose disk may not be encrypted`)
       const codes = Object.fromEntries(record.codes.map(({ operator, code }) => [operator, code]))
       return { apiVersion, kind: 'RecoveryKey', nodeId, codes }
     },

@@ -6,7 +6,10 @@ import { readIfThere, writeDurably } from '../../system/files.ts'
 
 const label = 'muster/recovery-key/1'
 
-export function signRecord(fields: Omit<RecoveryRecord, 'signature'>, crypto: Pick<Crypto, 'sign'>): RecoveryRecord {
+export function signRecord(
+  fields: Omit<RecoveryRecord, 'signature'>,
+  crypto: Pick<Crypto, 'sign'>,
+): RecoveryRecord {
   return { ...fields, signature: Buffer.from(crypto.sign(label, fields)).toString('hex') }
 }
 
@@ -28,7 +31,10 @@ export class RecordStore {
   /** A damaged file counts as empty: the other nodes send their records again. */
   static async open(path: string): Promise<RecordStore> {
     try {
-      return new RecordStore(path, recoveryRecordsCodec.read(JSON.parse((await readIfThere(path)) ?? '[]'), ''))
+      return new RecordStore(
+        path,
+        recoveryRecordsCodec.read(JSON.parse((await readIfThere(path)) ?? '[]'), ''),
+      )
     } catch {
       return new RecordStore(path, [])
     }
@@ -51,7 +57,9 @@ export class RecordStore {
     const written = this.#writing.then(async () => {
       const news = records.filter((record) => this.isNews(record)).toSorted((a, b) => a.serial - b.serial)
       if (news.length === 0) return
-      const next = new Map([...this.all, ...news].flatMap((one) => (kept.has(one.nodeId) ? [[one.nodeId, one]] : [])))
+      const next = new Map(
+        [...this.all, ...news].flatMap((one) => (kept.has(one.nodeId) ? [[one.nodeId, one]] : [])),
+      )
       await writeDurably(this.#path, `${JSON.stringify([...next.values()])}\n`, 0o600)
       this.#records = next
     })

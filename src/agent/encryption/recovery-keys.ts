@@ -84,7 +84,10 @@ export class RecoveryKeys {
     const { store, connected, crypto } = this.#init
     const responses = await Promise.all(connected().map((peer) => this.#ask(peer, [], [node])))
     const others = responses.flatMap((response) => response?.records.slice(0, 1) ?? [])
-    return [store.get(node) ?? [], others.filter((record) => record.nodeId === node && isGenuine(record, crypto))]
+    return [
+      store.get(node) ?? [],
+      others.filter((record) => record.nodeId === node && isGenuine(record, crypto)),
+    ]
       .flat()
       .toSorted((a, b) => b.serial - a.serial)[0]
   }

@@ -139,7 +139,10 @@ export class SiteObserver {
     const { usage, scrub } = this.#init
     const view = this.#init.view()
     if (this.#report === undefined || view.now - this.#report.at >= reuseMs.report)
-      this.#report = { report: nodeReport(view, status(), usage(), scrub, this.#init.protection?.()), at: view.now }
+      this.#report = {
+        report: nodeReport(view, status(), usage(), scrub, this.#init.protection?.()),
+        at: view.now,
+      }
     return this.#report
   }
 

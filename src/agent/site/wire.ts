@@ -110,44 +110,44 @@ const protection = struct({
 })
 
 const reportFields = {
-    ready: boolean,
-    phase: word,
-    problems: list(
-      struct({ type: codeCodec, reason: word, message: sentence, hint: sentence, forMs: integer() }),
-      listMax,
-    ),
-    waiting: list(
-      struct({
-        for: word,
-        have: count,
-        need: count,
-        missing: list(word, listMax),
-        message: sentence,
-        forMs: integer(),
-      }),
-      listMax,
-    ),
-    usage: nullable(
-      struct({
-        cpus: count,
-        load: amount,
-        memoryBytes: amount,
-        memoryAvailableBytes: amount,
-        diskBytes: amount,
-        diskAvailableBytes: amount,
-        uptimeSeconds: amount,
-      }),
-    ),
-    paths: list(
-      struct({
-        to: nodeId,
-        kind: oneOf('lan', 'direct', 'relayed', 'broken'),
-        relay: word,
-        rttMs: nullable(amount),
-      }),
-      pathsMax,
-    ),
-    pathCounts: struct({ lan: count, direct: count, relayed: count, broken: count }),
+  ready: boolean,
+  phase: word,
+  problems: list(
+    struct({ type: codeCodec, reason: word, message: sentence, hint: sentence, forMs: integer() }),
+    listMax,
+  ),
+  waiting: list(
+    struct({
+      for: word,
+      have: count,
+      need: count,
+      missing: list(word, listMax),
+      message: sentence,
+      forMs: integer(),
+    }),
+    listMax,
+  ),
+  usage: nullable(
+    struct({
+      cpus: count,
+      load: amount,
+      memoryBytes: amount,
+      memoryAvailableBytes: amount,
+      diskBytes: amount,
+      diskAvailableBytes: amount,
+      uptimeSeconds: amount,
+    }),
+  ),
+  paths: list(
+    struct({
+      to: nodeId,
+      kind: oneOf('lan', 'direct', 'relayed', 'broken'),
+      relay: word,
+      rttMs: nullable(amount),
+    }),
+    pathsMax,
+  ),
+  pathCounts: struct({ lan: count, direct: count, relayed: count, broken: count }),
 }
 
 export const reportBodyCodec: Codec<ReportBody> = struct({

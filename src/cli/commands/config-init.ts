@@ -174,7 +174,17 @@ interface Site {
   readonly isEncrypted: boolean
 }
 
-function siteText({ name, machines, join, until, token, voucher, sshKeys, method, isEncrypted }: Site): string {
+function siteText({
+  name,
+  machines,
+  join,
+  until,
+  token,
+  voucher,
+  sshKeys,
+  method,
+  isEncrypted,
+}: Site): string {
   const system = `hostname: "node-{{ trunc 4 .MachineID }}"
 
 # Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.

@@ -236,7 +236,9 @@ async function refuseEncryption(text: string): Promise<void> {
   const { readInstallOptions } = await import('../../os/install/install-options.ts')
   const { config } = readConfig([{ path: '', text }], 'machine')
   if (readInstallOptions(config?.machine.install).options.encrypt === 'tpm')
-    throw usage('the configuration encrypts disks, which needs --secure-boot DIR: see `muster image keys --help`')
+    throw usage(
+      'the configuration encrypts disks, which needs --secure-boot DIR: see `muster image keys --help`',
+    )
 }
 
 async function check(invocation: Invocation): Promise<0 | 1> {

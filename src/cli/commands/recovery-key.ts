@@ -13,7 +13,11 @@ a secret. Enter it at that screen. See docs/secure-boot.md.`,
   positionals: [{ name: 'NODE', optional: true }],
   flags: {
     from: { type: 'string', value: 'FILE', summary: 'take it from this backup instead of the site' },
-    code: { type: 'string', value: 'CODE', summary: 'the code that the locked machine shows, instead of NODE' },
+    code: {
+      type: 'string',
+      value: 'CODE',
+      summary: 'the code that the locked machine shows, instead of NODE',
+    },
     ...signingFlags,
     ...agentFlags,
   },

@@ -1024,7 +1024,8 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['DataUnreachable'],
         cause: '`/persist` could not be mounted at boot.',
-        action: 'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot. On an encrypted disk, the device is `/dev/mapper/muster-persistent`.',
+        action:
+          'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot. On an encrypted disk, the device is `/dev/mapper/muster-persistent`.',
       },
       {
         status: 'false',
@@ -1304,7 +1305,11 @@ export const conditionCatalogue = {
           'For five minutes, the recovery key could not be sealed to the current operator keys, or no other node has taken it.',
         action: 'Fix what the message names. Nodes with muster 0.2.0 or older keep no recovery keys.',
       },
-      { status: 'unknown', reasons: ['NotRequested'], cause: 'The configuration does not ask for encryption.' },
+      {
+        status: 'unknown',
+        reasons: ['NotRequested'],
+        cause: 'The configuration does not ask for encryption.',
+      },
     ],
   },
 } as const

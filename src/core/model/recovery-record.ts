@@ -15,8 +15,6 @@ export interface RecoveryRecord {
   readonly signature: string
 }
 
-
-
 const recordCodec: Codec<RecoveryRecord> = struct({
   nodeId: pattern(nodeIdPattern, 'a node id'),
   serial: integer(),
@@ -31,7 +29,10 @@ const recordCodec: Codec<RecoveryRecord> = struct({
 })
 
 /** At most one for each node that a plan names. */
-export const recoveryRecordsCodec: Codec<readonly RecoveryRecord[]> = list(recordCodec, assignmentsMax + retiredMax)
+export const recoveryRecordsCodec: Codec<readonly RecoveryRecord[]> = list(
+  recordCodec,
+  assignmentsMax + retiredMax,
+)
 
 /** The node of a plan that has this name or id. A retired one may still have a disk to read. */
 export function nodeNamed({ assignments, retired }: PlanBody, text: string): NodeId | undefined {

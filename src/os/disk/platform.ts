@@ -31,7 +31,11 @@ export function createPlatform({ run }: { readonly run: RunProgram }, root: stri
     (await readFile(pathOf(name, keyVendors.PK)).catch(() => undefined))?.[4] === 1
   const tool = async (argv: readonly string[], input?: string): Promise<void> => {
     const environment = { TPM2TOOLS_TCTI: `device:${device}` }
-    const { exitCode, stderr } = await run(argv, { environment, timeoutMs: toolTimeoutMs, input: input ?? '' })
+    const { exitCode, stderr } = await run(argv, {
+      environment,
+      timeoutMs: toolTimeoutMs,
+      input: input ?? '',
+    })
     if (exitCode === 0) return
     const detail = stderr.trim().split('\n').slice(-2).join(' ')
     throw new MusterError('ERR_PROGRAM', { program: argv.slice(0, 2).join(' '), detail })
@@ -60,7 +64,9 @@ export function createPlatform({ run }: { readonly run: RunProgram }, root: stri
       }
     },
     async readPcr(index) {
-      const text = await readFile(join(root, `/sys/class/tpm/tpm0/pcr-sha256/${index}`), 'utf8').catch(() => '')
+      const text = await readFile(join(root, `/sys/class/tpm/tpm0/pcr-sha256/${index}`), 'utf8').catch(
+        () => '',
+      )
       return text.trim().toLowerCase()
     },
     readEventLog: () =>
@@ -106,7 +112,10 @@ export function createPlatform({ run }: { readonly run: RunProgram }, root: stri
           'key-file': '-',
         }
         const words = Object.entries(options).map(([name, value]) => `--${name}=${value}`)
-        await tool(['cryptsetup', 'luksFormat', '--batch-mode', '--disable-locks', ...words, at('volume')], passphrase)
+        await tool(
+          ['cryptsetup', 'luksFormat', '--batch-mode', '--disable-locks', ...words, at('volume')],
+          passphrase,
+        )
         return (await readFile(at('volume'))).subarray(0, luksHeaderBytes)
       }),
   }

@@ -16,7 +16,8 @@ export type MicrosoftCertificates = Readonly<Record<'KEK' | 'db', readonly X509C
 const wanted = {
   KEK: {
     'Microsoft Corporation KEK CA 2011': 'a1117f516a32cefcba3f2d1ace10a87972fd6bbe8fe0d0b996e09e65d802a503',
-    'Microsoft Corporation KEK 2K CA 2023': '3cd3f0309edae228767a976dd40d9f4affc4fbd5218f2e8cc3c9dd97e8ac6f9d',
+    'Microsoft Corporation KEK 2K CA 2023':
+      '3cd3f0309edae228767a976dd40d9f4affc4fbd5218f2e8cc3c9dd97e8ac6f9d',
   },
   db: {
     'Microsoft Corporation UEFI CA 2011': '48e99b991f57fc52f76149599bff0a58c47154229b9f8d603ac40d3500248507',
@@ -33,7 +34,8 @@ export function readMicrosoftCertificates(directory: string): MicrosoftCertifica
   const found = new Map(certificatesBelow(directory).map((each) => [sha256(each.raw).toString('hex'), each]))
   const missing = Object.entries({ ...wanted.KEK, ...wanted.db }).filter(([, digest]) => !found.has(digest))
   if (missing.length > 0) throw unavailable(`${directory} lacks ${missing.map(([name]) => name).join(', ')}`)
-  const pick = (digests: object): X509Certificate[] => Object.values(digests).map((digest) => found.get(digest)!)
+  const pick = (digests: object): X509Certificate[] =>
+    Object.values(digests).map((digest) => found.get(digest)!)
   return { KEK: pick(wanted.KEK), db: pick(wanted.db) }
 }
 
@@ -51,7 +53,9 @@ function certificatesBelow(directory: string): readonly X509Certificate[] {
 }
 
 /** Takes them from a Debian package on this machine's mirror, without root. Throws ERR_MICROSOFT_CERTIFICATES. */
-export async function fetchMicrosoftCertificates(say: (line: string) => void): Promise<MicrosoftCertificates> {
+export async function fetchMicrosoftCertificates(
+  say: (line: string) => void,
+): Promise<MicrosoftCertificates> {
   const line = debianSources(source.suite).find((each) => each.split(' ')[2] === source.suite)
   if (line === undefined) throw unavailable("this machine's apt sources name no Debian mirror")
   say(`taking Microsoft's certificates from the Debian package ${source.package}`)
@@ -67,7 +71,15 @@ export async function fetchMicrosoftCertificates(say: (line: string) => void): P
       'Acquire::Languages=none',
     ].flatMap((option) => ['-o', option])
     await runProgram(['apt-get', ...options, 'update'])
-    await runProgram(['env', '-C', work, 'apt-get', ...options, 'download', `${source.package}/${source.suite}`])
+    await runProgram([
+      'env',
+      '-C',
+      work,
+      'apt-get',
+      ...options,
+      'download',
+      `${source.package}/${source.suite}`,
+    ])
     const archive = readdirSync(work).find((name) => name.endsWith('.deb')) ?? ''
     await runProgram(['dpkg-deb', '--extract', join(work, archive), join(work, 'files')])
     return readMicrosoftCertificates(join(work, 'files'))

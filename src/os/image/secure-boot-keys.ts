@@ -53,7 +53,8 @@ export async function makeSecureBootKeys(directory: string, options: NewKeysOpti
     KEK: microsoft.KEK.map(ofMicrosoft),
     db: [...microsoft.db.map(ofMicrosoft), ...trusted.map((each) => certificateList(each))],
   }
-  const lists = (name: Name): Buffer => Buffer.concat([certificateList(signers[name].certificate), ...others[name]])
+  const lists = (name: Name): Buffer =>
+    Buffer.concat([certificateList(signers[name].certificate), ...others[name]])
   // Later than the previous keys and than the addition, whatever the clock says.
   const time = new Date(Math.max(Date.now(), (previous?.time.getTime() ?? 0) + 2_000))
   const update = (name: Name, signer: Signer): Buffer =>
@@ -103,7 +104,8 @@ export function readSecureBootKeys(directory: string): SecureBootKeys {
     const signer = readSigner(directory, 'db')
     const enrolment = new Map(names.map((name) => [`${name}.auth`, read(`${name}.auth`)]))
     const own = { signer: signer.certificate }
-    if (!existsSync(join(directory, 'replaces'))) return { signer, enrolment, trust: own, addition: undefined }
+    if (!existsSync(join(directory, 'replaces')))
+      return { signer, enrolment, trust: own, addition: undefined }
     const updates = { KEK: read('replaces/KEK.auth'), PK: read('replaces/PK.auth'), db: read('db.auth') }
     const replaces = { signer: new X509Certificate(read('replaces/db.cer')), updates }
     return { signer, enrolment, trust: { ...own, replaces }, addition: read('replaces/add.auth') }

@@ -69,7 +69,8 @@ export function trustedSigner(file: string, program: Buffer, keys: FirmwareKeys)
 
 /** Throws ERR_IMAGE_SECURE_BOOT unless a boot entry can unlock a disk that is sealed for its signer. */
 export function requireUnlocking(file: string, entry: Buffer, signer: X509Certificate): void {
-  if (!canUnseal(entry, signer)) throw untrusted(`${file} has no signed measurement to unlock an encrypted disk`)
+  if (!canUnseal(entry, signer))
+    throw untrusted(`${file} has no signed measurement to unlock an encrypted disk`)
 }
 
 /**

@@ -36,7 +36,10 @@ export async function sealMachine(security: BootSecurity, root: string): Promise
 }
 
 /** At the beginning of a boot that needed the recovery key: makes sure that the next one does not. Returns lines for the log. */
-export async function sealAfterRecovery(installer: InstallerComponents, root: string): Promise<readonly string[]> {
+export async function sealAfterRecovery(
+  installer: InstallerComponents,
+  root: string,
+): Promise<readonly string[]> {
   if ((await readIfThere(join(root, systemPaths.unlocked)))?.trim() !== 'recovery-key') return []
   try {
     await sealMachine(await securityOfMachine(installer, root), root)
@@ -49,7 +52,10 @@ export async function sealAfterRecovery(installer: InstallerComponents, root: st
 }
 
 /** What protects the machine below `root` in this boot. */
-export async function readProtection(root: string, installer: InstallerComponents = createInstaller()): Promise<MachineProtection> {
+export async function readProtection(
+  root: string,
+  installer: InstallerComponents = createInstaller(),
+): Promise<MachineProtection> {
   const { platform, encrypted, running } = await securityOfMachine(installer, root)
   const unlockedBy = (await readIfThere(join(root, systemPaths.unlocked)))?.trim()
   const previous = running?.replaces?.signer

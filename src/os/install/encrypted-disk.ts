@@ -65,7 +65,10 @@ export async function openEncryptedDisk(
 }
 
 /** The agent and an upgrade write different tokens of the same header. */
-async function lockHeader(installer: InstallerComponents, root: string): Promise<{ release(): Promise<void> }> {
+async function lockHeader(
+  installer: InstallerComponents,
+  root: string,
+): Promise<{ release(): Promise<void> }> {
   for (let tries = 1; ; tries++) {
     const lock = await installer.lock(join(root, systemPaths.headerLock))
     if ('release' in lock) return lock

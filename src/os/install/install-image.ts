@@ -3,7 +3,15 @@ import { pipe } from 'it-pipe'
 import { freshEntryName } from '../model/entry-name.ts'
 import type { EncodedGpt, GptPiece } from '../model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
-import { configPaths, espPaths, imageFiles, keyPaths, luksHeaderBytes, partitionNames, volumeSectorBytes } from '../model/layout.ts'
+import {
+  configPaths,
+  espPaths,
+  imageFiles,
+  keyPaths,
+  luksHeaderBytes,
+  partitionNames,
+  volumeSectorBytes,
+} from '../model/layout.ts'
 import { loaderConfig } from '../model/loader-settings.ts'
 import type { Architecture, FileDigest, ImageManifest } from '../model/manifest.ts'
 import type { ExtraPartition, RequestedPartitions, PlannedPartition } from '../model/partitions.ts'

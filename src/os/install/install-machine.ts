@@ -143,7 +143,8 @@ export async function installOnPath(
   path: string,
   init: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
 ): Promise<InstallReceipt> {
-  if (init.options.encrypt !== 'none') throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
+  if (init.options.encrypt !== 'none')
+    throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
   const source = await installer.openSource(init.source)
   try {
     return await installOn(installer, path, await openImage(source, init.verify), init)
@@ -163,7 +164,9 @@ async function installOn(
   try {
     if (isInRegistry(source)) await verifyBeforeErasing(disk, image, say)
     if (encryption !== undefined && (await wasUsed(disk)))
-      say(`warning: what ${path} held before is not overwritten, and may stay readable: see docs/secure-boot.md`)
+      say(
+        `warning: what ${path} held before is not overwritten, and may stay readable: see docs/secure-boot.md`,
+      )
     return await installImage(
       { disk, image, fileSystems: installer.fileSystems },
       {

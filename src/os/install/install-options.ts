@@ -164,7 +164,8 @@ function readEncryption(install: Readonly<Record<string, unknown>>, no: Refuse):
   const other = labels.find((label) => !encryptedLabels.has(label))
   if (other !== undefined)
     no('encrypted_partitions', `can name only COS_OEM and COS_PERSISTENT, not ${JSON.stringify(other)}`)
-  if (labels.length > 0 && install['encrypt'] === 'none') no('encrypt', 'contradicts install.encrypted_partitions')
+  if (labels.length > 0 && install['encrypt'] === 'none')
+    no('encrypt', 'contradicts install.encrypted_partitions')
   return labels.length > 0 || install['encrypt'] === 'tpm' ? 'tpm' : 'none'
 }
 
@@ -203,7 +204,11 @@ function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra
 /** File systems that the installer makes. */
 const fileSystems = ['ext4', 'ext2', 'vfat'] as const
 
-function readExtra(value: unknown, encrypt: InstallOptions['encrypt'], no: Refuse): readonly ExtraPartition[] {
+function readExtra(
+  value: unknown,
+  encrypt: InstallOptions['encrypt'],
+  no: Refuse,
+): readonly ExtraPartition[] {
   if (value === undefined || value === null) return []
   if (!Array.isArray(value)) {
     no('extra-partitions', 'must be a list')
@@ -216,10 +221,14 @@ function readExtra(value: unknown, encrypt: InstallOptions['encrypt'], no: Refus
     const [name, label, fs] = [textOf(given['name']), textOf(given['label']), textOf(given['fs'])]
     const bytes = bytesOf(given['size'])
     for (const other of Object.keys(given)) {
-      if (!['name', 'label', 'fs', 'size', 'encrypted'].includes(other)) no(`${key}.${other}`, 'is not supported')
+      if (!['name', 'label', 'fs', 'size', 'encrypted'].includes(other))
+        no(`${key}.${other}`, 'is not supported')
     }
     if (given['encrypted'] !== false && (encrypt === 'tpm' || given['encrypted'] !== undefined))
-      no(key, 'cannot be encrypted: accept that with `encrypted: false`, or keep the data in install.bind_mounts')
+      no(
+        key,
+        'cannot be encrypted: accept that with `encrypted: false`, or keep the data in install.bind_mounts',
+      )
     if (name === undefined || name.startsWith('muster-') || name.length > 36) {
       no(`${key}.name`, 'is required, must have at most 36 characters, and must not begin with `muster-`')
     }

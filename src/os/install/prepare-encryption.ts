@@ -37,11 +37,14 @@ export function cannotEncrypt(detail: string): MusterError {
 /** Without an operator key, no one could get the recovery key of a locked machine. Throws ERR_ENCRYPTION. */
 export function encryptionOwner({ token }: Pick<AgentConfig, 'token'>): EncryptionOwner {
   if (token === undefined)
-    throw cannotEncrypt('`muster.token` must be in the configuration that is installed, not in the image or a file')
+    throw cannotEncrypt(
+      '`muster.token` must be in the configuration that is installed, not in the image or a file',
+    )
   const parsed = parseToken(token, tokenPrimitives)
   if (!parsed.ok) throw cannotEncrypt(`the token is not valid: ${parsed.detail}`)
   const { operatorKey } = parsed.token
-  if (operatorKey === 'none') throw cannotEncrypt('the token names no operator key to seal the recovery key to')
+  if (operatorKey === 'none')
+    throw cannotEncrypt('the token names no operator key to seal the recovery key to')
   return { token, operatorKey }
 }
 
@@ -77,7 +80,9 @@ export async function prepareEncryption(
   const { operatorKey } = owner
   const header = withTokens(config.header, {
     'muster-tpm2': await makeSeals(platform, config.key, { signers: [signer], states: [keys], running }),
-    'muster-recovery': recoveryItems('', [{ operator: operatorKey, code: sealRecoveryKey(passphrase, operatorKey) }]),
+    'muster-recovery': recoveryItems('', [
+      { operator: operatorKey, code: sealRecoveryKey(passphrase, operatorKey) },
+    ]),
   })
   const hex = ({ key }: Volume): string => `${Buffer.from(key).toString('hex')}\n`
   const files = {
@@ -90,7 +95,9 @@ export async function prepareEncryption(
 }
 
 function commandLineConfig(entry: Buffer): string {
-  const words = Buffer.from(sectionContent(entry, '.cmdline') ?? []).toString().split(' ')
+  const words = Buffer.from(sectionContent(entry, '.cmdline') ?? [])
+    .toString()
+    .split(' ')
   const prefix = `${kernelParameters.config}=`
   const values = words.filter((word) => word.startsWith(prefix)).map((word) => word.slice(prefix.length))
   return values.map((value) => Buffer.from(value, 'base64').toString()).join('\n')

@@ -92,6 +92,10 @@ export async function stepsToPrepare(
     const prepared = { imageId, version, file: writer.file, sha256: files[imageFiles.installed].sha256 }
     await components.records.save(encodeRecords({ ...records, prepared }))
   }
-  const steps = [...admitted.steps, ...writer.steps(moved), { name: 'note', title: 'marking the image as ready', run: note }]
+  const steps = [
+    ...admitted.steps,
+    ...writer.steps(moved),
+    { name: 'note', title: 'marking the image as ready', run: note },
+  ]
   return { verdict, steps }
 }

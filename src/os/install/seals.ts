@@ -87,7 +87,9 @@ function bootsOf(
         detail: "the firmware's event log does not show how PCR 7 would change with another key",
       })
     // This boot is known to work, whatever the firmware measures. But a key that it trusted must not stay useful.
-    const hasLostKey = own.some((each) => holdsCertificate(measured, each) && !holdsCertificate(keys.db, each))
+    const hasLostKey = own.some(
+      (each) => holdsCertificate(measured, each) && !holdsCertificate(keys.db, each),
+    )
     return [...predicted, ...(hasLostKey ? [] : current.map((signer) => ({ signer, pcr7 })))]
   })
   if (boots.length > 0) return boots

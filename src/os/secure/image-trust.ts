@@ -23,7 +23,10 @@ interface Stored {
 }
 
 export function encodeImageTrust({ signer, replaces }: ImageTrust): string {
-  const updates = Object.entries(replaces?.updates ?? {}).map(([name, each]) => [name, each.toString('base64')])
+  const updates = Object.entries(replaces?.updates ?? {}).map(([name, each]) => [
+    name,
+    each.toString('base64'),
+  ])
   const previous = replaces && { signer: replaces.signer.toString(), ...Object.fromEntries(updates) }
   return `${JSON.stringify({ signer: signer.toString(), replaces: previous }, undefined, 2)}\n`
 }

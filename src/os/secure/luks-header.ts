@@ -31,7 +31,9 @@ function checksumOf(copy: Buffer): Buffer {
 }
 
 function copiesOf(header: Uint8Array): readonly Buffer[] {
-  return magics.map((_, index) => Buffer.from(header.subarray(index * luksCopyBytes).subarray(0, luksCopyBytes)))
+  return magics.map((_, index) =>
+    Buffer.from(header.subarray(index * luksCopyBytes).subarray(0, luksCopyBytes)),
+  )
 }
 
 /** -1 for a damaged copy. */
@@ -75,7 +77,8 @@ export async function readToken(
 
 /** A copy of a header in which these tokens are replaced. Throws ERR_DISK. */
 export function withTokens(header: Uint8Array, tokens: Partial<Tokens>): Buffer {
-  const refuse = (detail: string): MusterError => new MusterError('ERR_DISK', { disk: 'the LUKS2 header', detail })
+  const refuse = (detail: string): MusterError =>
+    new MusterError('ERR_DISK', { disk: 'the LUKS2 header', detail })
   const newest = newestOf(header)?.copy
   if (newest === undefined) throw refuse('both copies are damaged')
   const metadata = metadataOf(newest)
@@ -109,7 +112,8 @@ export async function writeTokens(
   const before = await disk.read(offset, 2 * luksCopyBytes)
   const same = await Promise.all(
     Object.entries(tokens).map(
-      async ([type, items]) => String(await readToken(disk, { offset, bytes: 0 }, type as keyof Tokens)) === String(items),
+      async ([type, items]) =>
+        String(await readToken(disk, { offset, bytes: 0 }, type as keyof Tokens)) === String(items),
     ),
   )
   if (same.every(Boolean) && new Set(copiesOf(before).map(sequenceOf)).size === 1) return

@@ -59,7 +59,8 @@ async function addNode(isEncrypted: boolean): Promise<TestNode> {
     own: isEncrypted
       ? {
           seal: async (operators) => operators.map((operator) => ({ operator, code: 'A'.repeat(103) })),
-          show: async (_, codes) => void shown.splice(0, shown.length, ...codes.map(({ operator }) => operator)),
+          show: async (_, codes) =>
+            void shown.splice(0, shown.length, ...codes.map(({ operator }) => operator)),
         }
       : undefined,
     port: {
@@ -123,7 +124,12 @@ it('follows the operator keys, and is not rolled back by a holder that was away'
 })
 
 it('takes no record that another node has signed, and none of a node outside the plan', async () => {
-  const [victim, server, liar, outsider] = [await addNode(true), await addNode(false), await addNode(false), await addNode(true)]
+  const [victim, server, liar, outsider] = [
+    await addNode(true),
+    await addNode(false),
+    await addNode(false),
+    await addNode(true),
+  ]
   members.pop()
   await settle()
   const forged = signRecord({ nodeId: victim.id, serial: 2 ** 50, codes: [] }, liar.crypto)
@@ -159,7 +165,10 @@ describe('the condition', () => {
     [{ keepFault: 'It cannot.' }, 'false RecoveryKeyNotKept'],
     [{ protection: { ...sealed, sealFault: 'Secure Boot is off' } }, 'false NotSealed'],
     [{ protection: plain }, 'false NotEncrypted'],
-    [{ protection: plain, isWanted: false }, 'unknown NotRequested: Secure Boot off, TPM 2.0, not encrypted.'],
+    [
+      { protection: plain, isWanted: false },
+      'unknown NotRequested: Secure Boot off, TPM 2.0, not encrypted.',
+    ],
   ])('with %j', (change, text) => {
     const { status, reason, message } = diskEncrypted({ ...usual, ...change })
     expect(`${status} ${reason}: ${message}`).toContain(text)

@@ -30,7 +30,9 @@ function erase(encrypted = ''): { readonly status: number | null; readonly said:
     .replaceAll('/sys/', `${top}/sys/`)
     .replaceAll('"/dev/$', `"${top}/dev/$`)
     .replaceAll('>/dev/kmsg', '')
-  const { status, stdout } = spawnSync('sh', ['-c', script, 'erase.sh', 'vda', encrypted], { encoding: 'utf8' })
+  const { status, stdout } = spawnSync('sh', ['-c', script, 'erase.sh', 'vda', encrypted], {
+    encoding: 'utf8',
+  })
   return { status, said: stdout.trim().split('\n') }
 }
 
@@ -54,7 +56,10 @@ function makeDisk(mebibytes: number): void {
 it('overwrites only the keys of an encrypted disk, and the partitions that are not encrypted', () => {
   makeDisk(3)
   expect(erase('1').status).toBe(0)
-  expect(names.filter((_, index) => isEmpty(`dev/vda${index + 1}`, 3))).toEqual(['muster-config', 'of the site'])
+  expect(names.filter((_, index) => isEmpty(`dev/vda${index + 1}`, 3))).toEqual([
+    'muster-config',
+    'of the site',
+  ])
   expect(readFileSync(join(top, 'dev/vda7')).indexOf('a secret')).toBeGreaterThanOrEqual(luksHeaderBytes)
 })
 

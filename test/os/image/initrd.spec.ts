@@ -250,10 +250,13 @@ kernel/drivers/scsi/aic94xx/aic94xx.ko:
 })
 
 describe('the programs', () => {
-  it.each(['init.sh', 'distrust.sh', 'erase.sh', 'unlock.sh'])('%s is read by a shell without an error', (name) => {
-    const script = new URL(`../../../src/os/image/initrd/${name}`, import.meta.url).pathname
-    expect(() => execFileSync('sh', ['-n', script])).not.toThrow()
-  })
+  it.each(['init.sh', 'distrust.sh', 'erase.sh', 'unlock.sh'])(
+    '%s is read by a shell without an error',
+    (name) => {
+      const script = new URL(`../../../src/os/image/initrd/${name}`, import.meta.url).pathname
+      expect(() => execFileSync('sh', ['-n', script])).not.toThrow()
+    },
+  )
 })
 
 /** A reader of its own, written from the kernel's description of the format (`buffer-format.rst`). */

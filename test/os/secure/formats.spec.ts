@@ -49,7 +49,8 @@ describe.skipIf(isSkipped)(`the keys of Secure Boot${note}`, () => {
       changed[offset]! ^= 1
       expect(verifiedSignature(changed)).toBeUndefined()
     }
-    for (const length of [0, 100, signed.length - 8]) expect(verifiedSignature(signed.subarray(0, length))).toBeUndefined()
+    for (const length of [0, 100, signed.length - 8])
+      expect(verifiedSignature(signed.subarray(0, length))).toBeUndefined()
   })
 
   it('are private, are never overwritten, and keep other certificates trusted', async () => {
@@ -59,13 +60,20 @@ describe.skipIf(isSkipped)(`the keys of Secure Boot${note}`, () => {
     expect(existsSync(at('lost'))).toBe(false)
     const other = keys.signer.certificate
     const microsoft = async () => ({ KEK: [other], db: [] })
-    await makeSecureBootKeys(at('next'), { name: 'n', microsoft, trusted: [at('db.pem')], replaces: at('keys') })
+    await makeSecureBootKeys(at('next'), {
+      name: 'n',
+      microsoft,
+      trusted: [at('db.pem')],
+      replaces: at('keys'),
+    })
     for (const name of ['PK.key', 'KEK.key']) rmSync(at(`next/${name}`))
     const { enrolment, trust, addition } = readSecureBootKeys(at('next'))
     const holds = [...enrolment.values()].map((update) => holdsCertificate(readUpdate(update).lists, other))
     expect(holds).toEqual([false, true, true])
     // Firmware takes only an update that is later than the one before.
-    const times = [keys.enrolment.get('db.auth')!, addition!, enrolment.get('db.auth')!].map((each) => Number(readUpdate(each).time))
+    const times = [keys.enrolment.get('db.auth')!, addition!, enrolment.get('db.auth')!].map((each) =>
+      Number(readUpdate(each).time),
+    )
     expect([...new Set(times)].toSorted((a, b) => a - b)).toEqual(times)
     expect(parseImageTrust(encodeImageTrust(trust)).replaces?.updates).toEqual(trust.replaces?.updates)
   })
@@ -96,7 +104,9 @@ describe('a recovery code', () => {
     encrypter.addRecipient({
       wrapFileKey: (fileKey) => {
         const groups = Array.from({ length: 8 }, (_, index) => Buffer.from(fileKey).readUInt16BE(2 * index))
-        const bytes = Buffer.from(base32crockford.decode(sealRecoveryKey(groups.join('-'), operator.publicKey)))
+        const bytes = Buffer.from(
+          base32crockford.decode(sealRecoveryKey(groups.join('-'), operator.publicKey)),
+        )
         return [new Stanza(['X25519', bytes.toString('base64', 0, 32).replace('=', '')], bytes.subarray(32))]
       },
     })

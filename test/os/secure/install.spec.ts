@@ -27,7 +27,14 @@ import { insertMedia } from '../install/support/media.ts'
 import type { Judge } from '../install/support/world.ts'
 import { blankMachine, cutEverywhere, MemoryMachine } from '../install/support/world.ts'
 import { Board } from './support/board.ts'
-import { configFiles, headerOf, installOn, prepareOn, regionNamed, site } from './support/encrypted-machine.ts'
+import {
+  configFiles,
+  headerOf,
+  installOn,
+  prepareOn,
+  regionNamed,
+  site,
+} from './support/encrypted-machine.ts'
 import type { SignedImage } from './support/signed-image.ts'
 import { asMedia, isSkipped, newKeys, note, signedImage } from './support/signed-image.ts'
 
@@ -71,13 +78,22 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     machine.disk.write = (offset, bytes) => (written.push(bytes), write(offset, bytes))
     await installOn(machine, image, encryption)
     const all = Buffer.concat(written)
-    const texts = [keyPaths.config, keyPaths.persistent, keyPaths.recovery].map((path) => encryption.files[path]!.trim())
-    const secrets = [site.token, ...texts, Buffer.from(encryption.config.key), Buffer.from(encryption.persistent.key)]
+    const texts = [keyPaths.config, keyPaths.persistent, keyPaths.recovery].map((path) =>
+      encryption.files[path]!.trim(),
+    )
+    const secrets = [
+      site.token,
+      ...texts,
+      Buffer.from(encryption.config.key),
+      Buffer.from(encryption.persistent.key),
+    ]
     expect(all.includes('kernel 1')).toBe(true)
     expect(secrets.filter((secret) => all.includes(secret))).toEqual([])
     const files = configFiles(machine.content, encryption.config.key)!
     expect(Buffer.concat(files.map(({ bytes }) => bytes)).includes(site.token)).toBe(true)
-    expect(files.filter(({ path }) => path.startsWith('keys/')).map(({ mode }) => mode)).toEqual(Array(4).fill(0o600))
+    expect(files.filter(({ path }) => path.startsWith('keys/')).map(({ mode }) => mode)).toEqual(
+      Array(4).fill(0o600),
+    )
   })
 
   it('leaves, after a power cut at any write, a disk that installs again or one that is whole with all its keys', async () => {
@@ -98,8 +114,13 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
         receipt: found.receipt === undefined,
         header: !headerOf(content).equals(header),
         keys: configFiles(content, key)?.some(({ path }) => path === keyPaths.persistent) !== true,
-        'header of the data': Buffer.compare(disk.peek(data, luksHeaderBytes), encryption.persistent.header) !== 0,
-        data: Buffer.compare(disk.peek(data + luksHeaderBytes, 4_096), fileSystemMark('ext4', 'muster-data', 0)) !== 0,
+        'header of the data':
+          Buffer.compare(disk.peek(data, luksHeaderBytes), encryption.persistent.header) !== 0,
+        data:
+          Buffer.compare(
+            disk.peek(data + luksHeaderBytes, 4_096),
+            fileSystemMark('ext4', 'muster-data', 0),
+          ) !== 0,
       }
       return Object.entries(faults).find(([, isFaulty]) => isFaulty)?.[0]
     }
@@ -111,16 +132,32 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
   it('is decrypted by cryptsetup with the recovery key', async () => {
     const plain = Buffer.alloc(2 ** 20, 'a text that is not as long as a sector. ')
     const pieces = async function* () {
-      for (const offset of [0, 8_192]) yield { offset, bytes: plain.subarray(offset, offset === 0 ? 8_192 : undefined) }
+      for (const offset of [0, 8_192])
+        yield { offset, bytes: plain.subarray(offset, offset === 0 ? 8_192 : undefined) }
     }
-    const volume = { ...encryption.config, header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }) }
+    const volume = {
+      ...encryption.config,
+      header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }),
+    }
     const parts = await Array.fromAsync(encryptedImage(volume, { pieces, close: async () => {} }).pieces())
     const [header, data] = [join(top, 'header'), join(top, 'data')]
     writeFileSync(data, Buffer.concat(parts.map(({ bytes }) => bytes)))
     const input = encryption.files[keyPaths.recovery]!.trim()
-    const cryptsetup = (...words: string[]): string => execFileSync('cryptsetup', words, { input, encoding: 'utf8' })
-    expect(cryptsetup('luksDump', data)).toMatch(/Tokens:\n +0: muster-tpm2\n +1: muster-recovery\n +2: muster-receipt/)
-    cryptsetup('reencrypt', '-q', '--decrypt', '--force-offline-reencrypt', '--key-file=-', '--header', header, data)
+    const cryptsetup = (...words: string[]): string =>
+      execFileSync('cryptsetup', words, { input, encoding: 'utf8' })
+    expect(cryptsetup('luksDump', data)).toMatch(
+      /Tokens:\n +0: muster-tpm2\n +1: muster-recovery\n +2: muster-receipt/,
+    )
+    cryptsetup(
+      'reencrypt',
+      '-q',
+      '--decrypt',
+      '--force-offline-reencrypt',
+      '--key-file=-',
+      '--header',
+      header,
+      data,
+    )
     expect(readFileSync(data).subarray(0, plain.length).equals(plain)).toBe(true)
   })
 
@@ -150,7 +187,8 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     expect((await insert(machine)).said).toContain('warning: what /dev/vda held before is not overwritten')
   })
 
-  const shim = (): ReturnType<typeof variableEvent> => variableEvent(eventTypes.authority, 'KEK', Buffer.from('vendor'))
+  const shim = (): ReturnType<typeof variableEvent> =>
+    variableEvent(eventTypes.authority, 'KEK', Buffer.from('vendor'))
   const setupMode = `sys/firmware/efi/efivars/SetupMode-${keyVendors.PK}`
   it.each<[string, () => unknown]>([
     ['has no TPM 2.0', () => rmSync(join(board.root, 'dev/tpmrm0'))],
@@ -162,7 +200,10 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
   ])('is refused before any write: %s', async (reason, change) => {
     await change()
     const machine = new MemoryMachine(blankMachine)
-    await expect(insert(machine)).rejects.toMatchObject({ code: 'ERR_ENCRYPTION', message: expect.stringContaining(reason) })
+    await expect(insert(machine)).rejects.toMatchObject({
+      code: 'ERR_ENCRYPTION',
+      message: expect.stringContaining(reason),
+    })
     expect(machine.power.operations).toBe(0)
   })
 
@@ -170,18 +211,24 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     const prepare = (other: SignedImage): Promise<unknown> =>
       prepareEncryption({ platform: board.platform, running: owner.trust }, other, encryptionOwner(site))
     await expect(prepare(signedImage('1', undefined))).rejects.toThrow('has no valid Secure Boot signature')
-    await expect(prepare(signedImage('1', owner, { canUnlock: false }))).rejects.toThrow('no signed measurement')
+    await expect(prepare(signedImage('1', owner, { canUnlock: false }))).rejects.toThrow(
+      'no signed measurement',
+    )
     const words = [`muster.config=${Buffer.from(cloudConfig[0]!.text).toString('base64')}`]
     await expect(prepare(signedImage('1', owner, { words }))).rejects.toThrow('on the kernel command line')
   })
 
   it('is refused without a token that names an operator key, and for a disk image', async () => {
-    expect(() => encryptionOwner({ token: undefined })).toThrow('must be in the configuration that is installed')
+    expect(() => encryptionOwner({ token: undefined })).toThrow(
+      'must be in the configuration that is installed',
+    )
     const token = formatToken({ ...readToken(site.token), operatorKey: 'none' }, tokenPrimitives, 'muster1')
     expect(() => encryptionOwner({ token })).toThrow('names no operator key')
     const { options } = readInstallOptions({ encrypt: 'tpm' })
     const init = { options } as Parameters<typeof installOnPath>[2]
-    await expect(installOnPath(createInstaller(), join(top, 'disk'), init)).rejects.toThrow('a disk image has no TPM')
+    await expect(installOnPath(createInstaller(), join(top, 'disk'), init)).rejects.toThrow(
+      'a disk image has no TPM',
+    )
   })
 })
 

@@ -32,7 +32,8 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
   let header: Buffer
   let recoveryKey = ''
   const entries = join(top, 'board/run/efi/EFI/Linux')
-  const updateDbx = (): void => void (board.keys = { ...enrolled, dbx: certificateList(stranger.signer.certificate) })
+  const updateDbx = (): void =>
+    void (board.keys = { ...enrolled, dbx: certificateList(stranger.signer.certificate) })
 
   beforeAll(async () => {
     ;[owner, stranger] = await Promise.all([newKeys(join(top, 'owner')), newKeys(join(top, 'stranger'))])
@@ -57,13 +58,20 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
   })
 
   it('opens for the installed image, a later one and the recovery, and only once in each boot', async () => {
-    for (const entry of [image.entries.installed, signedImage('2', owner).entries.installed, image.entries.recovery]) {
+    for (const entry of [
+      image.entries.installed,
+      signedImage('2', owner).entries.installed,
+      image.entries.recovery,
+    ]) {
       await board.boot(entry)
       const { key, said } = await board.unlock(header)
       expect(said).toBe('unlocking the disk\ndisk unlocked (tpm)\n')
       expect(configFiles(disk, key)?.map(({ path }) => path)).toContain('cloud-config/site.yaml')
     }
-    expect(await board.unlock(header)).toMatchObject({ key: undefined, said: expect.stringContaining('(PCR 11)') })
+    expect(await board.unlock(header)).toMatchObject({
+      key: undefined,
+      said: expect.stringContaining('(PCR 11)'),
+    })
   })
 
   it('has a key that never crosses the bus to the TPM in the clear', async () => {
@@ -81,7 +89,10 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
 
   it('is decrypted with the same cipher whatever its header says', async () => {
     await board.boot(image.entries.installed)
-    const forged = Buffer.from(header.toString('latin1').replaceAll('aes-xts-plain64', 'cipher_null-ecb'), 'latin1')
+    const forged = Buffer.from(
+      header.toString('latin1').replaceAll('aes-xts-plain64', 'cipher_null-ecb'),
+      'latin1',
+    )
     const key = Buffer.from(encryption.config.key).toString('hex')
     expect((await board.unlock(forged)).table).toBe(
       `0 126976 crypt aes-xts-plain64 ${key} 0 /dev/vda5 4096 2 sector_size:4096 allow_discards`,
@@ -107,7 +118,10 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
     for (const entry of [image.entries.live, signProgram(changed, owner.signer)]) {
       await board.boot(entry)
       board.put('extra/tpm2-pcr-signature.json', sectionContent(image.entries.installed, '.pcrsig')!)
-      expect(await board.unlock(header)).toMatchObject({ key: undefined, said: expect.stringContaining('(PCR 11)') })
+      expect(await board.unlock(header)).toMatchObject({
+        key: undefined,
+        said: expect.stringContaining('(PCR 11)'),
+      })
     }
   })
 
@@ -126,9 +140,15 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
     const pcr7 = await board.tpm.read(7)
     board.isSecure = false
     await board.boot(image.entries.installed)
-    expect(await board.unlock(header)).toMatchObject({ key: undefined, said: expect.stringContaining('Boot is off') })
+    expect(await board.unlock(header)).toMatchObject({
+      key: undefined,
+      said: expect.stringContaining('Boot is off'),
+    })
     board.isSecure = true
-    board.keys = { ...enrolled, db: Buffer.concat([enrolled.db, certificateList(stranger.signer.certificate)]) }
+    board.keys = {
+      ...enrolled,
+      db: Buffer.concat([enrolled.db, certificateList(stranger.signer.certificate)]),
+    }
     await board.boot(image.entries.installed, { loader: signedImage('1', stranger).loader })
     board.put('sys/class/tpm/tpm0/pcr-sha256/7', pcr7)
     expect((await board.unlock(header)).said).toContain('the TPM refuses to unseal')
@@ -158,7 +178,11 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
     expect(said).toContain('is locked: the keys or revocations of Secure Boot have changed (PCR 7)')
     const code = /Code for the operator key \w{12}:\n(.*\n.*)/.exec(said)![1]!
     const opened = openRecoveryCode(code, parseOperatorKey(site.operatorKey.privateKeyText).seed)!
-    const typed = ['', recoveryKey.replace(/\d$/, (digit) => String(9 - Number(digit))), opened.replaceAll('-', ' ')]
+    const typed = [
+      '',
+      recoveryKey.replace(/\d$/, (digit) => String(9 - Number(digit))),
+      opened.replaceAll('-', ' '),
+    ]
     const second = await board.unlock(header, { typed })
     expect(second.said.match(/not the recovery key/g)).toHaveLength(2)
     expect(second.said).not.toContain(opened.slice(0, 5) + ' ' + opened.slice(6, 11))

@@ -15,7 +15,12 @@ import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import { keyPaths, partitionNames } from '../../../src/os/model/layout.ts'
 import { encodeRecords, noRecords, withBlessing } from '../../../src/os/model/records.ts'
 import { eventTypes, variableEvent } from '../../../src/os/secure/event-log.ts'
-import { certificateList, findEntry, holdsCertificate, readUpdate } from '../../../src/os/secure/firmware-keys.ts'
+import {
+  certificateList,
+  findEntry,
+  holdsCertificate,
+  readUpdate,
+} from '../../../src/os/secure/firmware-keys.ts'
 import { readToken } from '../../../src/os/secure/luks-header.ts'
 import { keyFingerprint } from '../../../src/os/secure/tpm-policy.ts'
 import type { MachineContent } from '../install/support/world.ts'
@@ -90,13 +95,16 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
   it('refuses before any write what would not boot or not unlock', async () => {
     const refusal = (image: SignedImage): Promise<unknown> =>
       upgrade(image).catch((error: Error & { code: string }) => `${error.code}: ${error.message}`)
-    const refused = (text: string): unknown => expect.stringMatching(new RegExp(`^ERR_IMAGE_SECURE_BOOT: .*${text}`))
+    const refused = (text: string): unknown =>
+      expect.stringMatching(new RegExp(`^ERR_IMAGE_SECURE_BOOT: .*${text}`))
     expect(await refusal(signedImage('2', undefined))).toEqual(refused('no valid Secure Boot signature'))
     expect(await refusal(signedImage('2', stranger))).toEqual(refused("not in the firmware's db"))
     // It says that it replaces other keys, but not this machine's.
     const pretender = await newKeys(join(top, 'pretender'), join(top, 'stranger'))
     expect(await refusal(signedImage('2', pretender))).toEqual(refused("not in the firmware's db"))
-    expect(await refusal(signedImage('2', owner, { canUnlock: false }))).toEqual(refused('no signed measurement'))
+    expect(await refusal(signedImage('2', owner, { canUnlock: false }))).toEqual(
+      refused('no signed measurement'),
+    )
     board.keys = { ...enrolled, dbx: certificateList(owner.signer.certificate) }
     board.showKeys()
     expect(await refusal(signedImage('2', owner))).toEqual(refused('dbx revokes'))
@@ -140,7 +148,8 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
     const second = signedImage('2', next)
     /** What a power cut would leave, before and after each update of the firmware. */
     let moments: { keys: Board['keys']; content: MachineContent }[] = []
-    board.onUpdate = () => moments.push({ keys: board.keys, content: { ...installed, pages: new Map(machine.disk.content) } })
+    board.onUpdate = () =>
+      moments.push({ keys: board.keys, content: { ...installed, pages: new Map(machine.disk.content) } })
     const opensAtEachMoment = async (image: SignedImage): Promise<readonly boolean[]> => {
       const [last, results] = [board.keys, [] as boolean[]]
       for (const { keys, content } of moments) {
@@ -160,7 +169,10 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
       retireKeys({
         security: running(second),
         entries: machine.entries,
-        loaders: { read: async (path) => loaders.get(path) ?? first.loader, replace: async (path, program) => void loaders.set(path, program) },
+        loaders: {
+          read: async (path) => loaders.get(path) ?? first.loader,
+          replace: async (path, program) => void loaders.set(path, program),
+        },
         loader: second.loader,
       })
     expect(await retire()).toEqual([expect.stringMatching(/stays trusted until .*muster_1\.efi/)])
@@ -175,6 +187,8 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
     expect(await opens(second.entries.installed, second.loader)).toBe(true)
     const seals = await readToken(machine.disk, regionNamed(partitionNames.config), 'muster-tpm2')
     expect(seals.map((seal) => seal.split(':')[0])).toEqual([keyFingerprint(next.signer.certificate)])
-    await expect(admitEntry(running(second), first, 'installed.efi')).rejects.toThrow("not in the firmware's db")
+    await expect(admitEntry(running(second), first, 'installed.efi')).rejects.toThrow(
+      "not in the firmware's db",
+    )
   })
 })

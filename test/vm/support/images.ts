@@ -89,10 +89,16 @@ export function versionOf(name: VariantName): string {
 /** Directory of Secure Boot keys. Creates it the first time. */
 export function keysOf(name: KeysName): string {
   const directory = join(output, `keys-${name}`)
-  const flags = { owner: [], next: ['--replaces', join(output, 'keys-owner')], stranger: ['--microsoft', 'none'] }
+  const flags = {
+    owner: [],
+    next: ['--replaces', join(output, 'keys-owner')],
+    stranger: ['--microsoft', 'none'],
+  }
   if (name === 'next') keysOf('owner')
   if (!existsSync(directory))
-    execFileSync(process.execPath, ['src/cli/main.ts', 'image', 'keys', directory, ...flags[name]], { cwd: top })
+    execFileSync(process.execPath, ['src/cli/main.ts', 'image', 'keys', directory, ...flags[name]], {
+      cwd: top,
+    })
   return directory
 }
 

@@ -11,7 +11,12 @@ import type { KeyVariable, Platform } from '../../../../src/os/ports.ts'
 import { verifiedSignature } from '../../../../src/os/secure/authenticode.ts'
 import type { SecureBootEvent } from '../../../../src/os/secure/event-log.ts'
 import { eventTypes, variableEvent } from '../../../../src/os/secure/event-log.ts'
-import { findEntry, holdsCertificate, keyVendors, readUpdate } from '../../../../src/os/secure/firmware-keys.ts'
+import {
+  findEntry,
+  holdsCertificate,
+  keyVendors,
+  readUpdate,
+} from '../../../../src/os/secure/firmware-keys.ts'
 import { sha256 } from '../../../../src/os/secure/signed-data.ts'
 import { SoftwareTpm } from './software-tpm.ts'
 
@@ -59,9 +64,13 @@ export class Board {
       ...createPlatform({ run }, root),
       updateKeys: async (name, update, mode) => {
         const { lists: content, signer } = readUpdate(Buffer.from(update))
-        if (!holdsCertificate(this.keys[name === 'db' ? 'KEK' : 'PK'], signer)) throw new Error('access denied')
+        if (!holdsCertificate(this.keys[name === 'db' ? 'KEK' : 'PK'], signer))
+          throw new Error('access denied')
         this.onUpdate()
-        this.keys = { ...this.keys, [name]: mode === 'append' ? Buffer.concat([this.keys[name], content]) : content }
+        this.keys = {
+          ...this.keys,
+          [name]: mode === 'append' ? Buffer.concat([this.keys[name], content]) : content,
+        }
         this.showKeys()
         this.onUpdate()
       },
@@ -125,15 +134,21 @@ export class Board {
    * Runs `unlock_disk` on the beginning of a config partition. A locked machine reboots when `typed` is used up.
    * @param before shell commands that change the script first
    */
-  async unlock(partition: Uint8Array, { typed = [] as readonly string[], before = '' } = {}): Promise<Unlocked> {
+  async unlock(
+    partition: Uint8Array,
+    { typed = [] as readonly string[], before = '' } = {},
+  ): Promise<Unlocked> {
     const { root } = this
     this.put('dev/vda5', Buffer.concat([partition, Buffer.alloc(4_096)]))
     this.put('sys/class/block/vda5/size', '131072\n')
     this.put('sys/class/tty/console/active', 'console\n')
     this.put('typed', typed.map((line) => `${line}\n`).join(''))
     this.put('table', '')
-    for (const directory of ['run/muster', 'run/efi/EFI/Linux']) mkdirSync(join(root, directory), { recursive: true })
-    const [, mode, imageId] = /mode=(\w+) muster.root=(\w+)/.exec(readFileSync(join(root, 'cmdline'), 'utf8'))!
+    for (const directory of ['run/muster', 'run/efi/EFI/Linux'])
+      mkdirSync(join(root, directory), { recursive: true })
+    const [, mode, imageId] = /mode=(\w+) muster.root=(\w+)/.exec(
+      readFileSync(join(root, 'cmdline'), 'utf8'),
+    )!
     const script = [/^hex_at\(\).*$/m.exec(initrd('init.sh'))![0], initrd('unlock.sh')]
       .join('\n')
       .replace('<>"/dev/$console" >&0 2>&0', `<${root}/typed`)
@@ -168,8 +183,20 @@ function measurementsOf(entry: Buffer): readonly Buffer[] {
 
 function logOf(events: readonly SecureBootEvent[]): Buffer {
   const words = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer)
-  const head = [words(0, 3), Buffer.alloc(20), words(33), Buffer.from('Spec ID Event03\0'), words(0, 0, 1, 0x20_000b)]
+  const head = [
+    words(0, 3),
+    Buffer.alloc(20),
+    words(33),
+    Buffer.from('Spec ID Event03\0'),
+    words(0, 0, 1, 0x20_000b),
+  ]
   const sha256Id = Buffer.from([0xb, 0])
-  const rest = events.flatMap(({ type, digest, data }) => [words(7, type, 1), sha256Id, digest, words(data.length), data])
+  const rest = events.flatMap(({ type, digest, data }) => [
+    words(7, type, 1),
+    sha256Id,
+    digest,
+    words(data.length),
+    data,
+  ])
   return Buffer.concat([...head, Buffer.alloc(1), ...rest])
 }

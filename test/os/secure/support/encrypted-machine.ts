@@ -18,7 +18,11 @@ import type { SignedImage } from './signed-image.ts'
 export const site: ReturnType<typeof newNetwork> = newNetwork({ name: 'test' })
 
 export function regionNamed(name: string): DiskRegion {
-  const plan = planPartitions({ sizeBytes: diskBytes, sectorBytes: 512 }, { rootBytes: 1, entryBytes: 1 }, { extra: [] })
+  const plan = planPartitions(
+    { sizeBytes: diskBytes, sectorBytes: 512 },
+    { rootBytes: 1, entryBytes: 1 },
+    { extra: [] },
+  )
   return (plan.ok ? plan.partitions : []).find((each) => each.name === name)!
 }
 
@@ -31,7 +35,11 @@ export async function prepareOn(board: Board, image: SignedImage): Promise<DiskE
   return (await prepareEncryption(security, image, encryptionOwner(site)))!
 }
 
-export async function installOn(machine: MemoryMachine, image: SignedImage, encryption: DiskEncryption): Promise<void> {
+export async function installOn(
+  machine: MemoryMachine,
+  image: SignedImage,
+  encryption: DiskEncryption,
+): Promise<void> {
   let guids = 0
   await installImage(
     { disk: machine.disk, image, fileSystems: createMemoryFileSystems(2 ** 20) },
@@ -54,7 +62,10 @@ export function headerOf(content: MachineContent): Buffer {
 }
 
 /** The files of /config as the kernel would see them with this key; undefined if it is the wrong one. */
-export function configFiles(content: MachineContent, key: Uint8Array | undefined): readonly MemoryFile[] | undefined {
+export function configFiles(
+  content: MachineContent,
+  key: Uint8Array | undefined,
+): readonly MemoryFile[] | undefined {
   if (key === undefined) return undefined
   const { disk } = new MemoryMachine(content)
   const plain = Buffer.concat(
@@ -73,7 +84,9 @@ export function securityOf(
   { disk, power }: MemoryMachine,
   { keys }: SignedImage,
   { config: volume, files }: DiskEncryption,
-  kept: { signers: readonly X509Certificate[] } = { signers: [new X509Certificate(files[keyPaths.signers]!)] },
+  kept: { signers: readonly X509Certificate[] } = {
+    signers: [new X509Certificate(files[keyPaths.signers]!)],
+  },
 ): BootSecurity {
   return {
     platform,

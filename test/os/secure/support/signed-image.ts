@@ -61,7 +61,10 @@ export function signedImage(
     'recovery.efi': entries.recovery,
     'loader.efi': loader,
   }
-  const digests = Object.entries(files).map(([name, bytes]) => [name, { bytes: bytes.length, sha256: sha256(bytes) }])
+  const digests = Object.entries(files).map(([name, bytes]) => [
+    name,
+    { bytes: bytes.length, sha256: sha256(bytes) },
+  ])
   return {
     name: version,
     manifest: { ...manifest, files: Object.fromEntries(digests) },

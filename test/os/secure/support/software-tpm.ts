@@ -32,7 +32,14 @@ exit $code
     await this.stop()
     const socket = this.#at('socket')
     this.#process = spawn('swtpm', [
-      ...['socket', '--tpm2', '--tpmstate', `dir=${this.#directory}`, '--flags', 'not-need-init,startup-clear'],
+      ...[
+        'socket',
+        '--tpm2',
+        '--tpmstate',
+        `dir=${this.#directory}`,
+        '--flags',
+        'not-need-init,startup-clear',
+      ],
       ...['--server', `type=unixio,path=${socket}`, '--ctrl', `type=unixio,path=${socket}.ctrl`],
       ...['--log', `file=${this.#at('log')},level=20`],
     ])
