@@ -29,6 +29,7 @@ const name = 'secure'
 const isKept = process.env['MUSTER_TEST_KEEP_LAB'] === '1'
 const password = 'a-password-of-the-site'
 const planted = 'text in a volume of a pod'
+const withoutK3s = 'muster: {k3s: {enabled: false}}'
 const isGood = /muster health: this (?:boot is|image is known to be) good/
 const isUnlocked = /disk unlocked \(tpm\)/
 
@@ -66,6 +67,12 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
       /ROM/,
     )
     await shell(`echo ${planted} >/opt/local-path-provisioner/text; sync`)
+  })
+
+  it('goes on without k3s, which would only slow down its boots', async () => {
+    await shell(`echo '${withoutK3s}' | tee /etc/muster/90.yaml >/config/cloud-config/90.yaml
+systemctl restart muster; systemctl stop k3s`)
+    expect(await shell('systemctl is-active k3s || true')).not.toBe('active\n')
   })
 
   it('cannot unseal while it runs, gives no shell without a password, and has a recovery key for cryptsetup', async () => {
@@ -135,7 +142,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
       .split('\n')
     const token = /token: (\S+)/.exec(readFileSync(inLab('config.yaml'), 'utf8'))![1]!
     const search = (texts: readonly string[]): number | null =>
-      spawnSync('grep', ['-qaF', ...texts.flatMap((text) => ['-e', text]), lab.paths('m1').disk], {
+      spawnSync('grep', ['-qF', ...texts.flatMap((text) => ['-e', text]), lab.paths('m1').disk], {
         env: { LC_ALL: 'C' },
       }).status
     expect(keys).toHaveLength(4)
@@ -231,7 +238,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     process.stdout.write(`erased in ${(times.at(-1)! - times[0]!).toFixed(1)} s\n`)
     await isOff('m1')
     expect(
-      spawnSync('grep', ['-qaE', 'muster-tpm2","keyslots|"type":"luks2"', lab.paths('m1').disk]).status,
+      spawnSync('grep', ['-qE', 'muster-tpm2","keyslots|"type":"luks2"', lab.paths('m1').disk]).status,
     ).toBe(1)
   })
 })
@@ -295,6 +302,7 @@ async function addPlainMachine(): Promise<void> {
     inLab('plain.yaml'),
     readFileSync(inLab('config.yaml'), 'utf8').replace('encrypt: tpm', 'encrypt: none'),
   )
+  writeFileSync(inLab('90.yaml'), withoutK3s)
   const key = createPublicKey(readFileSync(join(imageCache, 'signing.key')))
   writeFileSync(inLab('image.pem'), key.export({ type: 'spki', format: 'pem' }))
   const source = `dir:${imageOf('signed-next')}`
@@ -306,6 +314,8 @@ async function addPlainMachine(): Promise<void> {
     source,
     '--config',
     inLab('plain.yaml'),
+    '--config',
+    inLab('90.yaml'),
     '--key',
     inLab('image.pem'),
   )

@@ -139,9 +139,10 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
       ...encryption.config,
       header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }),
     }
-    const parts = await Array.fromAsync(encryptedImage(volume, { pieces, close: async () => {} }).pieces())
+    const parts: Uint8Array[] = []
+    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces()) parts.push(bytes)
     const [header, data] = [join(top, 'header'), join(top, 'data')]
-    writeFileSync(data, Buffer.concat(parts.map(({ bytes }) => bytes)))
+    writeFileSync(data, Buffer.concat(parts))
     const input = encryption.files[keyPaths.recovery]!.trim()
     const cryptsetup = (...words: string[]): string =>
       execFileSync('cryptsetup', words, { input, encoding: 'utf8' })
@@ -235,7 +236,7 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
 describe('the configuration', () => {
   const read = (block: Record<string, unknown>): readonly string[] => {
     const { options, faults } = readInstallOptions(block)
-    return [options.encrypt, ...faults.map(({ path }) => path)]
+    return [options.encrypt, ...faults.map(({ path }) => String(path))]
   }
   const extra = { name: 'x', size: 1, fs: 'none' }
 
