@@ -19,7 +19,7 @@ const lookIntervalMs = 10_000
 const giveUpMs = 900_000
 
 /** All agents share this machine's cores. Probes every second would fail for that alone, and each failure makes work. */
-const moreConfig = '  timers: {probe_interval: 5s, probe_timeout: 4s}\n'
+const moreConfig = '  timers: {probe_interval: 20s, probe_timeout: 15s}\n'
 
 /**
  * Starts this many real agents on one LAN, all of which must take part in the bootstrap. Three become servers with a real

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
+import { timeFactor } from '../support/site.ts'
 import { skipNote } from '../support/skip-note.ts'
 import { version } from '../../src/version.ts'
 
@@ -119,6 +120,9 @@ ${firstSteps}
 install -D -m 600 site.yaml /etc/muster/site.yaml
 systemctl start muster
 muster status
+(umask 077; muster relay key --config site.yaml > /etc/muster/relay.keys)
+systemctl enable --now muster-relay
+! muster connect --config site.yaml --key muster-operator.key --relay 192.0.2.1 --timeout ${10 * timeFactor}s
 echo TZ=UTC >> /etc/default/muster
 dpkg --install /shared/muster_*.deb
 ${state}
@@ -135,6 +139,8 @@ apt-get purge --yes muster`)
     const [before, after, ...more] = [...said.matchAll(/\nNode: +\S+ \((12D3\w+)\)/g)].map(([, id]) => id)
     expect([before !== undefined, after, more]).toEqual([true, before, []])
     expect(said).toContain('\nTZ=UTC\n')
+    // The relay's unit runs, and serves this site.
+    expect(said).toContain('relay 192.0.2.1: no node is connected to it')
     const left = await root.run('find / -xdev -name "*muster*" -not -path "/home/*"')
     expect(left.split('\n').filter((line) => line.startsWith('/'))).toEqual([])
   }),

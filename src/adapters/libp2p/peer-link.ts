@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import type { Connection, Stream } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
+import { type AbstractStream, lpStream } from '@libp2p/utils'
 import { CodecError } from '../../core/model/codec.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { messageBytesMax } from '../../core/model/limits.ts'
@@ -41,6 +41,23 @@ export function framesOf(stream: Stream): Frames {
       const [a = 0, b = 0, c = 0, d = 0] = bytes.subarray(0, 4)
       return a * 0x100_0000 + b * 0x1_0000 + c * 0x100 + d
     },
+  })
+}
+
+/**
+ * Yamux answers every frame with a window update, which doubles the messages of a quiet link. This sends one for each
+ * quarter of its window. Data is still delivered at once.
+ */
+function updateWindowRarely(stream: Stream): void {
+  const updates = stream as AbstractStream
+  let bytes = 0
+  updates.sendPause()
+  stream.addEventListener('message', ({ data }) => {
+    bytes += data.byteLength
+    if (bytes < batchBytes || stream.status !== 'open') return
+    bytes = 0
+    updates.sendResume()
+    updates.sendPause()
   })
 }
 
@@ -166,6 +183,7 @@ export class PeerLink {
   }
 
   start(): void {
+    updateWindowRarely(this.#init.stream)
     void this.#readAll()
     this.#watchSilence()
     if (this.#mayBeNear) this.#ping(performance.now())
