@@ -1,10 +1,11 @@
-import type { StatusResource } from '../api/resources.ts'
 import type { MusterClient } from '../client/client.ts'
 import { presentView } from '../site-view/present.ts'
 import type { SiteView } from '../site-view/view.ts'
 
 // Every installed machine has a screen, whether or not anyone looks at it. If each followed the site as a dashboard does, all
 // nodes would ask all others without a pause. So a screen only glances at the site, and not at a large one.
+
+type Status = Awaited<ReturnType<MusterClient['status']>>
 
 const nodesMax = 20
 const eventsMax = 20
@@ -19,7 +20,7 @@ const pauseMs = { calm: 60_000, moving: 10_000 }
 export function glanceAt(
   client: Pick<MusterClient, 'site' | 'events'>,
   now: () => number = () => performance.now(),
-): (status: StatusResource | undefined) => SiteView | undefined {
+): (status: Status | undefined) => SiteView | undefined {
   let view: SiteView | undefined
   let last = { state: '', at: Number.NEGATIVE_INFINITY }
   let isAsking = false
