@@ -128,8 +128,8 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
         ),
       )
       const { stdout } = await lab.exec('h2', ['muster', 'why'])
-      expect(stdout).toContain('h2 cannot connect to h3')
-      expect(stdout).toContain(lab.locate('h3').address)
+      expect(stdout).toMatch(/h2 (\S+ )?cannot connect to h3/)
+      expect(stdout.split(lab.locate('h3').address), 'names the address once').toHaveLength(2)
       expect(stdout).toContain('muster relay')
     })
   })

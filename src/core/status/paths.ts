@@ -85,6 +85,8 @@ function attemptsText({ view, dials }: StatusInput, id: NodeId): string {
   const dial = dials?.find((one) => one.id === id)
   const endpoints = [...(membersById(view).get(id)?.record.endpoints ?? []), dial?.endpoint ?? '']
   const addresses = [...new Set(endpoints.filter((one) => one !== '').map(addressText))]
+  if (addresses.length > 0 && addresses.every((address) => dial?.lastError.includes(`${address}: `)))
+    return `tried at ${dial?.lastError}`
   const tried = addresses.length === 0 ? 'which has no address' : `tried at ${listed(addresses, 3)}`
   return dial === undefined || dial.lastError === '' ? tried : `${tried}: ${dial.lastError}`
 }

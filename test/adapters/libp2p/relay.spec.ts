@@ -55,10 +55,12 @@ describe.skipIf(!canNetns)('muster relay (skipped without root and network names
       (_, { relays }) => relays.filter(({ error }) => error !== '').length === 8,
     )
     a.tell({ do: 'add-relay', relay })
-    await a.status('the new relay in place of the second', (_, { relays }) => {
-      const names = relays.map(({ name }) => name.replace(relay.host, '')).join(' ')
-      return names === ':1 :3 :4 :5 :6 :7 :8 ' && relays.at(-1)?.state === 'connected'
+    let names: readonly string[] = []
+    await a.status('the new relay', (_, { relays }) => {
+      names = relays.map(({ name }) => name)
+      return relays.at(-1)?.state === 'connected'
     })
+    expect(names).toEqual([...[1, 3, 4, 5, 6, 7, 8].map((port) => `${relay.host}:${port}`), relay.host])
   })
 
   it('links nodes that started before it, again after its restart, and gives way to a direct link', async () => {
