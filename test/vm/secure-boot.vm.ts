@@ -21,7 +21,7 @@ import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { cpuSeconds, watchConsole } from './support/console.ts'
 import { isoOf, keysOf, type VariantName, versionOf } from './support/images.ts'
-import { mustExec, reached, vmUntil } from './support/machines.ts'
+import { mustExec, patienceMs, reached, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { readSlots, restart, runningVersion, upgrade, withMedia } from './support/slots.ts'
 
@@ -71,8 +71,9 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
 
   it('goes on without k3s, which would only slow down its boots', async () => {
     await shell(`echo '${withoutK3s}' | tee /etc/muster/90.yaml >/config/cloud-config/90.yaml
-systemctl restart muster; systemctl stop k3s`)
-    expect(await shell('systemctl is-active k3s || true')).not.toBe('active\n')
+systemctl restart muster`)
+    const state = (): Promise<string> => shell('systemctl is-active k3s || true')
+    await expect.poll(state, { timeout: patienceMs(lab, 60), interval: 5_000 }).toBe('inactive\n')
   })
 
   it('cannot unseal while it runs, gives no shell without a password, and has a recovery key for cryptsetup', async () => {
@@ -93,7 +94,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     const { code, said } = await upgrade(lab, 'm1', 'signed-by-stranger')
     expect([code, said]).toEqual([
       1,
-      expect.stringMatching(/ERR_IMAGE_SECURE_BOOT.*not in the firmware's db/s),
+      expect.stringMatching(/not in the firmware's db.*ERR_IMAGE_SECURE_BOOT/s),
     ])
     await shell('umount /run/upgrade; sync')
     expect(await digestOfImages()).toBe(before)
@@ -211,17 +212,16 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     await lab.cut('m1')
     if (lab.machines.length === 1) await addPlainMachine()
     const seconds = { m1: [] as number[], m2: [] as number[] }
-    for (const machine of ['m1', 'm2', 'm1', 'm2'] as const) {
+    for (const machine of ['m2', 'm1', 'm2', 'm1'] as const) {
       const watch = watchConsole(lab, machine)
       await lab.start(machine)
-      await watch(isGood)
+      await watch(/Started muster\.service/)
       seconds[machine].push(cpuSeconds(lab, machine))
-      await lab.exec(machine, ['systemctl', 'poweroff', '--no-block']).catch(() => undefined)
-      await isOff(machine)
+      await lab.cut(machine)
     }
     const [encrypted, plain] = [Math.min(...seconds.m1), Math.min(...seconds.m2)]
     process.stdout.write(
-      `CPU seconds of a boot: encrypted ${seconds.m1.join(', ')}; plain ${seconds.m2.join(', ')}\n`,
+      `CPU seconds from power-on to a running agent: encrypted ${seconds.m1.join(', ')}; plain ${seconds.m2.join(', ')}\n`,
     )
     expect(encrypted / plain).toBeLessThanOrEqual(1.15)
   })
@@ -293,7 +293,7 @@ async function revokeStranger(): Promise<void> {
   await shell(`echo ${bytes} | base64 -d >/run/dbx; dd if=/run/dbx of=${path} bs=64k conv=notrunc`)
 }
 
-/** The same image, firmware and configuration without encryption, installed from this computer and booted once. */
+/** The same image, firmware and configuration without encryption, installed from this computer. */
 async function addPlainMachine(): Promise<void> {
   const machine = await addMachine(name, false)
   const { disk, variables } = lab.paths(machine)
@@ -319,9 +319,4 @@ async function addPlainMachine(): Promise<void> {
     '--key',
     inLab('image.pem'),
   )
-  const watch = watchConsole(lab, machine)
-  await lab.start(machine)
-  await watch(isGood)
-  await lab.exec(machine, ['systemctl', 'poweroff', '--no-block']).catch(() => undefined)
-  await isOff(machine)
 }

@@ -175,7 +175,7 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
         },
         loader: second.loader,
       })
-    expect(await retire()).toEqual([expect.stringMatching(/stays trusted until .*muster_1\.efi/)])
+    expect(await retire()).toEqual([expect.stringMatching(/stays trusted for .*muster_1\.efi/)])
     expect(holdsCertificate(board.keys.db, owner.signer.certificate)).toBe(true)
     for (const name of ['muster_1.efi', 'muster-recovery.efi']) await machine.entries.remove(name)
     expect(await retire()).toEqual(['the previous Secure Boot keys are removed from the firmware'])
