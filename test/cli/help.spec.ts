@@ -6,7 +6,7 @@ import { muster } from './fake-agent.ts'
 
 const lines = (await muster(['--help'])).stdout.trimEnd().split('\n')
 const listed = lines.flatMap(
-  (line) => /^(?: {2}|Other commands: )([a-z]+(?:, [a-z]+)*)/.exec(line)?.[1]?.split(', ') ?? [],
+  (line) => /^(?: {2}|Other commands: )([a-z-]+(?:, [a-z-]+)*)/.exec(line)?.[1]?.split(', ') ?? [],
 )
 
 it('the top-level help fits 50 lines of 80 columns', () => {
@@ -20,7 +20,7 @@ it('the top-level help lists the first word of every visible command exactly onc
 })
 
 it('commands that only muster calls are hidden, but work', async () => {
-  expect((await muster(['machine', '--help'])).stdout).toMatch(/Commands:\n {2}machine status .*\n\n/)
+  expect((await muster(['machine', '--help'])).stdout).toMatch(/Commands:\n {2}machine status .*\n {2}machine seal .*\n\n/)
   for (const words of [['console'], ['machine', 'apply'], ['machine', 'write-release']]) {
     expect(findCommand(commands, words)?.command.hidden).toBe(true)
     expect((await muster([...words, '--help'])).stdout).toContain(`Usage: muster ${words.join(' ')}`)

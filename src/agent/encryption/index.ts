@@ -60,7 +60,7 @@ export async function startEncryption(init: EncryptionInit, signal: AbortSignal)
     if (failure !== '' && failure !== fault) logger.warn({ reason: 'RecoveryKeyNotKept' }, failure)
     const nodes = plan()?.body.assignments.map(({ nodeId }) => nodeId) ?? []
     const isUncopied = keys.copies === 0 && nodes.length > 1 && nodes.includes(self)
-    fault = failure || (isUncopied ? 'No other node has taken its recovery key.' : '')
+    fault = failure || (isUncopied ? 'No other node has confirmed that it keeps the recovery key.' : '')
     if (fault === '') keptAt = now()
     // Only these two can change without a reboot.
     if (protection?.trustsReplacedKey || protection?.sealFault) protection = (await look()) ?? protection

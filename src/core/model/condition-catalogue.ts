@@ -1302,7 +1302,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['RecoveryKeyNotKept'],
         cause:
-          'For five minutes, the recovery key could not be sealed to the current operator keys, or no other node has taken it.',
+          'For five minutes, the recovery key could not be sealed to the current operator keys, or no other node has confirmed that it keeps it.',
         action: 'Fix what the message names. Nodes with muster 0.2.0 or older keep no recovery keys.',
       },
       {
