@@ -90,6 +90,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
   })
 
   it('refuses an image of another signer before a byte is written', async () => {
+    await switchOn()
     const before = await digestOfImages()
     const { code, said } = await upgrade(lab, 'm1', 'signed-by-stranger')
     expect([code, said]).toEqual([
@@ -156,7 +157,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
   it('says that PCR 7 has changed, opens with its recovery key, and needs no one at the next boot', async () => {
     await revokeStranger()
     const watch = watchConsole(lab, 'm1')
-    const screen = await reboot(/Recovery key: /)
+    const screen = await reboot(/Recovery key:/)
     expect(screen).toContain('locked: the keys or revocations of Secure Boot have changed (PCR 7)')
     const code = /Code for the operator key \w{12}:\n(.*\n.*)/.exec(screen)![1]!
     const key = muster('recovery-key', '--code', code, '--key', inLab('operator.key')).trim()
@@ -227,9 +228,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
   })
 
   it('is erased by destroying its keys', async () => {
-    const watch = watchConsole(lab, 'm1')
-    await lab.start('m1')
-    await watch(isGood)
+    await switchOn()
     await shell('muster reset --level erase --force --timeout 1s')
     const said = await reboot(/is erased; powering off/)
     const times = [...said.matchAll(/\[ *([\d.]+)\] muster: (?:erasing|.* is erased)/g)].map((found) =>
@@ -242,6 +241,13 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     ).toBe(1)
   })
 })
+
+async function switchOn(): Promise<void> {
+  if (hasPower(lab.machines[0]!)) return
+  const watch = watchConsole(lab, 'm1')
+  await lab.start('m1')
+  await watch(isGood)
+}
 
 async function reboot(pattern: RegExp): Promise<string> {
   const watch = watchConsole(lab, 'm1')
