@@ -35,7 +35,7 @@ const isUnlocked = /disk unlocked \(tpm\)/
 
 let lab: VmLab
 let dismiss = (): void => undefined
-const shell = (script: string): Promise<string> => mustExec(lab, 'm1', ['sh', '-ec', script])
+const shell = (script: string): Promise<string> => answers().then(() => mustExec(lab, 'm1', ['sh', '-ec', script]))
 const inLab = (file: string): string => join(lab.state.directory, file)
 const imageOf = (variant: VariantName): string => join(dirname(isoOf(variant)), 'image')
 const muster = (...words: readonly string[]): string =>
@@ -107,6 +107,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
     const said = await reboot(isGood)
     expect(said).toMatch(isUnlocked)
     expect(said).toContain('the previous Secure Boot key stays trusted')
+    await answers()
     const renewal = 'muster upgrade --recovery --source dir:/run/upgrade/muster'
     expect(await withMedia(lab, 'm1', 'signed-next', renewal)).toMatchObject({ code: 0 })
   })
@@ -247,9 +248,16 @@ async function switchOn(): Promise<void> {
   const watch = watchConsole(lab, 'm1')
   await lab.start('m1')
   await watch(isGood)
+  await answers()
+}
+
+/** A boot can be good before the guest agent runs. */
+async function answers(): Promise<void> {
+  await vmUntil(lab, 'the guest agent answers', 120, () => mustExec(lab, 'm1', ['true']).catch(() => undefined))
 }
 
 async function reboot(pattern: RegExp): Promise<string> {
+  await answers()
   const watch = watchConsole(lab, 'm1')
   await restart(lab, 'm1')
   return watch(pattern, 480)

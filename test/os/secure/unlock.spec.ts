@@ -216,6 +216,7 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
       void headers.set(headerOf(content).toString('hex', 0, 131_072), content)
     expect((await cutEverywhere({ content: disk, run: seal, judge })).failures).toEqual([])
     expect(headers.size).toBeGreaterThan(3)
+    seals.clear()
     for (const content of headers.values()) {
       const typing = { typed: [recoveryKey], before: 'ask_tpm() { return 1; }' }
       expect((await board.unlock(headerOf(content), typing)).key).toEqual(encryption.config.key)
