@@ -20,8 +20,8 @@ const workersProgram = fileURLToPath(new URL('site-workers.ts', import.meta.url)
 const nodes = 100
 const giveUpMs = 600_000
 
-/** Each node is asked once in 40 s, so every period has one round. */
-const periodMs = 40_000
+/** Each node is asked once in 50 s, so every period has one round. */
+const periodMs = 50_000
 
 /** For the work that a bootstrap or a first look has set off. */
 const settleMs = 30_000

@@ -1,6 +1,7 @@
 import { request as httpRequest } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import type { RequestOptions } from 'node:https'
+import { createSecureContext, type SecureContext } from 'node:tls'
 
 /** What a local endpoint answered. */
 export interface HttpsResponse {
@@ -43,17 +44,27 @@ export async function askLocal(query: HttpsRequest): Promise<HttpsResponse | und
   }
 }
 
+/** The agent asks with the same few certificates every few seconds, and parsing them costs more than the request. */
+const contexts = new Map<string, SecureContext>()
+const contextsMax = 8
+
+function contextOf({ cert, key, ca }: HttpsRequest): SecureContext {
+  const id = JSON.stringify([cert, key, ca])
+  const context = contexts.get(id) ?? createSecureContext({ cert, key, ca })
+  if (!contexts.has(id) && contexts.size >= contextsMax) contexts.clear()
+  contexts.set(id, context)
+  return context
+}
+
 /** @throws where the certificates cannot be used */
 function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
-  const { url, method = 'GET', body, contentType = 'application/json', cert, key, ca, authorization } = query
+  const { url, method = 'GET', body, contentType = 'application/json', ca, authorization } = query
   const options: RequestOptions = {
     method,
     agent: false,
     signal: AbortSignal.timeout(answerTimeoutMs),
     rejectUnauthorized: ca !== undefined,
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
-    ...(ca === undefined ? {} : { ca }),
+    ...(url.startsWith('https:') && { secureContext: contextOf(query) }),
     ...(query.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
     headers: {
       // Without its length, the body of a DELETE would be taken for another request.

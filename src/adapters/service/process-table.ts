@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 
 /**
  * Identifies one process of this boot. Pids are reused, but not with the same start time (field 22 of /proc/<pid>/stat,
@@ -14,13 +14,13 @@ export interface ProcessMark {
 /** The mark of a live process; undefined if it is not there, or is only waiting to be reaped. */
 export async function markOf(pid: number): Promise<ProcessMark | undefined> {
   try {
-    const stat = await readFile(`/proc/${pid}/stat`, 'utf8')
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // The second field is the program's name in parentheses and may hold anything, so count from its end.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     const [state] = fields
     const startTime = fields[19]
     if (state === undefined || state === 'Z' || state === 'X' || startTime === undefined) return undefined
-    return { pid, startTime, boot: await currentBootId() }
+    return { pid, startTime, boot: currentBootId() }
   } catch {
     return undefined
   }
@@ -28,11 +28,11 @@ export async function markOf(pid: number): Promise<ProcessMark | undefined> {
 
 /** Whether a mark was made before the last reboot. */
 export async function isOfEarlierBoot(mark: ProcessMark): Promise<boolean> {
-  return mark.boot !== (await currentBootId())
+  return mark.boot !== currentBootId()
 }
 
-async function currentBootId(): Promise<string> {
-  return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
+function currentBootId(): string {
+  return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
 }
 
 /** Whether the process of a mark is still the same and alive. */

@@ -45,9 +45,9 @@ export interface SiteInput {
   readonly scrub?: (text: string) => string
 }
 
-/** How often each node is asked while anyone looks: at most 2.5 requests a second, in a site of any size. */
+/** How often each node is asked while anyone looks: at most 2 requests a second, in a site of any size. */
 export function roundMs(nodes: number): number {
-  return Math.max(2_000, 400 * nodes)
+  return Math.max(2_000, 500 * nodes)
 }
 
 /** A report that is older than this, and than two rounds, says nothing about the present. */

@@ -58,7 +58,12 @@ export function secretsOf({
     return text === before ? '' : text
   }
   let last: { readonly spec: object; readonly secret: string | undefined; readonly at: number } | undefined
+  let isCurrent = false
   return (isFresh = false) => {
+    // A site has hundreds of texts, and no secret changes while they are scrubbed in one go.
+    if (isCurrent && !isFresh) return all
+    isCurrent = true
+    queueMicrotask(() => (isCurrent = false))
     const { secrets, spec } = view()
     if (last?.spec !== spec || last.secret !== secrets[0]) {
       const network = secrets.map((hex) => Buffer.from(hex, 'hex'))
