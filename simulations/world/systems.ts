@@ -30,6 +30,8 @@ const provenMs = 4_000
 const startsMax = 3
 /** Pause after a check of the operator that failed. */
 const checkAgainMs = 10_000
+/** It passes after this many failures in a row, well before a rollout counts as stuck. */
+const checkFailuresMax = 5
 
 /** The state of two parts is the first of their states in this list. */
 const statesByRank: readonly ReleaseState[] = ['refused', 'unable', 'getting', 'ready', 'done']
@@ -112,6 +114,7 @@ interface Process {
   missingMs: number
   check: ShownCheck | null
   checkedAt: number
+  checkFailures: number
   said: SystemReport | undefined
   isStepping: boolean
 }
@@ -216,6 +219,7 @@ export class Systems {
             missingMs: this.#around.random.between(...getMs),
             check: null,
             checkedAt: Number.NEGATIVE_INFINITY,
+            checkFailures: 0,
             said: undefined,
             isStepping: before?.core === core && before.isStepping,
           }
@@ -358,7 +362,8 @@ export class Systems {
     const { now } = this.#around.timeline
     if (check === null || now < process.checkedAt + checkAgainMs) return
     if (process.check?.since === check.since && process.check.passed) return
-    const passed = this.#around.random.unit() < 0.7
+    const passed = this.#around.random.unit() < 0.7 || process.checkFailures === checkFailuresMax
+    process.checkFailures = passed ? 0 : process.checkFailures + 1
     process.checkedAt = now
     process.check = { since: check.since, passed, detail: passed ? '' : 'not yet' }
   }
