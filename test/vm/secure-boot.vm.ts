@@ -35,7 +35,8 @@ const isUnlocked = /disk unlocked \(tpm\)/
 
 let lab: VmLab
 let dismiss = (): void => undefined
-const shell = (script: string): Promise<string> => answers().then(() => mustExec(lab, 'm1', ['sh', '-ec', script]))
+const shell = (script: string): Promise<string> =>
+  answers().then(() => mustExec(lab, 'm1', ['sh', '-ec', script]))
 const inLab = (file: string): string => join(lab.state.directory, file)
 const imageOf = (variant: VariantName): string => join(dirname(isoOf(variant)), 'image')
 const muster = (...words: readonly string[]): string =>
@@ -253,7 +254,9 @@ async function switchOn(): Promise<void> {
 
 /** A boot can be good before the guest agent runs. */
 async function answers(): Promise<void> {
-  await vmUntil(lab, 'the guest agent answers', 120, () => mustExec(lab, 'm1', ['true']).catch(() => undefined))
+  await vmUntil(lab, 'the guest agent answers', 120, () =>
+    mustExec(lab, 'm1', ['true']).catch(() => undefined),
+  )
 }
 
 async function reboot(pattern: RegExp): Promise<string> {

@@ -64,8 +64,7 @@ export async function retireKeys(components: RetireComponents): Promise<readonly
   const keys = await readFirmwareKeys(platform)
   if (holdsCertificate(keys.db, previous)) {
     const needing = await entriesOfOthers(components.entries, running.signer)
-    if (needing.length > 0)
-      return [`the previous Secure Boot key stays trusted for ${needing.join(' and ')}`]
+    if (needing.length > 0) return [`the previous Secure Boot key stays trusted for ${needing.join(' and ')}`]
     await replaceLoaders(components, running.signer)
     const pending = replacedVariables.filter((name) => !keys[name].equals(readUpdate(updates[name]).lists))
     const states = [keys]

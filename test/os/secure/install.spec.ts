@@ -140,7 +140,8 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
       header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }),
     }
     const parts: Uint8Array[] = []
-    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces()) parts.push(bytes)
+    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces())
+      parts.push(bytes)
     const [header, data] = [join(top, 'header'), join(top, 'data')]
     writeFileSync(data, Buffer.concat(parts))
     const input = encryption.files[keyPaths.recovery]!.trim()
