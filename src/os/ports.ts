@@ -156,6 +156,8 @@ export interface SealedKey {
 export interface Platform {
   secureBoot(): Promise<MachineProtection['secureBoot']>
   hasTpm(): Promise<boolean>
+  /** In the live system: the TPM's kernel module, if the initrd lacks it. */
+  lateTpmDriver(): Promise<string | undefined>
   /** Empty if there is no such variable. Throws ERR_FIRMWARE_KEYS. */
   readKeys(name: KeyVariable): Promise<Buffer>
   /** Hands a signed update to the firmware, which applies all of it or nothing. Throws ERR_FIRMWARE_KEYS. */

@@ -20,7 +20,9 @@ it('the top-level help lists the first word of every visible command exactly onc
 })
 
 it('commands that only muster calls are hidden, but work', async () => {
-  expect((await muster(['machine', '--help'])).stdout).toMatch(/Commands:\n {2}machine status .*\n {2}machine seal .*\n\n/)
+  expect((await muster(['machine', '--help'])).stdout).toMatch(
+    /Commands:\n {2}machine status .*\n {2}machine seal .*\n\n/,
+  )
   for (const words of [['console'], ['machine', 'apply'], ['machine', 'write-release']]) {
     expect(findCommand(commands, words)?.command.hidden).toBe(true)
     expect((await muster([...words, '--help'])).stdout).toContain(`Usage: muster ${words.join(' ')}`)

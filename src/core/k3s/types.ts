@@ -138,7 +138,7 @@ export const offTexts: Readonly<Record<OffReason, { readonly message: string; re
   },
   DataUnreachable: {
     message: '/persist could not be mounted at boot: k3s stays off until it is mounted',
-    hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`) and reboot. For details, see `journalctl -k -g muster`.',
+    hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`, or `/dev/mapper/muster-persistent` if it is encrypted) and reboot. For details, see `journalctl -k -g muster`.',
   },
 }
 

@@ -1,11 +1,11 @@
 import { constants } from 'node:fs'
-import { mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { mkdtemp, open, readFile, realpath, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
-import { exists, isMissing } from '../../system/files.ts'
-import { luksCopyBytes, luksHeaderBytes, volumeSectorBytes } from '../model/layout.ts'
+import { exists, isMissing, readIfThere } from '../../system/files.ts'
+import { luksCopyBytes, luksHeaderBytes, systemPaths, volumeSectorBytes } from '../model/layout.ts'
 import type { KeyVariable, Platform, SealedKey } from '../ports.ts'
 import { keyVendors, updateAttributes } from '../secure/firmware-keys.ts'
 
@@ -46,6 +46,14 @@ export function createPlatform({ run }: { readonly run: RunProgram }, root: stri
       return (await isSet('SecureBoot')) ? 'on' : 'off'
     },
     hasTpm: () => exists(device),
+    async lateTpmDriver() {
+      const early = await readIfThere(join(root, systemPaths.initrdModules))
+      const module = join(root, '/sys/class/tpm/tpm0/device/driver/module')
+      // A driver that is built into the kernel has no such file.
+      if (early === undefined || !(await exists(join(module, 'initstate')))) return undefined
+      const name = basename(await realpath(module))
+      return early.split('\n').includes(name) ? undefined : name
+    },
     async readKeys(name) {
       const bytes = await readFile(keysPath(name)).catch((error: unknown) => {
         if (isMissing(error)) return Buffer.alloc(0)

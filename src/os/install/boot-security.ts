@@ -23,15 +23,24 @@ export async function securityOfMachine(installer: InstallerComponents, root: st
 }
 
 /** Replaces all seals with those for the keys that the firmware has now. Throws ERR_TPM_SEAL, ERR_PROGRAM, ERR_DISK. */
-export async function sealAgain({ platform, encrypted, running }: BootSecurity): Promise<void> {
+export async function sealAgain(
+  { platform, encrypted, running }: BootSecurity,
+  isAhead = false,
+): Promise<void> {
   if (encrypted === undefined) return
-  const request = { signers: await encrypted.signers(), states: [await readFirmwareKeys(platform)], running }
+  const request = {
+    signers: await encrypted.signers(),
+    states: [await readFirmwareKeys(platform)],
+    running,
+    isAhead,
+  }
   await encrypted.saveTokens({ 'muster-tpm2': await makeSeals(platform, await encrypted.key(), request) })
 }
 
 /** Seals again, and notes the outcome for `readProtection`. Throws what `sealAgain` throws. */
 export async function sealMachine(security: BootSecurity, root: string): Promise<void> {
-  await sealAgain(security)
+  // After a boot that the TPM has unlocked, the only reason to seal is a change since then.
+  await sealAgain(security, (await readIfThere(join(root, systemPaths.unlocked)))?.trim() === 'tpm')
   await rm(join(root, systemPaths.unsealed), { force: true })
 }
 

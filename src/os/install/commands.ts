@@ -29,7 +29,7 @@ import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine, openInstalled, readRelease, readRunningSystem } from './machine-facts.ts'
 import { systemctlOf } from './machine-reboot.ts'
 import { openImage } from './open-image.ts'
-import { encryptionOwner } from './prepare-encryption.ts'
+import { cannotEncrypt, encryptionOwner } from './prepare-encryption.ts'
 import { renewRecovery } from './renew-recovery.ts'
 import { requireMedia } from './require-media.ts'
 import type { ResetLevel } from './reset.ts'
@@ -104,6 +104,9 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
       afterwards: 'nothing',
     }
   }
+  const inImage = await readGathered(root, true)
+  if (options.encrypt === 'none' && wantsEncryption([...inImage, ...cloudConfig]))
+    throw cannotEncrypt('`install.encrypt` must be in the configuration that is installed, not in the image')
   const installer = withRegistries(createInstaller(), { root, say })
   const init = {
     options,
@@ -132,7 +135,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   const outcome = await installMachine(installer, {
     ...init,
     security: await securityOfMachine(installer, root),
-    owner: () => encryptionOwner(config),
+    owner: () => encryptionOwner(config, inImage),
     again: request.force,
     dryRun: request.dryRun,
     onTable: request.onTable,
@@ -178,15 +181,28 @@ function yamlName(path: string): string {
 }
 
 async function readCloudConfig({ root, configFiles }: InstallRequest): Promise<readonly CloudConfigFile[]> {
+  if (configFiles.length === 0) return readGathered(root, false)
+  return configFiles.map((path, index) => ({
+    name: `${40 + index}_${yamlName(path)}`,
+    text: readSavedText(path),
+  }))
+}
+
+/** The files of this boot's configuration that come from the image, or the others. */
+async function readGathered(root: string, isOfImage: boolean): Promise<readonly CloudConfigFile[]> {
   const directory = join(root, gatheredDirectory)
-  const paths =
-    configFiles.length > 0
-      ? configFiles.map((path, index) => ({ name: `${40 + index}_${yamlName(path)}`, path }))
-      : (await readdir(directory).catch(() => []))
-          .filter((name) => /\.ya?ml$/.test(name) && !name.startsWith(imageConfigPrefix))
-          .toSorted()
-          .map((name) => ({ name, path: join(directory, name) }))
-  return paths.map(({ name, path }) => ({ name, text: readSavedText(path) }))
+  return (await readdir(directory).catch(() => []))
+    .filter((name) => /\.ya?ml$/.test(name) && name.startsWith(imageConfigPrefix) === isOfImage)
+    .toSorted()
+    .map((name) => ({ name, text: readSavedText(join(directory, name)) }))
+}
+
+function wantsEncryption(files: readonly CloudConfigFile[]): boolean {
+  const { config } = readConfig(
+    files.map(({ name, text }) => ({ path: name, text })),
+    'machine',
+  )
+  return readInstallOptions(config?.machine.install).options.encrypt === 'tpm'
 }
 
 /** How much of a file is checked for data. btrfs begins later than other file systems, behind 64 KiB of zeroes. */

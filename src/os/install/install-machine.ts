@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import type { DiskChoice, DiskFacts } from '../model/disk-choice.ts'
 import { chooseDisk } from '../model/disk-choice.ts'
-import { bootTries, espPaths, imageFiles } from '../model/layout.ts'
+import { bootTries, espPaths, imageFiles, keyPaths } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { edgeBytes, planPartitions } from '../model/partitions.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
@@ -163,7 +163,8 @@ async function installOn(
   const disk = await installer.openDisk(path, 'claim')
   try {
     if (isInRegistry(source)) await verifyBeforeErasing(disk, image, say)
-    if (encryption !== undefined && (await wasUsed(disk)))
+    const hasRemains = encryption !== undefined && (await wasUsed(disk))
+    if (hasRemains)
       say(
         `warning: what ${path} held before is not overwritten, and may stay readable: see docs/secure-boot.md`,
       )
@@ -176,7 +177,9 @@ async function installOn(
         machineId: randomBytes(16).toString('hex'),
         newGuid: randomUUID,
         installer: version,
-        encryption,
+        encryption: hasRemains
+          ? { ...encryption, files: { ...encryption.files, [keyPaths.wasUsed]: '\n' } }
+          : encryption,
         onProgress,
       },
     )

@@ -35,11 +35,16 @@ export function cannotEncrypt(detail: string): MusterError {
 }
 
 /** Without an operator key, no one could get the recovery key of a locked machine. Throws ERR_ENCRYPTION. */
-export function encryptionOwner({ token }: Pick<AgentConfig, 'token'>): EncryptionOwner {
+export function encryptionOwner(
+  { token }: Pick<AgentConfig, 'token'>,
+  inImage: readonly { readonly text: string }[] = [],
+): EncryptionOwner {
   if (token === undefined)
     throw cannotEncrypt(
       '`muster.token` must be in the configuration that is installed, not in the image or a file',
     )
+  if (inImage.some(({ text }) => text.includes(token)))
+    throw cannotEncrypt("the token is in the image's own configuration too, which is not encrypted")
   const parsed = parseToken(token, tokenPrimitives)
   if (!parsed.ok) throw cannotEncrypt(`the token is not valid: ${parsed.detail}`)
   const { operatorKey } = parsed.token

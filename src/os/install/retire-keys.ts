@@ -6,6 +6,7 @@ import { unfinishedEnding } from '../model/entry-name.ts'
 import { espPaths, systemPaths } from '../model/layout.ts'
 import type { BootEntries, InstallerComponents, LoaderFiles } from '../ports.ts'
 import { claimedSigner, signatureRegion, verifiedSignature } from '../secure/authenticode.ts'
+import { needsMoreThan, readEvents } from '../secure/event-log.ts'
 import { holdsCertificate, readUpdate } from '../secure/firmware-keys.ts'
 import { replacedVariables } from '../secure/image-trust.ts'
 import { createInstaller } from '../wiring/installer.ts'
@@ -64,8 +65,12 @@ export async function retireKeys(components: RetireComponents): Promise<readonly
   const keys = await readFirmwareKeys(platform)
   if (holdsCertificate(keys.db, previous)) {
     const needing = await entriesOfOthers(components.entries, running.signer)
-    if (needing.length > 0)
-      return [`the previous Secure Boot key stays trusted for ${needing.join(' and ')}`]
+    if (needing.length > 0) return [`the previous Secure Boot key stays trusted for ${needing.join(' and ')}`]
+    const events = readEvents(await platform.readEventLog())
+    if (needsMoreThan(events, readUpdate(updates.db).lists, [previous, running.signer, ...signers]))
+      return [
+        'the previous Secure Boot key stays trusted: the new db lacks the certificate of an option ROM (see `muster image keys --trust`)',
+      ]
     await replaceLoaders(components, running.signer)
     const pending = replacedVariables.filter((name) => !keys[name].equals(readUpdate(updates[name]).lists))
     const states = [keys]

@@ -19,6 +19,8 @@ export interface SealRequest {
   readonly states: readonly FirmwareKeys[]
   /** Of the running image; undefined if it is not signed. */
   readonly running: ImageTrust | undefined
+  /** The keys have probably changed since this boot, so its value of PCR 7 is not enough. */
+  readonly isAhead?: boolean
 }
 
 export async function readFirmwareKeys(platform: Platform): Promise<FirmwareKeys> {
@@ -29,6 +31,9 @@ export async function readFirmwareKeys(platform: Platform): Promise<FirmwareKeys
 /** Why a key that is sealed in this boot would not be safe, or not come back; undefined if it would. */
 export async function sealingBlocker(platform: Platform): Promise<string | undefined> {
   if (!(await platform.hasTpm())) return 'this machine has no TPM 2.0, or it is disabled in the firmware'
+  const driver = await platform.lateTpmDriver()
+  if (driver !== undefined)
+    return `the TPM needs the driver ${driver}, which is not available early in the boot`
   const secureBoot = await platform.secureBoot()
   if (secureBoot === 'setup') return 'Secure Boot is in setup mode, without keys'
   if (secureBoot === 'off') return 'Secure Boot is off'
@@ -66,7 +71,7 @@ interface Boot {
 }
 
 function bootsOf(
-  { signers, states, running }: SealRequest,
+  { signers, states, running, isAhead = false }: SealRequest,
   pcr7: string,
   events: readonly SecureBootEvent[],
 ): readonly Boot[] {
@@ -82,9 +87,9 @@ function bootsOf(
       }),
     )
     const current = trusted.filter(({ raw }) => running?.signer.raw.equals(raw))
-    if (predicted.length === 0 && (states.length > 1 || current.length < trusted.length))
+    if (predicted.length === 0 && (isAhead || states.length > 1 || current.length < trusted.length))
       throw new MusterError('ERR_TPM_SEAL', {
-        detail: "the firmware's event log does not show how PCR 7 would change with another key",
+        detail: "the firmware's event log does not show how PCR 7 would change with other keys",
       })
     // This boot is known to work, whatever the firmware measures. But a key that it trusted must not stay useful.
     const hasLostKey = own.some(

@@ -160,6 +160,8 @@ export const keyPaths = {
   recovery: 'keys/recovery',
   /** Certificates of those whose boot entries may unlock the disk. */
   signers: 'keys/signers.pem',
+  /** Exists if the disk held data before, which may still be in unused blocks. Destroying the keys does not erase that. */
+  wasUsed: 'keys/was-used',
 } as const
 
 /** Below `systemPaths.persistent`, beside the paths of `persistentPaths`. */

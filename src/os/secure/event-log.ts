@@ -76,6 +76,18 @@ export function hasOtherAuthority(events: readonly SecureBootEvent[]): boolean {
   return events.some((event) => event.type === eventTypes.authority && variableOf(event).name !== 'db')
 }
 
+/** Whether the firmware has verified a program by an entry that this `db` lacks, apart from these certificates. */
+export function needsMoreThan(
+  events: readonly SecureBootEvent[],
+  db: Buffer,
+  own: readonly X509Certificate[],
+): boolean {
+  const used = events.flatMap((event) =>
+    event.type === eventTypes.authority ? variableOf(event).content : [],
+  )
+  return used.some((entry) => !db.includes(entry) && !own.some(({ raw }) => entry.includes(raw)))
+}
+
 /** A later boot of the same machine. */
 export interface NextBoot {
   readonly keys: FirmwareKeys

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
-import { luksHeaderBytes } from '../../../src/os/model/layout.ts'
+import { keyPaths, luksHeaderBytes } from '../../../src/os/model/layout.ts'
 import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 
 const mebibyte = 1_048_576
@@ -109,6 +109,17 @@ it.each([
 sleep() { [ "$1" = 10 ] || exit 0; }; poweroff() { echo off; exit; }`
   const said = execFileSync('sh', ['-c', `${stubs}\ndisk=vda\n${run}\nerase`], { encoding: 'utf8' })
   expect(said.trim().split('\n')).toEqual(words.map((word) => expect.stringContaining(word)))
+})
+
+it('overwrites all of an encrypted disk that held other data before', () => {
+  const run = /^erase\(\) \{\n[^]*?^\}$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
+  const stubs = 'umount() { :; }; dmsetup() { :; }; sh() { echo "keys only: $3"; exit; }'
+  const erased = (): string =>
+    execFileSync('sh', ['-c', `${stubs}\ntop=${top} encrypted=1\n${run}\nerase`], { encoding: 'utf8' })
+  expect(erased()).toBe('keys only: 1\n')
+  mkdirSync(join(top, 'config', keyPaths.directory), { recursive: true })
+  writeFileSync(join(top, 'config', keyPaths.wasUsed), '')
+  expect(erased()).toBe('keys only: \n')
 })
 
 it('is done by the next boot, before the data are mounted, and only when it was asked for', async () => {

@@ -1,7 +1,7 @@
 // Proves that an encrypted installation writes no secret in the clear, survives a power cut at every write, and is refused where
 // it could not be safe. A real swtpm seals the key, and real cryptsetup reads what was written.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
@@ -9,6 +9,7 @@ import { tokenPrimitives } from '../../../src/adapters/crypto.ts'
 import { readToken } from '../../../src/agent/token-config.ts'
 import { formatToken } from '../../../src/core/token/text.ts'
 import type { SecureBootKeys } from '../../../src/os/image/secure-boot-keys.ts'
+import { type InstallRequest, runInstall } from '../../../src/os/install/commands.ts'
 import { findInstallation } from '../../../src/os/install/inspect.ts'
 import { installOnPath } from '../../../src/os/install/install-machine.ts'
 import { readInstallOptions } from '../../../src/os/install/install-options.ts'
@@ -37,6 +38,8 @@ import {
 } from './support/encrypted-machine.ts'
 import type { SignedImage } from './support/signed-image.ts'
 import { asMedia, isSkipped, newKeys, note, signedImage } from './support/signed-image.ts'
+
+const gatheredDirectory = '/etc/muster'
 
 describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
   const top = mkdtempSync(join(tmpdir(), 'muster-encrypt-'))
@@ -140,7 +143,8 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
       header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }),
     }
     const parts: Uint8Array[] = []
-    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces()) parts.push(bytes)
+    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces())
+      parts.push(bytes)
     const [header, data] = [join(top, 'header'), join(top, 'data')]
     writeFileSync(data, Buffer.concat(parts))
     const input = encryption.files[keyPaths.recovery]!.trim()
@@ -186,16 +190,29 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     const machine = new MemoryMachine(blankMachine)
     await insert(machine, { block: {}, cloudConfig: [] })
     expect((await insert(machine)).said).toContain('warning: what /dev/vda held before is not overwritten')
+    await board.boot(image.entries.installed)
+    const { key } = await board.unlock(headerOf(machine.content))
+    expect(configFiles(machine.content, key)?.map(({ path }) => path)).toContain(keyPaths.wasUsed)
   })
 
   const shim = (): ReturnType<typeof variableEvent> =>
     variableEvent(eventTypes.authority, 'KEK', Buffer.from('vendor'))
   const setupMode = `sys/firmware/efi/efivars/SetupMode-${keyVendors.PK}`
+  const withSpiTpm = (): void => {
+    board.put('run/muster/initrd-modules', 'tpm_tis\n')
+    board.put('sys/module/tpm_tis_spi/initstate', 'live\n')
+    board.put('sys/class/tpm/tpm0/device/driver/uevent', '')
+    symlinkSync(
+      join(board.root, 'sys/module/tpm_tis_spi'),
+      join(board.root, 'sys/class/tpm/tpm0/device/driver/module'),
+    )
+  }
   it.each<[string, () => unknown]>([
     ['has no TPM 2.0', () => rmSync(join(board.root, 'dev/tpmrm0'))],
     ['Secure Boot is off', () => ((board.isSecure = false), board.showKeys())],
     ['is in setup mode', () => board.put(setupMode, Buffer.from([6, 0, 0, 0, 1]))],
     ['not measured this boot with SHA-256', () => rmSync(join(board.root, 'sys/class'), { recursive: true })],
+    ['needs the driver tpm_tis_spi', withSpiTpm],
     ['(PCR 12)', () => board.boot(image.entries.live, { appended: 'quiet' })],
     ['started through shim', () => board.boot(image.entries.live, { event: shim() })],
   ])('is refused before any write: %s', async (reason, change) => {
@@ -217,6 +234,16 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     )
     const words = [`muster.config=${Buffer.from(cloudConfig[0]!.text).toString('base64')}`]
     await expect(prepare(signedImage('1', owner, { words }))).rejects.toThrow('on the kernel command line')
+  })
+
+  it("is refused if the image's own configuration has the token, or alone asks for it", async () => {
+    expect(() => encryptionOwner(site, cloudConfig)).toThrow("in the image's own configuration too")
+    board.put(`${gatheredDirectory}/10_image_a.yaml`, '#cloud-config\ninstall: {encrypt: tpm}\n')
+    board.put(`${gatheredDirectory}/30_site.yaml`, `#cloud-config\n${cloudConfig[0]!.text}`)
+    const request = { root: board.root, configFiles: [], keys: [], onDiagnostics: () => undefined }
+    await expect(runInstall(request as unknown as InstallRequest)).rejects.toThrow(
+      '`install.encrypt` must be in',
+    )
   })
 
   it('is refused without a token that names an operator key, and for a disk image', async () => {

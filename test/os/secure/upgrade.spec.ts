@@ -127,6 +127,9 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
     board.put('sys/kernel/security/tpm0/binary_bios_measurements', 'damaged')
     await expect(upgrade(signedImage('2', next))).rejects.toMatchObject({ code: 'ERR_TPM_SEAL' })
     expect([board.keys, machine.power.operations]).toEqual([enrolled, 0])
+    await expect(sealAgain(running(first), true), 'ahead of a change').rejects.toMatchObject({
+      code: 'ERR_TPM_SEAL',
+    })
     // For the keys that it has, the current value is enough.
     await sealAgain(running(first))
     expect(await opens(first.entries.installed, first.loader)).toBe(true)
@@ -142,6 +145,26 @@ describe.skipIf(isSkipped)(`an upgrade under Secure Boot${note}`, () => {
     await sealAgain(running(first))
     await board.boot(first.entries.installed, { event })
     expect((await board.unlock(headerOf(machine.content))).said).toContain('unlocked (tpm)')
+  })
+
+  it("keeps the old keys if the new db lacks the certificate of the machine's option ROM", async () => {
+    const second = signedImage('2', next)
+    const db = Buffer.concat([enrolled.db, certificateList(stranger.signer.certificate)])
+    const event = variableEvent(eventTypes.authority, 'db', findEntry(db, stranger.signer.certificate.raw)!)
+    board.keys = { ...enrolled, db }
+    await board.boot(first.entries.installed, { event })
+    await upgrade(second)
+    await board.boot(second.entries.installed, { event })
+    for (const name of ['muster_1.efi', 'muster-recovery.efi']) await machine.entries.remove(name)
+    const before = board.keys
+    const loaders = { read: async () => second.loader, replace: async () => undefined }
+    const said = await retireKeys({
+      security: running(second),
+      entries: machine.entries,
+      loaders,
+      loader: second.loader,
+    })
+    expect([said, board.keys]).toEqual([[expect.stringContaining('--trust')], before])
   })
 
   it('replaces the keys, unlocks at every step, and leaves the old keys nothing', async () => {

@@ -1,9 +1,9 @@
 #!/bin/sh
-# erase.sh DISK [ENCRYPTED] (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
+# erase.sh DISK [KEYS-ONLY] (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
 # the image, which is no longer needed: this script and its shell are in memory. The config partition, which holds the
 # request, is erased after the data, so the next boot resumes if power is lost before then.
 #
-# If ENCRYPTED is not empty, only the keys are overwritten: the header of the data, and the config partition. The images
+# If KEYS-ONLY is not empty, the disk is encrypted, and only the keys are overwritten: the header of the data, and the config partition. The images
 # hold no secrets. Extra partitions are never encrypted.
 disk=$1
 encrypted=$2

@@ -280,9 +280,11 @@ put_machine_id() {
 
 # `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
+  keysOnly=$encrypted
+  [ ! -e $top/config/keys/was-used ] || keysOnly=''
   umount $top/config
   [ -z "$encrypted" ] || dmsetup remove --noudevsync muster-config
-  if sh /etc/muster/erase.sh "$disk" "$encrypted"; then
+  if sh /etc/muster/erase.sh "$disk" "$keysOnly"; then
     tell "/dev/$disk is erased; powering off"
     sleep 10
     poweroff -f
