@@ -21,7 +21,7 @@ function siteOf(present: readonly string[], banned: ReadonlySet<string>, pinned?
     ).emit('connection', far)
     return near
   }
-  const client = { present, relays: [], sessionWith, openTunnel }
+  const client = { present, found: [], relays: [], sessionWith, openTunnel }
   return new RemoteSite(client as unknown as OperatorClient, { peers: [], pinned })
 }
 

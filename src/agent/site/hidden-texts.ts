@@ -1,5 +1,4 @@
 import { unescape } from 'node:querystring'
-import { gunzipSync } from 'node:zlib'
 import { parse } from 'yaml'
 import { isSecretName, withoutSecrets } from '../../config/secrets.ts'
 
@@ -71,9 +70,10 @@ function decodedContent({
   if (typeof content !== 'string' || typeof encoding !== 'string' || !/64$|^gz/.test(encoding)) return ''
   try {
     const bytes = Buffer.from(content, 'base64')
-    return (
-      encoding.startsWith('gz') ? gunzipSync(bytes, { maxOutputLength: unpackedBytesMax }) : bytes
-    ).toString()
+    if (!encoding.startsWith('gz')) return bytes.toString()
+    // Few sites compress a file, so the agent loads zlib only here.
+    const { gunzipSync } = process.getBuiltinModule('node:zlib')
+    return gunzipSync(bytes, { maxOutputLength: unpackedBytesMax }).toString()
   } catch {
     return ''
   }

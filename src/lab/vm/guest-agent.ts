@@ -65,11 +65,7 @@ export async function guestExec(
 async function ask<T>(path: string, timeoutMs: number, execute: string, args: object): Promise<T> {
   const socket = await JsonSocket.connect(path, timeoutMs)
   try {
-    // Skips what an earlier client left behind: the agent drops an incomplete command at the byte 0xFF, and all answers
-    // before the one with this id belong to other clients.
-    const id = randomInt(2 ** 31)
-    socket.send({ execute: 'guest-sync-delimited', arguments: { id } }, Buffer.from([0xff]))
-    await socket.next<Answer>((value) => value.return === id, timeoutMs)
+    await synchronise(socket, timeoutMs)
     socket.send({ execute, arguments: args })
     const answer = await socket.next<Answer>(
       (value) => value.return !== undefined || value.error !== undefined,
@@ -79,6 +75,25 @@ async function ask<T>(path: string, timeoutMs: number, execute: string, args: ob
     return answer.return as T
   } finally {
     socket.close()
+  }
+}
+
+/**
+ * Skips what an earlier client left behind: the agent drops an incomplete command at the byte 0xFF, and all answers before
+ * the one with this id belong to other clients. The port can lose bytes when its client changes, so this asks again.
+ */
+async function synchronise(socket: JsonSocket, timeoutMs: number): Promise<void> {
+  const giveUpAt = performance.now() + timeoutMs
+  for (let waitMs = timeoutMs / 64; ; waitMs *= 2) {
+    const id = randomInt(2 ** 31)
+    socket.send({ execute: 'guest-sync-delimited', arguments: { id } }, Buffer.from([0xff]))
+    const leftMs = giveUpAt - performance.now()
+    try {
+      await socket.next<Answer>((value) => value.return === id, Math.min(waitMs, leftMs))
+      return
+    } catch (error) {
+      if (waitMs >= leftMs) throw error
+    }
   }
 }
 

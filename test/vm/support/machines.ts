@@ -83,7 +83,8 @@ export async function mustExec(
   command: readonly string[],
   seconds = 120,
 ): Promise<string> {
-  const { code, stdout, stderr } = await lab.exec(machine, command, { timeoutMs: patienceMs(lab, seconds) })
+  const patience = { timeoutMs: patienceMs(lab, seconds), silenceMs: patienceMs(lab, 20) }
+  const { code, stdout, stderr } = await lab.exec(machine, command, patience)
   if (code !== 0) throw new Error(`${machine}: ${command.join(' ')}: exit ${code}: ${stderr || stdout}`)
   return stdout
 }
