@@ -15,11 +15,23 @@ import { median } from './figures.ts'
 import { controlBytes, countControl } from './traffic.ts'
 
 /** Asking so many agents takes time from them, so this is also the resolution of the times. */
-const lookIntervalMs = 10_000
+const lookIntervalMs = 20_000
 const giveUpMs = 900_000
 
-/** All agents share this machine's cores. Probes every second would fail for that alone, and each failure makes work. */
-const moreConfig = '  timers: {probe_interval: 20s, probe_timeout: 15s}\n'
+/**
+ * All agents share this machine's cores, so each is up to 30 times slower than alone. With the default timers, probes and
+ * ballots would fail for that alone, and each failure makes work.
+ */
+const moreConfig = `  timers:
+    probe_interval: 30s
+    probe_timeout: 20s
+    gossip_interval: 3s
+    anti_entropy_interval: 2m
+    leader_timeout: 90s
+    accept_timeout: 60s
+    init_timeout: 15m
+    dead_after: 30m
+`
 
 /**
  * Starts this many real agents on one LAN, all of which must take part in the bootstrap. Three become servers with a real

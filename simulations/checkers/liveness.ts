@@ -84,10 +84,11 @@ export function coreToHeal(world: World, forked: boolean): HealedCore {
     for (let index = 0; index < world.plan.nodes; index++) core.add(index)
   }
   // A server without a path to one of the others refuses newcomers, and removals: paths are repaired at both ends. While
-  // the operator wants more servers, any machine may become one.
+  // the operator wants more servers, or one is on its way out, any machine may become one.
   const listed = (etcd?.members ?? []).map(({ machine }) => machine)
+  const staying = listed.length - Number(header.openChange?.kind === 'remove')
   const wanted = world.plan.faults.map((fault) => (fault.kind === 'order' ? fault.controlPlane : 0))
-  const isGrowing = listed.length < Math.max(newest.plan.body.spec.controlPlane, ...wanted)
+  const isGrowing = staying < Math.max(newest.plan.body.spec.controlPlane, ...wanted)
   const members = isGrowing ? world.machines.map(({ index }) => index) : listed
   for (const pair of [...world.plan.noPath, ...pairsApart(members, world.plan.nats)])
     if (isGrowing || pair.some((index) => core.has(index))) for (const one of pair) core.add(one)
