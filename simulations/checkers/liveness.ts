@@ -86,7 +86,8 @@ export function coreToHeal(world: World, forked: boolean): HealedCore {
   // A server without a path to one of the others refuses newcomers, and removals: paths are repaired at both ends. While
   // the operator wants more servers, or one is on its way out, any machine may become one.
   const listed = (etcd?.members ?? []).map(({ machine }) => machine)
-  const staying = listed.length - Number(header.openChange?.kind === 'remove')
+  const removed = header.openChange?.kind === 'remove' ? holders.get(header.openChange.node) : undefined
+  const staying = listed.filter((index) => index !== removed && !isOut(world, index)).length
   const wanted = world.plan.faults.map((fault) => (fault.kind === 'order' ? fault.controlPlane : 0))
   const isGrowing = staying < Math.max(newest.plan.body.spec.controlPlane, ...wanted)
   const members = isGrowing ? world.machines.map(({ index }) => index) : listed
