@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import { requirementOf } from '../simulations/checkers/required.ts'
 
 /** The part of vitest's JSON report that is counted. */
@@ -93,7 +94,7 @@ async function runCheck(name: string, argv: readonly string[]): Promise<void> {
 /** Runs vitest and counts each test. */
 async function runTests(name: string, argv: readonly string[]): Promise<void> {
   const file = join(directory, `report-${++reports}.json`)
-  const { code } = await run(name, [
+  const { code, output } = await run(name, [
     ...argv,
     '--reporter=default',
     '--reporter=json',
@@ -101,9 +102,18 @@ async function runTests(name: string, argv: readonly string[]): Promise<void> {
   ])
   const report = readReport(file)
   const failures = report === undefined ? ['no report'] : report.testResults.flatMap(failuresOf)
+  failures.push(...unhandledErrorsIn(output))
   if (code !== 0 && failures.length === 0) failures.push(`exit code ${code ?? 'unknown'}, but no test failed`)
   passed += report?.numPassedTests ?? 0
   failed.push(...failures.map((text) => `${name}: ${withoutLibraries(text)}`))
+}
+
+/** What was thrown outside any test. vitest prints it, and leaves it out of the JSON report. */
+function unhandledErrorsIn(output: string): string[] {
+  const section = /Vitest caught \d+ unhandled error[\s\S]*?(?= Test Files |$)/.exec(
+    stripVTControlCharacters(output),
+  )
+  return section === null ? [] : [section[0].split('\n').filter(Boolean).slice(0, 60).join('\n')]
 }
 
 function failuresOf({ name, status, message, assertionResults }: Report['testResults'][number]): string[] {

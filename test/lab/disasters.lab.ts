@@ -9,7 +9,7 @@ import type { BackupList } from '../../src/api/resources.ts'
 import { newNetwork, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { pings, realK3s, type Said, until } from '../support/site.ts'
+import { pings, realK3s, type Said, timeFactor, until } from '../support/site.ts'
 import {
   commandsOf,
   deadAfterMs,
@@ -132,10 +132,12 @@ describe('a site of three servers', () => {
 
   scenario('accepts nothing from a stolen server after rekey', async (lab) => {
     const stolen = join(lab.state.directory, 'stolen')
-    for (const part of ['tls', 'cred'])
-      cpSync(join(lab.hosts[2]!.root, 'var/lib/rancher/k3s/server', part), join(stolen, part), {
-        recursive: true,
-      })
+    const steal = (): void => {
+      for (const part of ['tls', 'cred'])
+        cpSync(join(lab.hosts[2]!.root, 'var/lib/rancher/k3s/server', part), join(stolen, part), {
+          recursive: true,
+        })
+    }
     const accepted = async (host: string): Promise<unknown> =>
       JSON.parse(
         (await lab.exec(host, [process.execPath, thief, stolen, lab.hosts[all.indexOf(host)]!.root])).stdout,
@@ -151,7 +153,16 @@ describe('a site of three servers', () => {
       // The double does not encrypt Secrets.
       ...(realK3s === undefined ? [] : ['Secrets key']),
     ]
-    expect(await accepted('h1')).toEqual(everything)
+    // After the restore, each server has a serving key of its own until it has read the shared Secret.
+    await expect
+      .poll(
+        () => {
+          steal()
+          return accepted('h1')
+        },
+        { interval: 2_000, timeout: 60_000 * timeFactor },
+      )
+      .toEqual(everything)
     const before = await secretsOf(lab)
     await lab.cutPower('h3')
     const [rekey] = commandsOf('A server was stolen', { 'edge-3': 'h3' })
