@@ -46,6 +46,7 @@ import { channelPollerOf } from './releases/follow-channel.ts'
 import { ReleaseController } from './releases/release-controller.ts'
 import { realTime } from './releases/time.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
+import { startStatusTimer } from './status-timer.ts'
 import { WaitLog } from './wait-log.ts'
 import { runWitness } from './witness.ts'
 
@@ -329,6 +330,7 @@ async function serve(
   const ending = AbortSignal.any([end, restart])
   let endTrial = (): void => undefined
   let endWaitLog = (): void => undefined
+  let endStatusTimer = (): void => undefined
   const { notifier } = components
   // libp2p can throw from a microtask when a stream ends at a bad moment; that is harmless. Any other error ends the
   // process, and the supervisor starts it again with the state on disk.
@@ -342,6 +344,7 @@ async function serve(
     await api.start()
     await running.observing.start()
     await agent.start()
+    endStatusTimer = startStatusTimer(agent, () => api.status(), running.observing)
     running.clock.start()
     nodeController.start()
     void apiAddress?.start()
@@ -371,6 +374,7 @@ async function serve(
   } finally {
     endTrial()
     endWaitLog()
+    endStatusTimer()
     running.clock.stop()
     nodeController.stop()
     apiAddress?.stop()

@@ -149,7 +149,7 @@ it('the kubeconfig leads to the address, unless clients would refuse it', async 
   const directory = mkdtempSync(join(tmpdir(), 'muster-kubeconfig-'))
   const socketPath = join(directory, 'agent.sock')
   const components = {
-    agent: { view: () => view, showUnreached: () => undefined },
+    agent: { view: () => view },
     network: { peers: () => [], nextCallInMs: () => undefined },
     keeper: { drains: [] },
     backups: {},

@@ -30,7 +30,7 @@ const note = 'x'.repeat(2_000_000)
 function serverAt(socketPath: string, agent: object, own: object = {}): ApiServer {
   const network = { peers: () => [], nextCallInMs: () => undefined }
   const components = {
-    agent: { showUnreached: () => undefined, ...agent },
+    agent,
     network,
     keeper: { own, drains: [] },
     backups: {},

@@ -42,10 +42,9 @@ beforeAll(async () => {
     await each.pass()
     for (const [index, { backups }] of each.nodes.entries()) {
       const server = new ApiServer(
-        { backups, agent: { showUnreached: () => undefined } } as unknown as ApiComponents,
+        { backups, agent: {} } as unknown as ApiComponents,
         { socketPath: socketOf(each, index) } as ApiInit,
       )
-      vi.spyOn(server, 'status').mockReturnValue(undefined as never)
       await server.start()
       servers.push(server)
     }

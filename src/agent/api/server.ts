@@ -61,12 +61,6 @@ import type {
 import { apiVersion } from '../../api/resources.ts'
 import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes.ts'
 
-/** How often the status is built even without a request, to record when a condition changes. */
-const stampIntervalMs = 1_000
-
-/** The work for a status grows with the site, so there is one interval for every so many nodes. */
-const nodesPerStamp = 25
-
 /** Minimum time between two lines for a watcher. */
 const watchIntervalMs = 250
 
@@ -91,7 +85,7 @@ export interface ApiComponents {
   readonly backups: BackupService
   readonly site: SiteService
   readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
-  readonly recording?: Pick<Observing, 'onStatus' | 'onRequest'>
+  readonly recording?: Pick<Observing, 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
   readonly intake: Pick<Intake, 'receive' | 'acceptChunk' | 'lookUp'>
@@ -115,7 +109,6 @@ export class ApiServer {
   readonly #dates: Dates
   readonly #handlers: Handlers
   readonly #server: Server
-  #stamping: NodeJS.Timeout | undefined
 
   constructor(components: ApiComponents, init: ApiInit) {
     this.#components = components
@@ -142,18 +135,9 @@ export class ApiServer {
       process.umask(before)
     })
     chmodSync(socketPath, 0o600)
-    let intervalsLeft = 0
-    this.#stamping = setInterval(() => {
-      if (--intervalsLeft > 0) return
-      intervalsLeft = this.#components.agent.view().membership.members.length / nodesPerStamp
-      const status = this.status()
-      this.#components.recording?.onStatus(status)
-      this.#components.agent.showUnreached()
-    }, stampIntervalMs)
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#stamping)
     // If another agent is listening, the socket is not ours to remove.
     if (!this.#server.listening) return
     this.#server.closeAllConnections()
