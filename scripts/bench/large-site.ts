@@ -1,12 +1,13 @@
-import { readFileSync } from 'node:fs'
-import { loadavg } from 'node:os'
+import { existsSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { loadavg, setPriority } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { callAgent } from '../../src/api/call.ts'
 import type { StatusResource } from '../../src/api/resources.ts'
 import { agentPid } from '../../src/lab/hosts.ts'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
-import { judgeGoal, type LabGoal, observeHosts } from '../../src/lab/observe.ts'
-import { labHome } from '../../src/lab/state.ts'
+import { type HostObservation, judgeGoal, type LabGoal, observeHosts } from '../../src/lab/observe.ts'
+import { processesWhere } from '../../src/lab/processes.ts'
+import { hostOf, labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import { lastStart, uptime } from './clock.ts'
 import { residentMegabytes } from './cluster.ts'
@@ -53,6 +54,7 @@ export async function measureLargeSite(
     startAgents: false,
     moreConfig,
   })
+  let favouring: NodeJS.Timeout | undefined
   try {
     await countControl(lab)
     await startInTurn(lab)
@@ -64,7 +66,10 @@ export async function measureLargeSite(
         `${what}: median ${median(values).toFixed(1)} ${unit}; load ${loadavg()[0]?.toFixed(1)}\n`,
       )
     }
-    await reach(lab, 'chartered')
+    const servers = (await reach(lab, 'chartered'))
+      .filter(({ status }) => status?.assignment?.role === 'control-plane')
+      .map((host) => networkOf(agentPid(lab.state, hostOf(lab.state, host.name))))
+    favouring = setInterval(() => favour(servers), 3_000)
     add('initial plan held by all, from the last start', 's', [uptime() - start])
     add('resident memory of each at that time', 'MB', pidsOf(lab).map(residentMegabytes))
     await reach(lab, 'active')
@@ -92,6 +97,7 @@ export async function measureLargeSite(
     await reach(lab, 'active')
     return figures
   } finally {
+    clearInterval(favouring)
     await lab.down()
     dismiss()
   }
@@ -111,6 +117,28 @@ async function startInTurn(lab: Lab): Promise<void> {
   }
 }
 
+/**
+ * Gives all processes in these network namespaces a higher priority. With an equal share of the cores, a server's k3s and
+ * etcd would miss their own time-outs.
+ */
+function favour(networks: readonly string[]): void {
+  const nice = -15
+  for (const { pid } of processesWhere((commandLine) => commandLine.length > 0))
+    try {
+      if (!networks.includes(networkOf(pid))) continue
+      // Where the kernel groups processes by session, only the group's priority counts.
+      const group = `/proc/${pid}/autogroup`
+      if (existsSync(group)) writeFileSync(group, String(nice))
+      setPriority(pid, nice)
+    } catch {
+      // The process has ended.
+    }
+}
+
+function networkOf(pid: number | undefined): string {
+  return readlinkSync(`/proc/${pid}/ns/net`)
+}
+
 /** The kernel's tables of neighbours are shared by all namespaces, and usually have room for 1024. */
 function requireNeighbours(count: number): void {
   for (const family of ['ipv4', 'ipv6']) {
@@ -121,11 +149,12 @@ function requireNeighbours(count: number): void {
 }
 
 /** Throws unless all agents get there, in one cluster. */
-async function reach(lab: Lab, goal: LabGoal): Promise<void> {
+async function reach(lab: Lab, goal: LabGoal): Promise<HostObservation[]> {
   const end = performance.now() + giveUpMs
   for (;;) {
-    const { reached, failure, lacking } = judgeGoal(goal, await observeHosts(lab.state, 30_000))
-    if (reached) return
+    const hosts = await observeHosts(lab.state, 30_000)
+    const { reached, failure, lacking } = judgeGoal(goal, hosts)
+    if (reached) return hosts
     if (failure !== '' || performance.now() > end)
       throw new Error(`not ${goal}: ${failure}\n${lacking.join('\n')}`)
     await sleep(lookIntervalMs)
