@@ -66,8 +66,8 @@ export class History {
   readonly #follow: Follow
   readonly #connected = new Set<NodeId>()
   readonly #forks = new Map<string, ForkReport>()
-  /** Connected peers that said they hold a newer plan, and its generation. */
-  readonly #ahead = new Map<NodeId, number>()
+  /** Connected peers that said they hold a newer plan, and which. */
+  readonly #ahead = new Map<NodeId, Pick<MemberRecord['plan'], 'generation' | 'hash'>>()
   /** Connected peers whose plan is not on our chain, and that have not sent theirs yet. */
   readonly #aside = new Set<NodeId>()
   /** Generations that connected peers said they hold: they need no announcement of these. */
@@ -286,9 +286,9 @@ export class History {
     for (const [peer, from] of rivals) this.#request(peer, from)
     for (const peer of peers) {
       this.#request(peer, Math.max(this.#follow.begun(peer), this.#chain.headers.length))
-      const generation = this.#ahead.get(peer)
+      const announced = this.#ahead.get(peer)
       // Goes to the end of the list, so that others are asked next time.
-      if (generation !== undefined && this.#ahead.delete(peer)) this.#ahead.set(peer, generation)
+      if (announced !== undefined && this.#ahead.delete(peer)) this.#ahead.set(peer, announced)
     }
   }
 
@@ -327,8 +327,11 @@ export class History {
     this.#refused = undefined
     this.#follow.forget()
     this.#rivals.forgetWithin(chain)
-    for (const [peer, generation] of this.#ahead) {
-      if (generation <= generationOf(chain)) this.#ahead.delete(peer)
+    for (const [peer, announced] of this.#ahead) {
+      if (announced.generation > generationOf(chain)) continue
+      this.#ahead.delete(peer)
+      // The peer is on another history, and may never announce a plan again.
+      if (this.#isAside(announced) && !this.#rivals.claims(peer, announced.hash)) this.#askForFork(peer)
     }
     this.#spread(plan)
     const { generation, phase } = plan.header
@@ -390,7 +393,7 @@ export class History {
     // A record adds the epoch to the id of the cluster.
     const comparable = mine === undefined || announced.clusterId.startsWith(mine.clusterId)
     if (comparable && announced.generation > generationOf(this.#chain) && this.#connected.has(from)) {
-      this.#ahead.set(from, announced.generation)
+      this.#ahead.set(from, announced)
     }
     if (mine === undefined) return this.#ask(from, announced.clusterId, 0)
     if (!comparable) {
