@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { uptime } from 'node:os'
 import { join } from 'node:path'
 import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
@@ -49,6 +50,9 @@ import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from '.
 import { startStatusTimer } from './status-timer.ts'
 import { WaitLog } from './wait-log.ts'
 import { runWitness } from './witness.ts'
+
+/** Drivers and cables can take this long after a boot. The agent starts without them. */
+const linksUpWithinMs = 180_000
 
 /** Options of `muster agent`. */
 export interface AgentOptions {
@@ -132,6 +136,7 @@ async function run(
       bootstrap: bootstrapOf(config, token),
       isBootstrapInToken: token.bootstrap !== undefined,
       bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork.listenMs),
+      linkWaitMs: Math.max(0, linksUpWithinMs - uptime() * 1_000),
       ignoredNetworkId: components.subnetwork.ignored,
       admission: config.admission,
       ...(config.voucher === undefined

@@ -61,6 +61,8 @@ export interface VirtualOptions {
   readonly init?: (index: number) => Partial<NodeInit>
   /** Delay before nodes vote for a charter, in ms. */
   readonly bootstrapDelayMs?: number
+  /** Hosts that start without a network link. */
+  readonly unplugged?: readonly number[]
 }
 
 /** A machine: the content of its disk, and the node while the machine has power. */
@@ -219,7 +221,7 @@ export class VirtualCluster {
       kind: 'machine-changed',
       endpoints: [`/ip4/10.77.0.${index + 1}/tcp/7946`],
       localNetworks: ['10.77.0.0/24'],
-      linkUp: true,
+      linkUp: this.#options.unplugged?.includes(index) !== true,
     })
     for (const other of this.hosts) if (other !== host) this.#relink(host, other)
     if (host.node !== undefined) this.#pollK3s(host, host.node)

@@ -76,6 +76,8 @@ export class Decisions {
   readonly #ballots = new TokenBuckets(ballotsPerSecond, ballotsAtOnce)
   #isSeenToWrite = false
   #lastNewIdentityAt: Instant
+  /** When the machine first had a network link. */
+  #linkUpAt: Instant = Number.POSITIVE_INFINITY
   /** When this node may propose a charter for a site with remote nodes. */
   #pathsSettledAt: Instant | undefined
   #planning: readonly Wait[] = []
@@ -127,7 +129,8 @@ export class Decisions {
     const { bootstrap } = init
     // A node that bootstraps alone would otherwise miss the cluster that it belongs to.
     const isAlone = bootstrap.mode !== 'auto' && charterQuorum(bootstrap, 0) === 1
-    const enabledAt = init.now + Math.max(init.bootstrapDelayMs, isAlone ? listenMs : 0)
+    const listensFrom = Math.min(this.#linkUpAt, init.now + (init.linkWaitMs ?? 0))
+    const enabledAt = Math.max(init.now + init.bootstrapDelayMs, isAlone ? listensFrom + listenMs : 0)
     const settledAt = bootstrap.mode === 'auto' ? this.#lastNewIdentityAt + init.spec.timers.settleMs : 0
     return Math.max(0, Math.max(enabledAt, settledAt) - moment.now)
   }
@@ -177,6 +180,10 @@ export class Decisions {
     const write = { op: 'put', key: 'seen', value: this.#seen.stored() } as const
     if (this.#sources.history.plan === undefined) outbox.persist(write)
     else outbox.remember(write)
+  }
+
+  linkUp(): void {
+    this.#linkUpAt = Math.min(this.#linkUpAt, this.#context.moment.now)
   }
 
   peerUp(peer: NodeId): void {

@@ -43,6 +43,8 @@ export interface NodeInit {
   readonly clock?: number
   /** Voting on a charter is enabled this long after the start. */
   readonly bootstrapDelayMs: number
+  /** How long after the start a network link may still be coming up. Left out: none is. */
+  readonly linkWaitMs?: number
   readonly spec: ClusterSpec
   readonly facts: NodeFacts
   /** The configuration gives this node the role `witness`; `startsAsWitness` says whether that applies yet. */

@@ -126,7 +126,9 @@ function settle(input: StatusInput): readonly WaitingDraft[] {
   const message =
     bootstrap.mode === 'auto'
       ? `${counted(have, 'node')} found. Bootstrap starts once no new node has appeared for a while.`
-      : `${counted(have, 'node')} found. Bootstrap is held back by \`bootstrap: delay\`.`
+      : machinesNeeded(input) > 1
+        ? `${counted(have, 'node')} found. Bootstrap is held back by \`bootstrap: delay\`.`
+        : `${input.linkUp ? 'Looking' : 'Waiting for a network link, to look'} for an existing cluster before this node bootstraps one.`
   return [waitFor('settle time', message, { have, need: machinesNeeded(input), retryAt: settleAt })]
 }
 

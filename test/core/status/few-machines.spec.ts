@@ -30,7 +30,7 @@ it('more machines than needed are enough', () => {
 })
 
 it.each([
-  [1, '1 node found. Bootstrap is held back'],
+  [1, 'Looking for an existing cluster'],
   [3, '3 nodes found. Bootstrap is held back'],
 ])('%i', (machines, beginning) => {
   const bootstrap = { mode: 'expect', expect: machines } as const
