@@ -131,6 +131,7 @@ const hints: Readonly<Record<HaltReason, string>> = {
     'Install `k3s` from https://github.com/k3s-io/k3s/releases as /usr/local/bin/k3s and make it executable, or set `muster.k3s.path`.',
   K3sOff: offTexts.K3sOff.hint,
   DataUnreachable: offTexts.DataUnreachable.hint,
+  DataDiskUnavailable: offTexts.DataDiskUnavailable.hint,
   ForeignData: 'Back up what you need from /var/lib/rancher/k3s, then move the directory away.',
   ForeignConfiguration:
     "Remove the key from that file: k3s reads it in addition to muster's configuration. muster then starts k3s automatically.",

@@ -128,7 +128,7 @@ export type K3sStepResult =
   | { readonly kind: 'failed'; readonly step: K3sStep['kind']; readonly detail: string }
 
 /** Why k3s stays off on a machine, whatever the plan says. */
-export type OffReason = 'K3sOff' | 'DataUnreachable'
+export type OffReason = 'K3sOff' | 'DataUnreachable' | 'DataDiskUnavailable'
 
 /** The reasons as text, and what people can do. */
 export const offTexts: Readonly<Record<OffReason, { readonly message: string; readonly hint: string }>> = {
@@ -139,6 +139,10 @@ export const offTexts: Readonly<Record<OffReason, { readonly message: string; re
   DataUnreachable: {
     message: '/persist could not be mounted at boot: k3s stays off until it is mounted',
     hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`, or `/dev/mapper/muster-persistent` if it is encrypted) and reboot. For details, see `journalctl -k -g muster`.',
+  },
+  DataDiskUnavailable: {
+    message: 'a data disk is not mounted',
+    hint: 'Run `muster machine disks` on this machine.',
   },
 }
 
@@ -191,6 +195,8 @@ export interface K3sObservation {
   readonly installed: boolean
   /** Undefined: k3s may run. */
   readonly off?: OffReason
+  /** Says more than `offTexts`, for example which disk is missing. */
+  readonly offText?: { readonly message: string; readonly hint: string }
   readonly version: string
   readonly unit: 'absent' | 'stopped' | 'starting' | 'running' | 'failed'
   /** The unit is the one of a worker. */

@@ -1029,6 +1029,12 @@ export const conditionCatalogue = {
       },
       {
         status: 'false',
+        reasons: ['DataDiskUnavailable'],
+        cause: 'A disk of `install.data_disks` is missing, cannot be selected, or cannot be mounted.',
+        action: 'Run `muster machine disks`. k3s starts when the disk is mounted.',
+      },
+      {
+        status: 'false',
         reasons: ['EtcdDataLost'],
         cause: 'etcd lists this server as a member, but its data is gone.',
         action: 'Nothing, if etcd has quorum: the old member is removed and the node rejoins.',

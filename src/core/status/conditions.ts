@@ -456,9 +456,9 @@ const onlyServerHint =
 function k3sReady(input: StatusInput): ConditionDraft {
   const { k3s, k3sFailure, plan, self } = input
   if (k3s === undefined) return draft('K3sReady', 'unknown', 'NotObserved', 'k3s has not been checked yet.')
-  if (k3s.off === 'DataUnreachable') {
-    const { message, hint } = offTexts.DataUnreachable
-    return draft('K3sReady', 'false', 'DataUnreachable', `${message}.`, hint)
+  if (k3s.off === 'DataUnreachable' || k3s.off === 'DataDiskUnavailable') {
+    const { message, hint } = k3s.offText ?? offTexts[k3s.off]
+    return draft('K3sReady', 'false', k3s.off, `${message}.`, hint)
   }
   const halt = k3sHalt(input)
   // Comes before `ready`: the k3s that runs here may be ready, but not belong to this cluster.
