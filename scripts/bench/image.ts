@@ -58,6 +58,7 @@ export async function measureRebuild(): Promise<readonly Figure[]> {
         trees: [],
         airgap: [],
       },
+      architecture: 'x86_64',
       root: { ...defaultRecipe, packages, fresh: false },
       say: (line) => console.error(line),
     })

@@ -13,12 +13,11 @@ import { completionScript } from '../../src/cli/completion.ts'
 import { commands, sections } from '../../src/cli/commands.ts'
 import { overlayDeviceName } from '../../src/core/k3s/files.ts'
 import { agentUnit, configuredLines, deviceUnit } from '../../src/os/boot/agent-unit.ts'
-import { nativeModule, nodeOf, repository } from '../../src/os/image/agent-files.ts'
+import { nativeModule, repository } from '../../src/os/image/agent-files.ts'
 import { runProgram } from '../../src/os/image/run.ts'
 import { manualPages } from './manual-pages.ts'
 import type { Parts } from './parts.ts'
-
-const architectures: Readonly<Record<string, string>> = { 'linux-x64': 'amd64', 'linux-arm64': 'arm64' }
+import { architectures } from '../../src/system/architectures.ts'
 
 /** A file of the package: its text, or the path of the file that it is a copy of. */
 type Content = string | Buffer | { readonly from: string }
@@ -39,7 +38,7 @@ export async function buildDebianPackage(
   output: string,
   level: string,
 ): Promise<string> {
-  const architecture = architectures[parts.platform] ?? parts.platform
+  const architecture = architectures[parts.architecture].name
   const tree = join(work, 'debian')
   const write = (path: string, content: Content, mode = 0o644): void => {
     const file = join(tree, path)
@@ -53,7 +52,7 @@ export async function buildDebianPackage(
   write('usr/lib/muster/muster.js', { from: parts.command })
   write('usr/lib/muster/k3s-contract.js', { from: parts.double })
   write('usr/lib/muster/package.json', '{"type":"module"}\n')
-  for (const entry of nativeModule(parts.platform)) write(entry.path, entry.content ?? '')
+  for (const entry of nativeModule(parts.native)) write(entry.path, entry.content ?? '')
   write('usr/lib/systemd/system/muster.service', agentUnit())
   write('usr/lib/systemd/system/muster-device.service', deviceUnit(overlayDeviceName, configuredLines))
   write('usr/lib/systemd/system/muster-relay.service', {
@@ -99,10 +98,10 @@ Description: peer-to-peer k3s cluster bootstrapper
 }
 
 /** The manual and the licences: the package contains Node and the libraries that are bundled. */
-function writeDocuments(write: (path: string, content: Content) => void, { platform }: Parts): void {
+function writeDocuments(write: (path: string, content: Content) => void, { native }: Parts): void {
   const documents = 'usr/share/doc/muster'
   const licence = readFileSync(join(repository, 'LICENSE'), 'utf8')
-  const node = readFileSync(join(dirname(dirname(nodeOf(platform))), 'LICENSE'), 'utf8')
+  const node = readFileSync(join(native.node, 'LICENSE'), 'utf8')
   write(
     `${documents}/copyright`,
     `muster\n\n${licence}\n\nNode.js and what it contains (/usr/lib/muster/node)\n\n${node}\n

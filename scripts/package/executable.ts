@@ -3,7 +3,6 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
-import { repository } from '../../src/os/image/agent-files.ts'
 import { runProgram } from '../../src/os/image/run.ts'
 import type { Parts } from './parts.ts'
 
@@ -18,8 +17,8 @@ export async function buildExecutable(parts: Parts, work: string, output: string
     platform: 'node',
     output: { file: start, format: 'cjs', codeSplitting: false },
   })
-  const abi = parts.platform.replace('-', '_')
-  const native = join(repository, `node_modules/@koromix/koffi-${parts.platform}/${abi}/koffi.node`)
+  const abi = parts.native.platform.replace('-', '_')
+  const native = join(parts.native.koffi, abi, 'koffi.node')
   const [plan, blob, program] = ['sea.json', 'sea.blob', 'muster'].map((name) => join(work, name)) as [
     string,
     string,
@@ -34,7 +33,7 @@ export async function buildExecutable(parts: Parts, work: string, output: string
   copyFileSync(parts.node, program)
   const inject = createRequire(import.meta.url).resolve('postject/dist/cli.js')
   await runProgram([process.execPath, inject, program, 'NODE_SEA_BLOB', blob, '--sentinel-fuse', fuse])
-  const path = join(output, `muster-${parts.version}-${parts.platform}`)
+  const path = join(output, `muster-${parts.version}-${parts.native.platform}`)
   // On the same file system, so that a file that has its name is complete.
   copyFileSync(program, `${path}.part`)
   renameSync(`${path}.part`, path)

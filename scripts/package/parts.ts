@@ -1,8 +1,11 @@
+import type { NativePackages } from '../../src/os/image/native-packages.ts'
+import type { Architecture } from '../../src/system/architectures.ts'
+
 /** What every form of the program consists of. */
 export interface Parts {
   readonly version: string
-  /** For example `linux-x64`. */
-  readonly platform: string
+  readonly architecture: Architecture
+  readonly native: NativePackages
   /** Node without its symbols. */
   readonly node: string
   /** The bundle of the command. */

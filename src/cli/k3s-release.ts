@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import type { ReadableStream } from 'node:stream/web'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
+import { architectureNamed, architectures } from '../system/architectures.ts'
 
 /** The release that hints name. */
 export const k3sVersion = 'v1.36.3'
@@ -19,9 +20,6 @@ const versionPattern = /^v\d+\.\d+\.\d+(\+k3s\d+)?$/
 
 /** How often the progress of a download is reported. */
 const reportIntervalMs = 5_000
-
-/** How k3s and Debian name a processor. */
-const processors: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' }
 
 /** A file of a release: the program, or the images of the pods that it starts itself. */
 export type K3sAsset = 'program' | 'airgap'
@@ -39,14 +37,16 @@ export async function k3sFile(
   if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return pathOrVersion
   const { environment, stderr } = terminal
   const tag = pathOrVersion.includes('+') ? pathOrVersion : `${pathOrVersion}+k3s1`
-  const architecture = processors[processor] ?? processor
+  const known = architectureNamed(processor)
+  const architecture = known === undefined ? processor : architectures[known].name
   const program = architecture === 'amd64' ? 'k3s' : `k3s-${architecture}`
   const name = file === 'program' ? program : `k3s-airgap-images-${architecture}.tar.zst`
   const cache =
     environment['CACHE_DIRECTORY'] ??
     join(environment['XDG_CACHE_HOME'] ?? join(environment['HOME'] ?? homedir(), '.cache'), 'muster')
   // A lab takes the images from the folder `images` beside the program.
-  const directory = join(cache, 'k3s', tag, file === 'airgap' ? 'images' : '')
+  const foreign = known === architectureNamed(process.arch) ? '' : architecture
+  const directory = join(cache, 'k3s', tag, foreign, file === 'airgap' ? 'images' : '')
   const path = join(directory, name)
   if (existsSync(path)) return path
   const from = `${environment['MUSTER_K3S_RELEASES'] ?? releases}/${encodeURIComponent(tag)}`

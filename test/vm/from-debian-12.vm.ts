@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
-import { espPaths, imageFiles } from '../../src/os/model/layout.ts'
+import { loaderPaths, imageFiles } from '../../src/os/model/layout.ts'
 import { releasedSource } from '../lab/support/release.ts'
 import { timeFactor } from '../support/site.ts'
 import { BootPartition } from './support/boot-partition.ts'
@@ -135,7 +135,7 @@ function loadersAfterCuts({ events, esp, heldBefore }: RecordedDisk, scratch: st
       const files = partition.read(remainsAfter(events, count, lot))
       const nameAt = (path: string): string =>
         names.get(files.find((one) => one.path === path)?.hash ?? '') ?? 'broken'
-      seen.add(espPaths.loaders.map(nameAt).join(' '))
+      seen.add(loaderPaths('x86_64').map(nameAt).join(' '))
     }
   }
   partition.close()

@@ -21,6 +21,7 @@ import { formatOf, printResource } from '../render.ts'
 import { imageDiffCommand } from './image-diff.ts'
 import { imageKeysCommand } from './image-keys.ts'
 import { imagePushCommand } from './image-push.ts'
+import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
 
 const configFlag: Flag = {
   type: 'string',
@@ -42,6 +43,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         value: 'ROOT',
         summary: 'root filesystem: oci:, oci-archive:, docker-archive:, dir: or tar:',
       },
+      ...archFlag('amd64'),
       config: configFlag,
       k3s: {
         type: 'string',
@@ -103,7 +105,11 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         default: '3',
         summary: 'zstd level; use 15 or higher for releases',
       },
-      out: { type: 'string', value: 'DIR', default: '.cache/image', summary: 'output directory' },
+      out: {
+        type: 'string',
+        value: 'DIR',
+        summary: 'output directory (default: .cache/image, or .cache/image/arm64)',
+      },
       ...outputFlag,
     },
     examples: [
@@ -123,7 +129,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
     description:
       'ROOT is what `image build --from` takes. Lists everything that is missing with its package, and then exits with 1.',
     positionals: [{ name: 'ROOT' }],
-    flags: outputFlag,
+    flags: { ...archFlag('amd64'), ...outputFlag },
     examples: [
       'muster image check oci:registry.example.com/edge/root:1',
       'muster image check docker-archive:root.tar',
@@ -187,7 +193,8 @@ async function build(invocation: Invocation): Promise<void> {
   const own = kernelArguments.find((word) => isOwnParameter(word))
   if (own !== undefined) throw usage(`--kernel-arguments: muster sets '${own}' itself`)
   const root = rootOf(invocation)
-  const output = flags.text('out') ?? ''
+  const architecture = archOf(invocation) ?? 'x86_64'
+  const output = flags.text('out') ?? imageDirectory(architecture)
   const key = flags.text('key')
   const configPath = flags.text('config')
   const config = configPath === undefined ? undefined : await checkedConfig(configPath, terminal)
@@ -195,10 +202,10 @@ async function build(invocation: Invocation): Promise<void> {
   if (config !== undefined && secureBoot === undefined) await refuseEncryption(config)
   const contract = flags.text('k3s') === 'contract' ? await contractTree(output) : undefined
   const named = contract === undefined ? flags.text('k3s') : undefined
-  // An image is for x86-64, whatever builds it.
-  const k3s = named && (await k3sFile(named, 'program', invocation, 'x64'))
+  const k3s = named && (await k3sFile(named, 'program', invocation, architecture))
   const airgap: string[] = []
-  for (const each of flags.texts('airgap')) airgap.push(await k3sFile(each, 'airgap', invocation, 'x64'))
+  for (const each of flags.texts('airgap'))
+    airgap.push(await k3sFile(each, 'airgap', invocation, architecture))
   const files = [k3s, ...airgap, ...flags.texts('tree')].filter((path) => path !== undefined)
   const missing = files.find((path) => !existsSync(path))
   if (missing !== undefined) throw usage(`${missing} does not exist`)
@@ -207,6 +214,7 @@ async function build(invocation: Invocation): Promise<void> {
   const result = await buildImage({
     output,
     cache: imageCache,
+    architecture,
     version,
     epoch: wholeNumber('epoch', flags.text('epoch') ?? '', 0, 999_999_999),
     root:
@@ -249,6 +257,7 @@ async function check(invocation: Invocation): Promise<0 | 1> {
     words[0] ?? '',
     (line) => void terminal.stderr.write(`${line}\n`),
     invocation.signal,
+    archOf(invocation),
   )
   const { source, distribution, kernels, violations } = found
   const title = `${source} (${[distribution, ...kernels.map((release) => `Linux ${release}`)].join(', ')})`

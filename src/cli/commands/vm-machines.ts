@@ -4,7 +4,8 @@ import type { VmLab } from '../../lab/vm/vm-lab.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import type { Command, Flag, Invocation, Positional } from '../command.ts'
 import { labNameFlag } from './lab-outcome.ts'
-import { vmLabOf } from './vm.ts'
+import { isoOf, vmLabOf } from './vm.ts'
+import { archFlag } from '../arch-flag.ts'
 
 const machine: Positional = { name: 'MACHINE' }
 
@@ -84,12 +85,17 @@ export const vmMachineCommands: readonly Command[] = [
   machineVerb('resume', 'Resume a paused machine', 'resumed', (lab, name) => lab.resume(name)),
   {
     path: ['vm', 'add'],
-    summary: 'Add a machine that boots the same ISO',
-    flags: labNameFlag,
-    examples: ['muster vm add'],
+    summary: 'Add a machine that boots the same ISO, or another one',
+    flags: {
+      iso: { type: 'string', value: 'FILE', summary: "another ISO, which gets the lab's configuration" },
+      ...archFlag('that of the ISO'),
+      ...labNameFlag,
+    },
+    examples: ['muster vm add', 'muster vm add --arch arm64'],
     run: async (invocation) => {
       const lab = await vmLabOf(invocation)
-      invocation.terminal.stdout.write(`${await lab.add()}\n`)
+      const isOther = ['iso', 'arch'].some((name) => invocation.flags.text(name) !== undefined)
+      invocation.terminal.stdout.write(`${await lab.add(isOther ? await isoOf(invocation) : undefined)}\n`)
     },
   },
   {

@@ -2,7 +2,7 @@ import { apiVersion } from '../../api/resources.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import type { VmNetworkMode } from '../../lab/vm/addresses.ts'
 import type { VmGoal } from '../../lab/vm/observe.ts'
-import type { VmOptions } from '../../lab/vm/up.ts'
+import type { OtherIso, VmOptions } from '../../lab/vm/up.ts'
 import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
@@ -10,11 +10,24 @@ import { type Command, type Flag, type Invocation, outputFlag } from '../command
 import { checkedConfig } from '../checked-config.ts'
 import { formatOf, printResource } from '../render.ts'
 import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
+import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
 
 /** The lab that `--name` names. Throws ERR_VM_ABSENT. */
 export async function vmLabOf({ flags }: Invocation): Promise<VmLab> {
   const { openVmLab } = await import('../../lab/vm/vm-lab.ts')
   return openVmLab(flags.text('name'))
+}
+
+/** The ISO that `--iso` and `--arch` name. */
+export async function isoOf(invocation: Invocation): Promise<OtherIso> {
+  const { injectConfig } = await import('../../os/image/inject.ts')
+  const architecture = archOf(invocation)
+  return {
+    iso: invocation.flags.text('iso') ?? `${imageDirectory(architecture)}/muster.iso`,
+    architecture,
+    inject: async (iso, text) => injectConfig(iso, text),
+    say: (line) => void invocation.terminal.stderr.write(`${line}\n`),
+  }
 }
 
 const goals = ['installed', 'chartered', 'active', 'ready'] as const
@@ -35,7 +48,12 @@ machines boot the same ISO. No traffic leaves this machine, and root is not requ
 the CPU and booting takes minutes.`,
     flags: {
       nodes: { type: 'string', value: 'N', default: '3', summary: 'number of machines' },
-      iso: { type: 'string', value: 'FILE', default: '.cache/image/muster.iso', summary: 'the ISO to boot' },
+      iso: {
+        type: 'string',
+        value: 'FILE',
+        summary: 'the ISO to boot (default: that of `muster image build`)',
+      },
+      ...archFlag('that of the ISO'),
       config: {
         type: 'string',
         value: 'FILE',
@@ -80,6 +98,7 @@ the CPU and booting takes minutes.`,
     },
     examples: [
       'muster vm up',
+      'muster vm up --arch arm64',
       'muster vm up --nodes 5 --iso site.iso --wait active --timeout 30m',
       'muster vm up --nodes 1 --config machine.yaml --wait installed',
     ],
@@ -153,7 +172,6 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   refuseBesideConfig(invocation, ['expect'])
   const { createVmLab } = await import('../../lab/vm/vm-lab.ts')
-  const { injectConfig } = await import('../../os/image/inject.ts')
   const { machinesMax } = await import('../../lab/vm/addresses.ts')
   const nodes = wholeNumber('nodes', flags.text('nodes') ?? '', 1, machinesMax)
   const expect = flags.text('expect')
@@ -162,12 +180,10 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   const options: VmOptions = {
     name: flags.text('name') ?? 'default',
     nodes,
-    iso: flags.text('iso') ?? '',
+    ...(await isoOf(invocation)),
     secureBoot: flags.isSet('secure-boot'),
-    inject: async (iso, text) => injectConfig(iso, text),
     diskBytes: wholeNumber('disk', flags.text('disk') ?? '', 1_024, 2 ** 20) * 2 ** 20,
     network: (flags.text('network') ?? 'dhcp') as VmNetworkMode,
-    say: (line) => void terminal.stderr.write(`${line}\n`),
     ...(memory === undefined ? {} : { memoryMiB: wholeNumber('memory', memory, 256, 65_536) }),
     ...(expect === undefined ? {} : { expect: wholeNumber('expect', expect, 1, 1_000) }),
     ...(config === undefined ? {} : { config: await checkedConfig(config, terminal) }),

@@ -24,7 +24,7 @@ export async function clearVms(name: string): Promise<boolean> {
 
 /** Whether this command line is that of a machine, its TPM or the switch of the lab in this directory. */
 function isOf(directory: string, commandLine: readonly string[]): boolean {
-  const isMachine = commandLine[0] === 'qemu-system-x86_64' || commandLine[0] === 'swtpm'
+  const isMachine = /^(qemu-system-\w+|swtpm)$/.test(commandLine[0] ?? '')
   return isMachine
     ? commandLine.some((word) => word.includes(`${directory}/`))
     : commandLine.includes('switch') && commandLine.at(-1) === directory

@@ -40,7 +40,7 @@ export function emptyMachine(machine: VirtualMachine, settings: MachineSettings)
   rmSync(paths.disk, { force: true })
   writeFileSync(paths.disk, '', { mode: 0o600 })
   truncateSync(paths.disk, settings.diskBytes)
-  copyFileSync(settings.firmware.variables, paths.variables)
+  copyFileSync((machine.settings ?? settings).firmware.variables, paths.variables)
   rmSync(paths.tpm, { recursive: true, force: true })
 }
 
@@ -55,10 +55,14 @@ export async function switchOn(
   for (const socket of [paths.consoleSocket, paths.monitor, paths.guestAgent]) rmSync(socket, { force: true })
   if (settings.isSecure) await startTpm(machine.name, paths)
   const log = openSync(paths.log, 'a', 0o600)
-  const child = spawn('qemu-system-x86_64', qemuArguments(machine, settings, options), {
-    detached: true,
-    stdio: ['ignore', log, log],
-  })
+  const child = spawn(
+    `qemu-system-${settings.architecture ?? 'x86_64'}`,
+    qemuArguments(machine, settings, options),
+    {
+      detached: true,
+      stdio: ['ignore', log, log],
+    },
+  )
   closeSync(log)
   child.on('error', () => undefined)
   child.unref()

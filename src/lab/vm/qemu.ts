@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { machineMac } from './addresses.ts'
 import type { VirtualMachine, MachineSettings } from './state.ts'
+import { type Architecture, architectures } from '../../system/architectures.ts'
 
 /** Paths of one machine's files and sockets. */
 export interface MachinePaths {
@@ -87,8 +88,8 @@ export function qemuArguments(
   const { otherDisk, clock, hostPorts, oemString } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
-    ...['-nodefaults', '-no-user-config', '-display', 'none', '-vga', 'std'],
-    ...['-machine', settings.isSecure ? 'q35,smm=on' : 'q35', ...acceleratorArguments(settings.accelerator)],
+    ...['-nodefaults', '-no-user-config', '-display', 'none'],
+    ...boardArguments(settings),
     ...(settings.isSecure ? secureArguments(paths) : []),
     ...(oemString === undefined ? [] : ['-smbios', options({ type: '11', value: oemString })]),
     ...['-smp', '1', '-m', String(settings.memoryMiB)],
@@ -133,6 +134,14 @@ export function qemuArguments(
   ]
 }
 
+function boardArguments({ architecture, accelerator, isSecure }: MachineSettings): string[] {
+  const board =
+    architecture === 'aarch64'
+      ? ['-machine', 'virt,gic-version=max']
+      : ['-vga', 'std', '-machine', isSecure ? 'q35,smm=on' : 'q35']
+  return [...board, ...acceleratorArguments(accelerator, architecture)]
+}
+
 /** Only the firmware may write its variables. The TPM is a process of its own. */
 function secureArguments({ tpmSocket }: MachinePaths): string[] {
   return [
@@ -162,10 +171,14 @@ const emulatedProcessor = 'Opteron_G3,-sse4a,-misalignsse'
 const translatedMiB = 1_024
 
 /** QEMU's options for the accelerator and the processor. */
-export function acceleratorArguments(accelerator: MachineSettings['accelerator']): string[] {
+export function acceleratorArguments(
+  accelerator: MachineSettings['accelerator'],
+  architecture?: Architecture,
+): string[] {
+  const processor = architecture === 'aarch64' ? architectures.aarch64.emulatedCpu : emulatedProcessor
   return accelerator === 'kvm'
     ? ['-accel', 'kvm', '-cpu', 'host']
-    : ['-accel', `tcg,thread=multi,tb-size=${translatedMiB}`, '-cpu', emulatedProcessor]
+    : ['-accel', `tcg,thread=multi,tb-size=${translatedMiB}`, '-cpu', processor]
 }
 
 /**

@@ -4,6 +4,7 @@ import { StateHome } from '../state-home.ts'
 import type { Accelerator } from './accelerator.ts'
 import type { VmNetworkMode } from './addresses.ts'
 import type { LinkFault } from './switch.ts'
+import type { Architecture } from '../../system/architectures.ts'
 
 /** One emulated machine: its identity, and the process that emulates it now. */
 export interface VirtualMachine {
@@ -16,6 +17,8 @@ export interface VirtualMachine {
   readonly diskSerial: string
   /** Its own directory: disk, firmware variables, sockets, console log. */
   readonly directory: string
+  /** Set if it was added with another ISO: replaces the settings of the lab. */
+  readonly settings?: MachineSettings
   /** QEMU; undefined if the machine is switched off. */
   readonly process: ProcessReference | undefined
 }
@@ -24,6 +27,8 @@ export interface VirtualMachine {
 export interface MachineSettings {
   /** ISO in the machines' drive; empty: none. */
   readonly iso: string
+  /** Default: x86_64. */
+  readonly architecture?: Architecture
   readonly diskBytes: number
   readonly memoryMiB: number
   readonly accelerator: Accelerator

@@ -2,8 +2,9 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { installDebianPackages } from '../../system/debian-packages.ts'
 import { MusterError } from '../../errors/index.ts'
-import { missingTools, packageOf } from '../tools.ts'
+import { labEnvironment, packageOf } from '../tools.ts'
 import type { MachineSettings } from './state.ts'
+import type { Architecture } from '../../system/architectures.ts'
 
 type Firmware = MachineSettings['firmware']
 
@@ -20,8 +21,29 @@ const securePlaces: readonly Firmware[] = firmwarePlaces.map(({ code, variables 
   variables,
 }))
 
+const armPlaces: readonly Firmware[] = [
+  { code: '/usr/share/AAVMF/AAVMF_CODE.fd', variables: '/usr/share/AAVMF/AAVMF_VARS.fd' },
+]
+
+/** Debian packages of the emulator and the firmware. */
+const packagesOf: Readonly<Record<Architecture, { readonly qemu: string; readonly firmware: string }>> = {
+  x86_64: { qemu: packageOf['qemu-system-x86_64'], firmware: 'ovmf' },
+  aarch64: { qemu: 'qemu-system-arm', firmware: 'qemu-efi-aarch64' },
+}
+
+/** Installs what such a machine needs, and returns its firmware. Throws ERR_LAB_TOOLS, ERR_USAGE. */
+export async function provideFirmware(
+  architecture: Architecture,
+  isSecure: boolean,
+  log: (line: string) => void = () => undefined,
+): Promise<Firmware> {
+  if (architecture === 'x86_64') return (isSecure ? provideSecureVmTools : provideVmTools)(log)
+  if (isSecure) throw new MusterError('ERR_USAGE', { detail: 'emulated arm64 machines have no Secure Boot' })
+  return provideVmTools(log, installDebianPackages, armPlaces, architecture)
+}
+
 /** Like `provideVmTools`, for machines with Secure Boot and a TPM. */
-export async function provideSecureVmTools(log: (line: string) => void): Promise<Firmware> {
+async function provideSecureVmTools(log: (line: string) => void): Promise<Firmware> {
   const firmware = await provideVmTools(log, installDebianPackages, securePlaces)
   const hasTpm = (): boolean => spawnSync('swtpm', ['--version']).status === 0
   const detail = hasTpm() ? '' : await installDebianPackages(['swtpm'], log)
@@ -48,13 +70,14 @@ export async function provideVmTools(
   log: (line: string) => void,
   install: (packages: readonly string[]) => Promise<string> = installDebianPackages,
   places: readonly Firmware[] = firmwarePlaces,
+  architecture: Architecture = 'x86_64',
 ): Promise<Firmware> {
-  const missing = missingHere(places)
+  const missing = missingHere(places, architecture)
   if (missing.length > 0) {
     const packages = missing.map((each) => each.package)
     log(`fetching Debian packages: ${packages.join(', ')}`)
     const refused = await install(packages)
-    const still = missingHere(places)
+    const still = missingHere(places, architecture)
     if (still.length > 0) {
       throw new MusterError('ERR_LAB_TOOLS', {
         names: still.map(({ name }) => name).join(' and '),
@@ -68,11 +91,11 @@ export async function provideVmTools(
   return firmware
 }
 
-function missingHere(places: readonly Firmware[]): Missing[] {
-  const missing: Missing[] = missingTools(['qemu-system-x86_64'], '').map((tool) => ({
-    name: 'QEMU',
-    package: packageOf[tool],
-  }))
-  if (findFirmware(places) === undefined) missing.push({ name: 'UEFI firmware', package: 'ovmf' })
+function missingHere(places: readonly Firmware[], architecture: Architecture): Missing[] {
+  const { qemu, firmware } = packagesOf[architecture]
+  const hasQemu =
+    spawnSync(`qemu-system-${architecture}`, ['--version'], { env: labEnvironment('') }).error === undefined
+  const missing: Missing[] = hasQemu ? [] : [{ name: 'QEMU', package: qemu }]
+  if (findFirmware(places) === undefined) missing.push({ name: 'UEFI firmware', package: firmware })
   return missing
 }

@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   writeFileSync,
 } from 'node:fs'
@@ -24,7 +25,9 @@ import { makeMachine, switchOn } from './machines.ts'
 import { machinePaths, type StartOptions } from './qemu.ts'
 import { type MachineSettings, runningVmState, updateVmState, vmHome, type VmState } from './state.ts'
 import { openPort, startSwitchProcess } from './switch-service.ts'
-import { provideSecureVmTools, provideVmTools } from './tools.ts'
+import { provideFirmware } from './tools.ts'
+import { type Architecture, architectureNamed } from '../../system/architectures.ts'
+import { isoArchitecture } from './iso-architecture.ts'
 
 /** Options of a new lab of machines. */
 export interface VmOptions {
@@ -34,6 +37,8 @@ export interface VmOptions {
   readonly expect?: number
   /** ISO that all machines boot. Empty: none, so that nothing is installed. */
   readonly iso: string
+  /** Default: that of the ISO. */
+  readonly architecture?: Architecture | undefined
   /** Text of the cloud-config on the ISO; default: one with a new token that installs automatically. */
   readonly config?: string
   /** More cloud-config behind that default, for example what a test needs on each machine. */
@@ -79,11 +84,9 @@ export async function startVms(options: VmOptions): Promise<VmState> {
   const directory = vmHome.directoryOf(name)
   refusePresent(name)
   checkSocketPath(directory)
-  if (options.iso !== '' && !existsSync(options.iso)) {
-    throw new MusterError('ERR_VM_IMAGE', { path: options.iso, detail: 'there is no such file' })
-  }
+  const architecture = architectureOf(options)
   const isSecure = options.secureBoot === true
-  const firmware = await (isSecure ? provideSecureVmTools : provideVmTools)(options.say ?? (() => undefined))
+  const firmware = await provideFirmware(architecture, isSecure, options.say)
   if (!vmHome.create(name)) {
     refusePresent(name)
     // After a reboot of this machine, the directory of a previous lab may still exist.
@@ -92,11 +95,12 @@ export async function startVms(options: VmOptions): Promise<VmState> {
   }
   try {
     const network = options.network ?? 'dhcp'
-    const accelerator = await probeAccelerator(options.iso, directory)
+    const accelerator = await probeAccelerator(options.iso, directory, architecture)
     const settings: MachineSettings = {
       iso: await provideIso(options, directory, name, accelerator),
       diskBytes: options.diskBytes ?? vmDefaults.diskMiB * 2 ** 20,
       memoryMiB: options.memoryMiB ?? memoryNeeded(options.iso),
+      architecture,
       accelerator,
       firmware,
       isSecure,
@@ -129,14 +133,40 @@ function refusePresent(name: string): void {
     throw new MusterError('ERR_VM_EXISTS', { name, count: existing?.machines.length ?? 0 })
 }
 
+/** Throws ERR_VM_IMAGE, ERR_IMAGE_ARCHITECTURE. */
+function architectureOf({ iso, architecture }: OtherIso): Architecture {
+  if (iso === '') return architecture ?? 'x86_64'
+  if (!existsSync(iso)) throw new MusterError('ERR_VM_IMAGE', { path: iso, detail: 'there is no such file' })
+  return isoArchitecture(iso, readFromIso(iso, imageFiles.manifest), architecture)
+}
+
+/** The ISO of a machine that differs from the rest of its lab, for example in its architecture. */
+export type OtherIso = Pick<VmOptions, 'iso' | 'architecture' | 'inject' | 'say'>
+
+/** Settings for a machine that boots a copy of this ISO with the configuration of the lab. */
+async function settingsFor(other: OtherIso, { directory, settings }: VmState): Promise<MachineSettings> {
+  const architecture = architectureOf(other)
+  const firmware = await provideFirmware(architecture, settings.isSecure === true, other.say)
+  const iso = join(mkdtempSync(join(directory, 'iso-')), 'muster.iso')
+  copyFileSync(other.iso, iso, constants.COPYFILE_FICLONE)
+  if (settings.iso !== '') await other.inject(iso, readFileSync(join(directory, 'config.yaml'), 'utf8'))
+  const accelerator = await probeAccelerator(iso, directory, architecture)
+  const memoryMiB = Math.max(settings.memoryMiB, memoryNeeded(iso))
+  return { ...settings, iso, architecture, firmware, accelerator, memoryMiB }
+}
+
 /** Adds a machine to a running lab and, unless `start` is false, switches it on. Returns its name. */
-export async function addMachine(name: string, start = true): Promise<string> {
+export async function addMachine(name: string, start = true, other?: OtherIso): Promise<string> {
   const state = runningVmState(name)
+  const settings = other && (await settingsFor(other, state))
   const next = Math.max(0, ...state.machines.map((machine) => machine.index)) + 1
   const index = vmHome.addDirectory(state, 'm', next, machinesMax)
   if (index === undefined)
     throw new MusterError('ERR_USAGE', { detail: `a lab has at most ${machinesMax} machines` })
-  const machine = makeMachine(state.directory, index, state.settings)
+  const machine = {
+    ...makeMachine(state.directory, index, settings ?? state.settings),
+    ...(settings && { settings }),
+  }
   updateVmState(name, (latest) => ({ ...latest, machines: [...latest.machines, machine] }))
   if (start) await startMachine(name, machine.name)
   return machine.name
@@ -152,7 +182,7 @@ export async function startMachine(
   const machine = state.machines.find((each) => each.name === machineName)
   if (machine === undefined) return
   await openPort(state.directory, machine.name, machine.index, machinePaths(machine.directory).port)
-  const started = await switchOn(machine, state.settings, options)
+  const started = await switchOn(machine, machine.settings ?? state.settings, options)
   updateVmState(name, (latest) => ({
     ...latest,
     machines: latest.machines.map((each) => (each.name === machineName ? started : each)),
@@ -237,8 +267,14 @@ function readEntry(iso: string, section: string): Uint8Array {
 }
 
 /** Tests the accelerator with the kernel on the ISO. */
-async function probeAccelerator(iso: string, directory: string): Promise<Accelerator> {
-  if (iso === '') return findAccelerator(undefined)
+async function probeAccelerator(
+  iso: string,
+  directory: string,
+  architecture: Architecture,
+): Promise<Accelerator> {
+  if (architectureNamed(process.arch) !== architecture) return 'tcg'
+  // The test boots a PC. On an arm64 host, only MUSTER_VM_ACCELERATOR selects KVM.
+  if (iso === '' || architecture !== 'x86_64') return findAccelerator(undefined)
   const content = readEntry(iso, '.linux')
   const scratch = mkdtempSync(join(directory, 'probe-'))
   try {

@@ -24,7 +24,7 @@ import {
 } from './state.ts'
 import { StatusMemory } from './status-memory.ts'
 import { captureAt, setSwitchFaults } from './switch-service.ts'
-import { addMachine, startVms, startMachine, vmDefaults, type VmOptions } from './up.ts'
+import { addMachine, type OtherIso, startVms, startMachine, vmDefaults, type VmOptions } from './up.ts'
 
 export interface VmAwaitOptions {
   readonly timeoutMs?: number
@@ -165,9 +165,9 @@ export class VmLab {
     await monitor(this.#poweredPaths(machine).monitor, [{ execute: 'cont' }])
   }
 
-  /** Makes one more machine from the same ISO. Returns its name. */
-  async add(): Promise<string> {
-    return addMachine(this.name)
+  /** Makes one more machine from the same ISO, or from another. Returns its name. */
+  async add(other?: OtherIso): Promise<string> {
+    return addMachine(this.name, true, other)
   }
 
   /** Loses or delays frames between machines, in addition to existing faults. Replaces faults of the same machines. */

@@ -38,9 +38,12 @@ import { checkCommandLine, commandLineOf, entryRelease, makeUki, type UkiParts }
 import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
 import { treeEntries } from './system-files.ts'
 import { provideTools } from './tools.ts'
+import { type Architecture, architectures } from '../../system/architectures.ts'
+import { architectureOf } from './elf.ts'
+import { emulated, isForeign } from './emulator.ts'
 
 /** The default root, which a build makes itself. */
-export interface DefaultRoot extends Recipe {
+export interface DefaultRoot extends Omit<Recipe, 'architecture'> {
   /** More Debian packages. */
   readonly packages: readonly string[]
   /** Makes a new Debian root with the newest packages, instead of using the cached one. */
@@ -53,6 +56,7 @@ export interface BuildOptions {
   readonly output: string
   /** Directory for what later builds reuse: the Debian root and a signing key. Created only for them. */
   readonly cache: string
+  readonly architecture: Architecture
   readonly version: string
   readonly epoch: number
   /** A value of `--from`, or the default root. */
@@ -108,7 +112,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     options.say(`${name.padEnd(12)}${(ms / 1_000).toFixed(1).padStart(6)} s`)
     return result
   }
-  const { say, version } = options
+  const { say, version, architecture } = options
   const [iso, image] = [join(options.output, 'muster.iso'), join(options.output, 'image')]
   // What is wrong with the options is said before the long work.
   refuseForeign(image)
@@ -119,7 +123,11 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   checkCommandLine(kernelArguments)
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
   for (const warning of openSecrets(options.kernelArguments, trees)) say(`warning: ${warning}`)
-  await stage('tools', () => provideTools(say))
+  if (options.k3s !== undefined) checkK3s(options.k3s, architecture)
+  await stage('tools', async () => {
+    await provideTools(say)
+    if (isForeign(architecture)) await provideTools(say, architecture)
+  })
   const epochSeconds = sourceDateEpoch()
   const key = signingKey(options.key ?? join(options.cache, 'signing.key'), options.key === undefined)
   const work = resolve(options.output, '.muster-work')
@@ -130,9 +138,9 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const k3s =
       options.k3s === undefined
         ? undefined
-        : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s) }
+        : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s, architecture) }
     const [agent, boot] = await stage('programs', () =>
-      Promise.all([agentFiles(work), bootParts(root, work)]),
+      Promise.all([agentFiles(work, architecture), bootParts(root, work, architecture)]),
     )
     const signedLoader = keys === undefined ? boot.loader : signProgram(boot.loader, keys.signer)
     const missing = keys === undefined ? [] : missingForEncryption(root)
@@ -163,7 +171,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       ] as const
       for (const [mode, output] of outputs) {
         const osRelease = entryRelease(mode, version, k3s?.version)
-        const commandLine = commandLineOf(mode, verity, kernelArguments)
+        const commandLine = commandLineOf(mode, verity, kernelArguments, architecture)
         const parts = { ...boot, osRelease, commandLine }
         await writeFile(output, keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts))
       }
@@ -184,13 +192,16 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 }
 
 /** The root of an image, which keeps the contract. */
-async function provideRoot({ root: wanted, cache, say, signal }: BuildOptions, work: string): Promise<Root> {
+async function provideRoot(
+  { root: wanted, architecture, cache, say, signal }: BuildOptions,
+  work: string,
+): Promise<Root> {
   const source =
     typeof wanted === 'string'
       ? wanted
-      : `tar:${await provideBase(cache, wanted, wanted.packages, { fresh: wanted.fresh, say })}`
-  const root = await openRoot(source, work, say, signal)
-  const violations = describeViolations(checkContract(root))
+      : `tar:${await provideBase(cache, { ...wanted, architecture }, wanted.packages, { fresh: wanted.fresh, say })}`
+  const root = await openRoot(source, work, say, signal, architectures[architecture].name)
+  const violations = describeViolations(checkContract(root, architecture))
   if (violations.length > 0)
     throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
   return root
@@ -200,11 +211,11 @@ async function provideRoot({ root: wanted, cache, say, signal }: BuildOptions, w
 async function bootParts(
   root: Root,
   work: string,
+  architecture: Architecture,
 ): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer }> {
   const [kernel] = kernelsOf(root)
-  const [stub, loader, program] = [efiFiles.stub, efiFiles.loader, kernel?.image ?? ''].map((path) =>
-    root.read(path),
-  )
+  const efi = efiFiles(architecture)
+  const [stub, loader, program] = [efi.stub, efi.loader, kernel?.image ?? ''].map((path) => root.read(path))
   if (!kernel || !stub || !loader || !program) throw new Error('the root was not checked')
   return { stub, loader, kernel: program, initrd: await makeInitrd(root, kernel, join(work, 'modules')) }
 }
@@ -218,9 +229,19 @@ function refuseForeign(image: string): void {
   throw new MusterError('ERR_USAGE', { detail })
 }
 
-/** What a k3s says of itself; `unknown` if it does not run here, because it is for another processor. */
-async function versionOfK3s(program: string): Promise<string> {
-  const output = await runProgram([program, '--version']).catch(() => '')
+/** Throws ERR_USAGE if the program is for another architecture than the image. */
+function checkK3s(program: string, architecture: Architecture): void {
+  const { name } = architectures[architecture]
+  const found = architectureOf(readFileSync(program)) ?? name
+  if (found === name) return
+  throw new MusterError('ERR_USAGE', {
+    detail: `--k3s ${program} is for ${found}, but the image is for ${name}`,
+  })
+}
+
+/** What a k3s says of itself; `unknown` if it does not run here. */
+async function versionOfK3s(program: string, architecture: Architecture): Promise<string> {
+  const output = await runProgram(emulated(architecture, [program, '--version'])).catch(() => '')
   return /k3s version (\S+)/.exec(output)?.[1] ?? 'unknown'
 }
 
@@ -240,7 +261,7 @@ async function writeManifest(
     format: 1,
     version: options.version,
     epoch: options.epoch,
-    architecture: 'x86_64',
+    architecture: options.architecture,
     ...verity,
     files: Object.fromEntries(digests) as Record<ManifestFile, FileDigest>,
   }

@@ -1,9 +1,14 @@
 import type { Root } from './root/root.ts'
+import { type Architecture, architectureNamed } from '../../system/architectures.ts'
 
-// Programs for x86-64 Linux, as far as a build reads them. No program of a root is ever run.
+// Programs for Linux, as far as a build reads them. No program of a root is ever run.
 
 /** Where distributions keep libraries. The dynamic loader of each searches its own without a cache. */
-const libraryDirectories = ['usr/lib/x86_64-linux-gnu', 'usr/lib64', 'usr/lib']
+const libraryDirectories = (architecture: Architecture): readonly string[] => [
+  `usr/lib/${architecture}-linux-gnu`,
+  'usr/lib64',
+  'usr/lib',
+]
 
 const segmentTypes = { load: 1, dynamic: 2, interpreter: 3 } as const
 const dynamicTags = { needed: 1, strings: 5 } as const
@@ -35,9 +40,9 @@ export function architectureOf(bytes: Buffer): string | undefined {
   return architectures[bytes.readUInt16LE(18)] ?? 'an unknown architecture'
 }
 
-/** Undefined if this is no intact program for x86-64. */
+/** Undefined if this is no intact program for a supported architecture. */
 export function linkageOf(bytes: Buffer): Linkage | undefined {
-  if (architectureOf(bytes) !== 'amd64') return undefined
+  if (architectureNamed(architectureOf(bytes)) === undefined) return undefined
   const textAt = (at: number): string => bytes.toString('latin1', at, bytes.indexOf(0, at))
   try {
     const segments = segmentsOf(bytes)
@@ -62,8 +67,8 @@ export function linkageOf(bytes: Buffer): Linkage | undefined {
 }
 
 /** Path of a shared library in a root. */
-export function findLibrary(root: Root, name: string): string | undefined {
-  return libraryDirectories
+export function findLibrary(root: Root, name: string, architecture: Architecture): string | undefined {
+  return libraryDirectories(architecture)
     .map((directory) => `${directory}/${name}`)
     .find((path) => root.file(path) !== undefined)
 }
@@ -74,13 +79,14 @@ export function librariesOf(
   program: string,
 ): { readonly paths: readonly string[]; readonly missing: readonly string[] } {
   const linkage = (path: string): Linkage | undefined => linkageOf(root.read(path) ?? Buffer.alloc(0))
+  const architecture = architectureNamed(architectureOf(root.read(program) ?? Buffer.alloc(0))) ?? 'x86_64'
   const found = new Map<string, string | undefined>()
   const loader = linkage(program)?.interpreter?.slice(1)
   if (loader !== undefined) found.set(loader.replace(/.*\//, ''), root.file(loader) && loader)
   const toRead = [program]
   for (let path = toRead.pop(); path !== undefined; path = toRead.pop()) {
     for (const name of (linkage(path)?.libraries ?? []).filter((each) => !found.has(each))) {
-      const library = findLibrary(root, name)
+      const library = findLibrary(root, name, architecture)
       found.set(name, library)
       if (library !== undefined) toRead.push(library)
     }

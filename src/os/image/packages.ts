@@ -1,3 +1,5 @@
+import { type Architecture, architectures } from '../../system/architectures.ts'
+
 // What the default root consists of, as data. mmdebstrap's options, its cache key and docs/Dockerfile are derived from it.
 
 /**
@@ -13,6 +15,8 @@ export type DebianRelease = keyof typeof suites
 
 /** What selects the packages and files of a default root. */
 export interface Recipe {
+  /** Default: x86_64. */
+  readonly architecture?: Architecture
   readonly debian: DebianRelease
   readonly kernel: KernelFlavour
   /** Whether it has microcode and the firmware of common network cards. */
@@ -23,33 +27,32 @@ export interface Recipe {
 export const defaultRecipe: Recipe = { debian: '13', kernel: 'generic', firmware: true }
 
 /** All packages of a default root, sorted. */
-export function packagesOf({ debian, kernel, firmware }: Recipe): readonly string[] {
+export function packagesOf({ architecture = 'x86_64', debian, kernel, firmware }: Recipe): readonly string[] {
+  const { name, microcode } = architectures[architecture]
   return [
     ...basePackages,
-    kernelPackages[kernel],
+    `${kernelPackages[kernel]}-${name}`,
     // Debian 13 moved names such as US/Eastern there.
     ...(debian === '12' ? [] : ['tzdata-legacy']),
-    ...(firmware ? firmwarePackages : []),
+    ...(firmware ? [...microcode, ...firmwarePackages] : []),
     // In Debian 12, firmware-misc-nonfree has these files.
     ...(firmware && debian !== '12' ? ['firmware-intel-misc'] : []),
   ].toSorted()
 }
 
-/** Microcode, and firmware for wired network cards of Broadcom, Realtek, Chelsio and others. */
+/** Firmware for wired network cards of Broadcom, Realtek, Chelsio and others. */
 const firmwarePackages: readonly string[] = [
-  'amd64-microcode',
   'firmware-bnx2',
   'firmware-bnx2x',
   'firmware-misc-nonfree',
   'firmware-realtek',
-  'intel-microcode',
 ]
 
-/** Debian package of each kernel. */
+/** Debian package of each kernel, without the architecture. */
 const kernelPackages: Readonly<Record<KernelFlavour, string>> = {
-  generic: 'linux-image-amd64',
-  full: 'linux-image-amd64',
-  cloud: 'linux-image-cloud-amd64',
+  generic: 'linux-image',
+  full: 'linux-image',
+  cloud: 'linux-image-cloud',
 }
 
 /** Debian packages of every image. */
@@ -183,9 +186,9 @@ export const unusedPaths: readonly RegExp[] = [
   // Only `lspci` and clients of SNMP would read these.
   /^usr\/share\/(misc\/pci\.ids|snmp\/.)/,
   // The essential package `perl-base` has its own copy.
-  /^usr\/lib\/x86_64-linux-gnu\/(perl\/|libperl\.so)./,
+  /^usr\/lib\/\w+-linux-gnu\/(perl\/|libperl\.so)./,
   // These are compiled into hwdb.bin.
   /^usr\/lib\/udev\/hwdb\.d\/./,
   // All but what mtools needs to convert names between UTF-8 and the code page of FAT.
-  /^usr\/lib\/x86_64-linux-gnu\/gconv\/(?!IBM850\.so$|gconv-modules)./,
+  /^usr\/lib\/\w+-linux-gnu\/gconv\/(?!IBM850\.so$|gconv-modules)./,
 ]

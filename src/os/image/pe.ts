@@ -1,4 +1,5 @@
 import { readSections } from '../model/pe.ts'
+import { allArchitectures, type Architecture, architectures } from '../../system/architectures.ts'
 
 /** Offsets in the optional header of a PE32+ file. */
 const optional = {
@@ -12,19 +13,17 @@ const optional = {
 } as const
 
 const sectionHeaderBytes = 40
-const amd64 = 0x8664
 /** Initialised data, readable. */
 const dataSection = 0x4000_0040
 
-/** Whether this is a whole EFI program for x86-64. */
-export function isEfiProgram(bytes: Buffer): boolean {
+/** Architecture of an EFI program; undefined if it is not a whole one. */
+export function efiArchitecture(bytes: Buffer): Architecture | undefined {
   const sections = readSections(bytes) ?? []
   if (sections.length === 0 || sections.some((each) => each.fileOffset + each.fileBytes > bytes.length))
-    return false
+    return undefined
   const header = bytes.readUInt32LE(60)
-  return (
-    bytes.readUInt16LE(header + 4) === amd64 && bytes.readUInt16LE(header + 20) >= optional.certificates + 8
-  )
+  if (bytes.readUInt16LE(header + 20) < optional.certificates + 8) return undefined
+  return allArchitectures.find((each) => architectures[each].peMachine === bytes.readUInt16LE(header + 4))
 }
 
 /**
@@ -36,7 +35,7 @@ export function withSections(
   added: readonly (readonly [name: string, content: Buffer])[],
 ): Buffer | undefined {
   const sections = readSections(program)
-  if (sections === undefined || !isEfiProgram(program)) return undefined
+  if (sections === undefined || efiArchitecture(program) === undefined) return undefined
   const header = program.readUInt32LE(60)
   const field = (name: keyof typeof optional): number => header + 24 + optional[name]
   const table = header + 24 + program.readUInt16LE(header + 20)

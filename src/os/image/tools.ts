@@ -1,9 +1,10 @@
-import { accessSync, constants } from 'node:fs'
+import { accessSync, constants, existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { installDebianPackages } from '../../system/debian-packages.ts'
 import { MusterError } from '../../errors/index.ts'
+import { type Architecture, architectures } from '../../system/architectures.ts'
 
-/** Programs of the build machine, each with its Debian package: for every image, and for the default root. */
+/** Programs of the build machine, each with its Debian package: for every image, the default root, and another architecture. */
 const packageOf = {
   image: {
     mksquashfs: 'squashfs-tools',
@@ -15,7 +16,17 @@ const packageOf = {
     xz: 'xz-utils',
   },
   base: { mmdebstrap: 'mmdebstrap', tar: 'tar' },
+  x86_64: crossTools('x86_64'),
+  aarch64: crossTools('aarch64'),
 } as const
+
+/** QEMU, and libraries for Node. Those of the root are not used, because no code of a container image may run here. */
+function crossTools(architecture: Architecture): Readonly<Record<string, string>> {
+  return {
+    [`qemu-${architecture}-static`]: 'qemu-user-static',
+    [`/usr/${architecture}-linux-gnu/lib/libstdc++.so.6`]: `libstdc++6-${architectures[architecture].name}-cross`,
+  }
+}
 
 type Purpose = keyof typeof packageOf
 
@@ -27,7 +38,11 @@ export function missingTools(
   purpose: Purpose = 'image',
 ): readonly { readonly name: string; readonly package: string }[] {
   return Object.entries(packageOf[purpose])
-    .filter(([name]) => !searchPath().some((directory) => isExecutable(join(directory, name))))
+    .filter(([name]) =>
+      name.startsWith('/')
+        ? !existsSync(name)
+        : !searchPath().some((directory) => isExecutable(join(directory, name))),
+    )
     .map(([name, debianPackage]) => ({ name, package: debianPackage }))
 }
 

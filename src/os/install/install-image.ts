@@ -6,6 +6,7 @@ import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
 import {
   configPaths,
   espPaths,
+  loaderPaths,
   imageFiles,
   keyPaths,
   luksHeaderBytes,
@@ -183,7 +184,9 @@ class Installation {
     const text = (content: string): NewFile['content'] => only(Buffer.from(content))
     const file = (path: string, content: NewFile['content']): NewFile => ({ path, mode: 0o600, content })
     await this.#writeFileSystem('vfat', partitionNames.esp, moved, [
-      ...espPaths.loaders.map((path) => file(path, () => image.open(imageFiles.loader))),
+      ...loaderPaths(this.#manifest.architecture).map((path) =>
+        file(path, () => image.open(imageFiles.loader)),
+      ),
       file(espPaths.loaderConfig, text(loaderConfig)),
       file(espPaths.recovery, () => image.open(imageFiles.recovery)),
       file(`${espPaths.entries}/${freshEntryName(this.#manifest.version)}`, () =>

@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import type { DiskChoice, DiskFacts } from '../model/disk-choice.ts'
 import { chooseDisk } from '../model/disk-choice.ts'
-import { bootTries, espPaths, imageFiles, keyPaths } from '../model/layout.ts'
+import { bootTries, espPaths, loaderPaths, imageFiles, keyPaths } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { edgeBytes, planPartitions } from '../model/partitions.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
@@ -268,7 +268,13 @@ export async function registerLoaders(firmware: Firmware, disk: string): Promise
   // Partition 1 is the ESP: see planPartitions.
   const place = { disk, partition: 1 }
   // The loader first: after a power cut in between, the firmware must not start the recovery of a good machine.
-  if (!(await firmware.registerLoader({ ...place, path: espPaths.loaders[1], label: loaderLabel })))
+  if (
+    !(await firmware.registerLoader({
+      ...place,
+      path: loaderPaths(architectureOfMachine())[1],
+      label: loaderLabel,
+    }))
+  )
     return false
   const recovery = { ...place, path: espPaths.recovery, label: recoveryLabel }
   await firmware.registerLoader({ ...recovery, behind: loaderLabel })

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorText } from '../../errors/index.ts'
 import { unfinishedEnding } from '../model/entry-name.ts'
-import { espPaths, systemPaths } from '../model/layout.ts'
+import { loaderPaths, systemPaths } from '../model/layout.ts'
 import type { BootEntries, InstallerComponents, LoaderFiles } from '../ports.ts'
 import { claimedSigner, signatureRegion, verifiedSignature } from '../secure/authenticode.ts'
 import { needsMoreThan, readEvents } from '../secure/event-log.ts'
@@ -12,7 +12,7 @@ import { replacedVariables } from '../secure/image-trust.ts'
 import { createInstaller } from '../wiring/installer.ts'
 import type { BootSecurity } from './admit-entry.ts'
 import { sealAgain, securityOfMachine } from './boot-security.ts'
-import { openInstalled } from './machine-facts.ts'
+import { openInstalled, architectureOfMachine } from './machine-facts.ts'
 import { makeSeals, readFirmwareKeys } from './seals.ts'
 import { loaderFilesOf } from './upgrade-loader.ts'
 
@@ -108,7 +108,7 @@ async function entriesOfOthers(
 }
 
 async function replaceLoaders({ loaders, loader }: RetireComponents, signer: X509Certificate): Promise<void> {
-  for (const path of espPaths.loaders) {
+  for (const path of loaderPaths(architectureOfMachine())) {
     const present = verifiedSignature(Buffer.from((await loaders.read(path)) ?? []))
     if (present?.signer.raw.equals(signer.raw) !== true) await loaders.replace(path, loader)
   }

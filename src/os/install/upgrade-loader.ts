@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorText } from '../../errors/index.ts'
-import { espPaths, systemPaths } from '../model/layout.ts'
+import { loaderPaths, systemPaths } from '../model/layout.ts'
 import { loadersToReplace, loaderVersion } from '../model/loader-upgrade.ts'
 import type { LoaderFiles } from '../ports.ts'
 import { openLoaderFiles } from '../wiring/installer.ts'
-import { readRunningSystem } from './machine-facts.ts'
+import { architectureOfMachine, readRunningSystem } from './machine-facts.ts'
 import { requireMounted } from './mounted.ts'
 
 /** The boot loader of the machine below this root. */
@@ -32,7 +32,7 @@ export async function upgradeLoader(
     await requireMounted(root, systemPaths.esp)
     const versionAt = async (path: string): Promise<string | undefined> =>
       loaderVersion((await files.read(path)) ?? new Uint8Array())
-    const [fallback, listed] = espPaths.loaders
+    const [fallback, listed] = loaderPaths(architectureOfMachine())
     const installed = { [fallback]: await versionAt(fallback), [listed]: await versionAt(listed) }
     for (const { path, from } of loadersToReplace(wanted, installed, await files.booted())) {
       const content = from === undefined ? program : await files.read(from)

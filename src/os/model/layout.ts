@@ -1,4 +1,5 @@
 import { joinsAgainMark, machineMarks } from '../../system/machine-marks.ts'
+import { type Architecture, architectures } from '../../system/architectures.ts'
 
 // Names that the image builder, the initrd, the installer and the running system share. docs/image.md explains them.
 
@@ -66,12 +67,17 @@ export const mediaConfigBytes: number = 256 * 1_024
 /** Paths on the EFI system partition. */
 export const espPaths = {
   entries: 'EFI/Linux',
-  loaders: ['EFI/BOOT/BOOTX64.EFI', 'EFI/systemd/systemd-bootx64.efi'],
   loaderConfig: 'loader/loader.conf',
   recovery: 'EFI/Linux/muster-recovery.efi',
   /** On install media: keys that the loader enrols if the firmware has none. */
   enrolment: 'loader/keys/auto',
 } as const
+
+/** The two copies of the boot loader on the ESP: at the firmware's fallback path, and for its boot list. */
+export function loaderPaths(architecture: Architecture): readonly [fallback: string, listed: string] {
+  const { efi } = architectures[architecture]
+  return [`EFI/BOOT/BOOT${efi.toUpperCase()}.EFI`, `EFI/systemd/systemd-boot${efi}.efi`]
+}
 
 /** Where the data of an encrypted partition begins. The initrd's `unlock.sh` has these three sizes too. */
 export const luksHeaderBytes: number = 2 * 1_024 * 1_024

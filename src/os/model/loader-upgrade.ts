@@ -1,9 +1,8 @@
-import { espPaths } from './layout.ts'
 import { compareVersions } from './version.ts'
 
 // The ESP has two copies of the boot loader: at the path in the firmware's boot list, and at the fallback path.
 
-export type LoaderPath = (typeof espPaths.loaders)[number]
+type LoaderPath = string
 
 /** The loader that booted this machine, as it reported itself. */
 export interface BootedLoader {
@@ -37,14 +36,15 @@ export function loadersToReplace(
 ): readonly LoaderReplacement[] {
   const isOlder = (version: string | undefined): boolean =>
     version === undefined || compareVersions(version, wanted) < 0
-  const outdated = espPaths.loaders.filter((path) => isOlder(installed[path]))
+  const paths = Object.keys(installed)
+  const outdated = paths.filter((path) => isOlder(installed[path]))
   const version = /^systemd-boot (\S+)$/.exec(booted.info)?.[1]
   const used = booted.path.replaceAll('\\', '/').replace(/^\//, '').toLowerCase()
-  const own = espPaths.loaders.find((path) => path.toLowerCase() === used)
+  const own = paths.find((path) => path.toLowerCase() === used)
   // Another boot loader is in charge, or the firmware keeps no variables.
   if (version === undefined || own === undefined) return []
   if (!isOlder(version)) return outdated.map((path) => ({ path }))
-  const other = espPaths.loaders.find((path) => path !== own)!
+  const other = paths.find((path) => path !== own)!
   const spare = installed[other]
   // If the other copy is newer, it has failed, and the firmware fell back to this one: the only one that works.
   if (spare !== undefined && compareVersions(spare, version) > 0)

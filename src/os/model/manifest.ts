@@ -1,5 +1,6 @@
 import { versionPattern } from './entry-name.ts'
 import { imageFiles } from './layout.ts'
+import type { Architecture } from '../../system/architectures.ts'
 
 // manifest.json: the signed description of an image. Canonical: one image has one manifest and one signature.
 
@@ -19,7 +20,7 @@ export interface FileDigest {
   readonly sha256: string
 }
 
-export type Architecture = 'x86_64' | 'aarch64'
+export type { Architecture }
 
 export interface ImageManifest {
   readonly format: 1

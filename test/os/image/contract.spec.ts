@@ -85,7 +85,7 @@ it('the manual lists every requirement in one row with its packages', () => {
   const page = readFileSync(new URL('../../../docs/root-contract.md', import.meta.url), 'utf8')
   for (const [names, debian, fedora = debian] of [
     ...requiredPrograms,
-    ...requiredFiles,
+    ...requiredFiles('x86_64'),
     ...requiredLibraries,
   ]) {
     for (const name of names.replace(/.*\//, '').split(' ')) {

@@ -105,7 +105,7 @@ function imageOf(
   kernelArguments: readonly string[] = [],
 ): Promise<ImageSummary> {
   const verity = { imageId: name.repeat(64), blocks: 1, salt: name.repeat(64) }
-  const stub = rootOf(tinyRoot).read(efiFiles.stub) ?? Buffer.alloc(0)
+  const stub = rootOf(tinyRoot).read(efiFiles('x86_64').stub) ?? Buffer.alloc(0)
   const commandLine = commandLineOf('installed', verity, kernelArguments)
   const entry = makeUki({ stub, kernel: stub, initrd: stub, osRelease: '', commandLine })
   const digest = { bytes: 12_288, sha256: verity.imageId }

@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { skipNote } from '../../support/skip-note.ts'
-import { espPaths, imageFiles } from '../../../src/os/model/layout.ts'
+import { loaderPaths, imageFiles } from '../../../src/os/model/layout.ts'
 import { readSections, sectionContent } from '../../../src/os/model/pe.ts'
 import { efiFiles } from '../../../src/os/image/root/boot-parts.ts'
 import { wholeFile } from '../../../src/os/image/root/content.ts'
@@ -47,7 +47,7 @@ beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'muster-stages-'))))
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 /** Any stub will do: this is the one of the machine that runs the test. */
-const stubPath = `/${efiFiles.stub}`
+const stubPath = `/${efiFiles('x86_64').stub}`
 const stubLacking = existsSync(stubPath) ? '' : 'systemd-boot-efi is not installed'
 
 describe.skipIf(imageToolsLacking !== '')(`the root${skipNote(imageToolsLacking)}`, () => {
@@ -234,7 +234,7 @@ describe.skipIf(imageToolsLacking !== '')(`the medium${skipNote(imageToolsLackin
     utimesSync(at('live.efi'), 1, 1)
     await make('two.img')
     expect(readFileSync(at('two.img')).equals(readFileSync(at('one.img')))).toBe(true)
-    for (const path of espPaths.loaders) {
+    for (const path of loaderPaths('x86_64')) {
       expect(execFileSync('mtype', ['-i', at('one.img'), `::/${path}`], { encoding: 'utf8' })).toBe(
         'the loader',
       )

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { loaderFilesOf, upgradeLoader } from '../../../src/os/install/upgrade-loader.ts'
-import { espPaths, systemPaths } from '../../../src/os/model/layout.ts'
+import { loaderPaths, systemPaths } from '../../../src/os/model/layout.ts'
 import { loaderVersion } from '../../../src/os/model/loader-upgrade.ts'
 
-const [fallback, listed] = espPaths.loaders
+const [fallback, listed] = loaderPaths('x86_64')
 const [old, current] = ['252.39-1~deb12u2', '257.13-1~deb13u1']
 let root = ''
 
@@ -36,7 +36,7 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'muster-loader-'))
   put(systemPaths.boot, JSON.stringify({ mode: 'installed' }))
   put(systemPaths.loader, loader(current))
-  for (const path of espPaths.loaders) put(`efi/${path}`, loader(old))
+  for (const path of loaderPaths('x86_64')) put(`efi/${path}`, loader(old))
 })
 afterEach(() => rmSync(root, { recursive: true }))
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { closeSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { parseEntryName } from '../../../src/os/model/entry-name.ts'
-import { espPaths } from '../../../src/os/model/layout.ts'
+import { espPaths, loaderPaths } from '../../../src/os/model/layout.ts'
 import type { UkiFacts } from '../../../src/os/model/uki.ts'
 import { readUki } from '../../../src/os/model/uki.ts'
 import type { DiskEvent } from './volatile-disk.ts'
@@ -152,7 +152,7 @@ export class BootPartition {
 function isStarted(path: string): boolean {
   const name = path.startsWith(`${espPaths.entries}/`) ? path.slice(espPaths.entries.length + 1) : undefined
   return name === undefined
-    ? espPaths.loaders.includes(path as (typeof espPaths.loaders)[number])
+    ? loaderPaths('x86_64').includes(path)
     : name !== '' && !name.includes('/') && parseEntryName(name) !== undefined
 }
 

@@ -5,7 +5,7 @@ import { expect } from 'vitest'
 import type { BootOutcome, ModelEntry, ModelSlot } from '../../../src/testing/boot-model.ts'
 import { bootUntilSettled } from '../../../src/testing/boot-model.ts'
 import { chooseDisk } from '../../../src/os/model/disk-choice.ts'
-import { espPaths } from '../../../src/os/model/layout.ts'
+import { espPaths, loaderPaths } from '../../../src/os/model/layout.ts'
 import { readTableState } from '../../../src/os/install/inspect.ts'
 import type { DiskEvent } from './volatile-disk.ts'
 import { remainsAfter, type Remnant } from './write-log.ts'
@@ -151,7 +151,7 @@ class Judge {
     )
     return bootUntilSettled({
       hasTable: true,
-      hasLoader: espPaths.loaders.every((loader) =>
+      hasLoader: loaderPaths('x86_64').every((loader) =>
         files.some(({ path, hash }) => path === loader && hash === this.#loader),
       ),
       entries,

@@ -1,13 +1,17 @@
 import { parseRelease } from '../../model/os-release.ts'
 import type { Root } from './root.ts'
+import { type Architecture, architectures } from '../../../system/architectures.ts'
 
 // Where a root has what the boot entries are made of.
 
 /** systemd's UEFI stub and boot loader. */
-export const efiFiles = {
-  stub: 'usr/lib/systemd/boot/efi/linuxx64.efi.stub',
-  loader: 'usr/lib/systemd/boot/efi/systemd-bootx64.efi',
-} as const
+export function efiFiles(architecture: Architecture): { readonly stub: string; readonly loader: string } {
+  const { efi } = architectures[architecture]
+  return {
+    stub: `usr/lib/systemd/boot/efi/linux${efi}.efi.stub`,
+    loader: `usr/lib/systemd/boot/efi/systemd-boot${efi}.efi`,
+  }
+}
 
 export interface Kernel {
   readonly release: string

@@ -5,6 +5,7 @@ import { withHeartbeat } from '../progress.ts'
 import { distributionOf, kernelsOf } from './boot-parts.ts'
 import { checkContract, type Violation } from './contract.ts'
 import { openRoot } from './open-root.ts'
+import { type Architecture, architectures } from '../../../system/architectures.ts'
 
 /** What `muster image check` finds. */
 export interface RootCheck {
@@ -20,13 +21,21 @@ export async function checkRoot(
   source: string,
   say: (line: string) => void,
   signal?: AbortSignal,
+  architecture: Architecture = 'x86_64',
 ): Promise<RootCheck> {
   const work = mkdtempSync(join(tmpdir(), 'muster-check-'))
   try {
-    const root = await withHeartbeat('reading', say, () => openRoot(source, work, say, signal))
+    const root = await withHeartbeat('reading', say, () =>
+      openRoot(source, work, say, signal, architectures[architecture].name),
+    )
     const { id, version } = distributionOf(root)
     const kernels = kernelsOf(root).map(({ release }) => release)
-    return { source, distribution: `${id} ${version}`.trim(), kernels, violations: checkContract(root) }
+    return {
+      source,
+      distribution: `${id} ${version}`.trim(),
+      kernels,
+      violations: checkContract(root, architecture),
+    }
   } finally {
     rmSync(work, { recursive: true, force: true })
   }

@@ -1,10 +1,11 @@
 import { architectureOf, findLibrary, librariesOf, linkageOf } from '../elf.ts'
-import { isEfiProgram } from '../pe.ts'
+import { efiArchitecture } from '../pe.ts'
 import { applets } from '../stages/initrd.ts'
 import { moduleName } from '../stages/modules.ts'
 import { distributionOf, efiFiles, findProgram, type Kernel, kernelsOf } from './boot-parts.ts'
 import { readContent } from './content.ts'
 import type { Root } from './root.ts'
+import { type Architecture, architectures } from '../../../system/architectures.ts'
 
 // What muster needs of a root. docs/root-contract.md says the same, and a spec compares the two.
 
@@ -42,14 +43,16 @@ export const requiredPrograms: readonly (readonly [names: string, ...Package])[]
 const units = 'usr/lib/systemd/system'
 
 /** Other files, by their paths. */
-export const requiredFiles: readonly (readonly [path: string, ...Package])[] = [
+export const requiredFiles = (
+  architecture: Architecture,
+): readonly (readonly [path: string, ...Package])[] => [
   ['usr/lib/systemd/systemd', 'systemd'],
   [`${units}/systemd-networkd.service`, 'systemd', 'systemd-networkd'],
   [`${units}/systemd-resolved.service`, 'systemd-resolved'],
   [`${units}/systemd-timesyncd.service`, 'systemd-timesyncd', 'systemd-udev'],
   [`${units}/dbus.socket`, 'dbus'],
-  [efiFiles.stub, 'systemd-boot-efi', 'systemd-boot-unsigned'],
-  [efiFiles.loader, 'systemd-boot-efi', 'systemd-boot-unsigned'],
+  [efiFiles(architecture).stub, 'systemd-boot-efi', 'systemd-boot-unsigned'],
+  [efiFiles(architecture).loader, 'systemd-boot-efi', 'systemd-boot-unsigned'],
 ]
 
 /** Libraries of Node. */
@@ -71,12 +74,12 @@ export function architectureOfRoot(root: Root): string | undefined {
 }
 
 /** Everything that keeps a root from becoming an image; empty if it keeps the contract. */
-export function checkContract(root: Root): readonly Violation[] {
+export function checkContract(root: Root, architecture: Architecture = 'x86_64'): readonly Violation[] {
   const { ids } = distributionOf(root)
   const nameOf = ([debian, fedora]: Package): string => (ids.includes('fedora') ? (fedora ?? debian) : debian)
   const lacks: Lacks = (what, ...names) => ({ what, package: nameOf(names) })
   const kernelPackage: Package = [
-    ids.includes('ubuntu') ? 'linux-image-generic' : 'linux-image-amd64',
+    ids.includes('ubuntu') ? 'linux-image-generic' : `linux-image-${architectures[architecture].name}`,
     'kernel',
   ]
   return [
@@ -86,15 +89,15 @@ export function checkContract(root: Root): readonly Violation[] {
       const missing = names.split(' ').filter((name) => findProgram(root, name) === undefined)
       return missing.length === 0 ? [] : [lacks(`no ${missing.join(', ')}`, ...from)]
     }),
-    ...requiredFiles.flatMap(([path, ...from]) => {
+    ...requiredFiles(architecture).flatMap(([path, ...from]) => {
       const bytes = root.read(path)
       if (bytes === undefined) return [lacks(`no /${path}`, ...from)]
-      return path.includes('/efi/') && !isEfiProgram(bytes)
-        ? [lacks(`/${path} is not an EFI program for x86-64`, ...from)]
+      return path.includes('/efi/') && efiArchitecture(bytes) !== architecture
+        ? [lacks(`/${path} is not an EFI program for ${architectures[architecture].name}`, ...from)]
         : []
     }),
     ...requiredLibraries.flatMap(([name, ...from]) =>
-      findLibrary(root, name) === undefined ? [lacks(`no ${name}`, ...from)] : [],
+      findLibrary(root, name, architecture) === undefined ? [lacks(`no ${name}`, ...from)] : [],
     ),
     ...checkInitrdPrograms(root, lacks),
   ]

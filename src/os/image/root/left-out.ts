@@ -7,6 +7,8 @@ const leftOut: readonly RegExp[] = [
   /^(initrd\.img|vmlinuz)(\.old)?$/,
   /^usr\/lib\/modules\/[^/]+\/(vmlinuz|initramfs\.img)$/,
   /^usr\/lib\/(systemd\/boot|firmware\/(intel|amd)-ucode)\/./,
+  // Device trees, which the firmware provides.
+  /^usr\/lib\/(linux-image-[^/]+|modules\/[^/]+\/dtb)\/./,
   /^(dev|proc|sys|run|tmp)\/./,
   // systemd would take the machine for a container, and no service could be started.
   /^(\.dockerenv|usr\/sbin\/policy-rc\.d)$/,

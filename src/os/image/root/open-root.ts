@@ -10,8 +10,16 @@ import { applyLayer, entriesMax } from './layer.ts'
 import { Root } from './root.ts'
 import { isSavedImage, otherPlatform, platformOf, readSavedImage } from './saved-image.ts'
 import { checkDigest, Spool } from './spool.ts'
+import type { OciArchitecture } from '../../registry/manifest.ts'
 
 type Say = (line: string) => void
+
+/** What every step of reading a container image needs. */
+interface Reading {
+  readonly architecture: OciArchitecture
+  readonly say: Say
+  readonly signal: AbortSignal | undefined
+}
 
 /** A layer of a container image. `fetch` returns it uncompressed. */
 interface Layer {
@@ -32,15 +40,21 @@ export function parseFrom(from: string): { readonly kind: string; readonly place
  * the root is used. Throws ERR_USAGE, ERR_IMAGE_ROOT and ERR_REGISTRY_*.
  * @param signal ends a pull
  */
-export async function openRoot(from: string, work: string, say: Say, signal?: AbortSignal): Promise<Root> {
+export async function openRoot(
+  from: string,
+  work: string,
+  say: Say,
+  signal?: AbortSignal,
+  architecture: OciArchitecture = 'amd64',
+): Promise<Root> {
   const { kind, place } = parseFrom(from)
   const spool = new Spool(work)
   try {
     const root = await (kind === 'dir' || kind === 'tar'
       ? openPlain(kind, place, spool)
-      : openImage(kind, place, spool, say, signal))
-    const architecture = architectureOfRoot(root) ?? 'amd64'
-    if (architecture !== 'amd64') throw otherPlatform(`linux/${architecture}`)
+      : openImage(kind, place, spool, { architecture, say, signal }))
+    const found = architectureOfRoot(root) ?? architecture
+    if (found !== architecture) throw otherPlatform(`linux/${found}`, `linux/${architecture}`)
     return root
   } catch (error) {
     const isKnown = error instanceof DamagedRoot || (error instanceof Error && 'syscall' in error)
@@ -67,18 +81,16 @@ async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promis
   return files
 }
 
-async function openImage(
-  kind: string,
-  place: string,
-  spool: Spool,
-  say: Say,
-  signal?: AbortSignal,
-): Promise<Root> {
+async function openImage(kind: string, place: string, spool: Spool, reading: Reading): Promise<Root> {
   // As in buildah and skopeo, a name follows the first colon. A path that exists may have colons itself.
   const [, path = place, name] = existsSync(place) ? [] : (/^([^:]+):(.+)$/s.exec(place) ?? [])
   if (kind === 'oci' && !/^[./]/.test(path) && !existsSync(`${path}/oci-layout`))
-    return pull(`oci:${place}`, spool, say, signal)
-  const { config, layers } = await readSavedImage(await filesAt(path, kind === 'oci', spool), name)
+    return pull(`oci:${place}`, spool, reading)
+  const { config, layers } = await readSavedImage(
+    await filesAt(path, kind === 'oci', spool),
+    name,
+    `linux/${reading.architecture}`,
+  )
   const stored = layers.map(({ content, digest }): Layer => ({
     bytes: content.size,
     fetch: async () => {
@@ -86,28 +98,33 @@ async function openImage(
       return spool.plain(content)
     },
   }))
-  return flatten(config, stored, say)
+  return flatten(config, stored, reading)
 }
 
-async function pull(reference: string, spool: Spool, say: Say, signal?: AbortSignal): Promise<Root> {
-  const image = await openContainerImage(reference, { architecture: 'amd64', say, signal })
+async function pull(reference: string, spool: Spool, reading: Reading): Promise<Root> {
+  const image = await openContainerImage(reference, reading)
   try {
-    say(`  pulling ${image.digest}`)
+    reading.say(`  pulling ${image.digest}`)
     const layers = image.layers.map((layer): Layer => ({
       bytes: layer.bytes,
       fetch: () => spool.take(layer.open(), layer.bytes),
     }))
-    return await flatten(image.config, layers, say)
+    return await flatten(image.config, layers, reading)
   } finally {
     await image.close()
   }
 }
 
-async function flatten(config: unknown, layers: readonly Layer[], say: Say): Promise<Root> {
+async function flatten(
+  config: unknown,
+  layers: readonly Layer[],
+  { architecture, say }: Reading,
+): Promise<Root> {
   const digests = itemsOf(fieldsOf(fieldsOf(config)['rootfs'])['diff_ids'])
   if (layers.length === 0 || digests.length !== layers.length)
     throw new DamagedRoot('its configuration does not list its layers')
-  if (platformOf(config) !== 'linux/amd64') throw otherPlatform(platformOf(config))
+  const wanted = `linux/${architecture}`
+  if (platformOf(config) !== wanted) throw otherPlatform(platformOf(config), wanted)
   const root = new Root()
   let room = entriesMax
   for (const [index, { bytes, fetch }] of layers.entries()) {

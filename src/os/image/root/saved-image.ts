@@ -27,8 +27,12 @@ export function isSavedImage(files: Root): boolean {
 }
 
 /** Finds the image with this tag or name, or the only one, among the files of a directory or archive. Throws DamagedRoot. */
-export async function readSavedImage(files: Root, name: string | undefined): Promise<SavedImage> {
-  if (files.file('index.json') !== undefined) return readLayout(files, name)
+export async function readSavedImage(
+  files: Root,
+  name: string | undefined,
+  wanted: string,
+): Promise<SavedImage> {
+  if (files.file('index.json') !== undefined) return readLayout(files, name, wanted)
   if (files.file('manifest.json') === undefined)
     throw new DamagedRoot(
       'it has neither index.json nor manifest.json: for a root file system, use tar: or dir:',
@@ -42,7 +46,7 @@ export async function readSavedImage(files: Root, name: string | undefined): Pro
   return { config: jsonOf(fileOf(files, path)), layers }
 }
 
-async function readLayout(files: Root, name: string | undefined): Promise<SavedImage> {
+async function readLayout(files: Root, name: string | undefined, wanted: string): Promise<SavedImage> {
   const blob = (descriptor: unknown): { content: FileRange; digest: string } => {
     const digest = textOf(fieldsOf(descriptor)['digest']) ?? ''
     if (!/^sha(256|512):[\da-f]+$/.test(digest)) throw new DamagedRoot(`${quoted(digest)} is not a digest`)
@@ -59,22 +63,26 @@ async function readLayout(files: Root, name: string | undefined): Promise<SavedI
         (key) => fieldsOf(annotations)[key],
       ),
     )
-  let next = named(forThisPlatform(fieldsOf(jsonOf(fileOf(files, 'index.json')))['manifests']), name, namesOf)
+  let next = named(
+    forPlatform(wanted, fieldsOf(jsonOf(fileOf(files, 'index.json')))['manifests']),
+    name,
+    namesOf,
+  )
   for (let depth = 0; depth < indexDepthMax; depth++) {
     const { manifests, config, layers } = await read(next)
     if (manifests === undefined)
       return { config: await read(config), layers: itemsOf(layers).map((layer) => blob(layer)) }
-    next = named(forThisPlatform(manifests).slice(0, 1), undefined, namesOf)
+    next = named(forPlatform(wanted, manifests).slice(0, 1), undefined, namesOf)
   }
   throw new DamagedRoot('its indexes point only to further indexes')
 }
 
-function forThisPlatform(manifests: unknown): readonly Fields[] {
+function forPlatform(wanted: string, manifests: unknown): readonly Fields[] {
   const all = itemsOf(manifests).map((each) => fieldsOf(each))
-  const platforms = all.map(({ platform }) => (platform === undefined ? 'linux/amd64' : platformOf(platform)))
-  if (all.length > 0 && !platforms.includes('linux/amd64'))
-    throw otherPlatform([...new Set(platforms)].join(', '))
-  return all.filter((_, at) => platforms[at] === 'linux/amd64')
+  const platforms = all.map(({ platform }) => (platform === undefined ? wanted : platformOf(platform)))
+  if (all.length > 0 && !platforms.includes(wanted))
+    throw otherPlatform([...new Set(platforms)].join(', '), wanted)
+  return all.filter((_, at) => platforms[at] === wanted)
 }
 
 /** Such as `linux/amd64`, from the configuration of an image or the platform in an index. */
@@ -83,10 +91,10 @@ export function platformOf(value: unknown): string {
   return textsOf([os, architecture]).join('/')
 }
 
-/** The error for an input that is not for x86-64. */
-export function otherPlatform(platform: string): DamagedRoot {
+/** The error for an input that is not for the wanted platform. */
+export function otherPlatform(platform: string, wanted: string): DamagedRoot {
   return new DamagedRoot(
-    `it is for ${quoted(platform)}, but muster's images are for linux/amd64: build it with --platform linux/amd64`,
+    `it is for ${quoted(platform)}, but the image is for ${wanted}: build it with --platform ${wanted}, or change --arch`,
   )
 }
 

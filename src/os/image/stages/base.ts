@@ -11,7 +11,9 @@ import {
 } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
+import { architectures } from '../../../system/architectures.ts'
 import { debianSources } from '../apt-sources.ts'
+import { withEmulator } from '../emulator.ts'
 import { dpkgOptions, packagesOf, type Recipe, suites } from '../packages.ts'
 import { removeTree } from '../remove-tree.ts'
 import { runProgram } from '../run.ts'
@@ -50,6 +52,7 @@ export async function provideBase(
   const suite = suites[recipe.debian]
   const sources = debianSources(suite)
   if (sources.length === 0) throw new MusterError('ERR_IMAGE_MIRROR', { suite })
+  const { architecture = 'x86_64' } = recipe
   await provideTools(say, 'base')
   const work = `${directory}.part`
   removeTree(work)
@@ -62,21 +65,21 @@ export async function provideBase(
         : `adding packages to the cached Debian root from ${dayOf(parent)}; --fresh updates all of them`,
     )
     const options = parent === undefined ? fromNothing(recipe, extras) : onTopOfParent
-    await runProgram(
-      ['mmdebstrap', '--mode=root', '--format=tar', ...options, suite, join(work, archiveName), ...sources],
-      {
-        environment: {
-          DEBIAN_FRONTEND: 'noninteractive',
-          // The kernel's package would build an initrd that nothing boots.
-          INITRD: 'No',
-          SOURCE_DATE_EPOCH: '1',
-          TMPDIR: work,
-          MUSTER_PARENT: parent ?? '',
-          MUSTER_PACKAGES: extras.join(' '),
-        },
-        onProgress: (step) => (/skipping$|tempdir/.test(step) ? undefined : say(`  ${step}`)),
+    const target = [`--architectures=${architectures[architecture].name}`, '--skip=check/qemu']
+    const command = ['mmdebstrap', '--mode=root', '--format=tar', ...target, ...options, suite]
+    await runProgram(withEmulator(architecture, [...command, join(work, archiveName), ...sources]), {
+      environment: {
+        DEBIAN_FRONTEND: 'noninteractive',
+        // The kernel's package would build an initrd that nothing boots.
+        INITRD: 'No',
+        SOURCE_DATE_EPOCH: '1',
+        TMPDIR: work,
+        QEMU_CPU: architectures[architecture].emulatedCpu,
+        MUSTER_PARENT: parent ?? '',
+        MUSTER_PACKAGES: extras.join(' '),
       },
-    )
+      onProgress: (step) => (/skipping$|tempdir/.test(step) ? undefined : say(`  ${step}`)),
+    })
     // The time of a root tells how old its packages are. It is a little newer than its parent, which has fewer.
     const seconds = parent === undefined ? Date.now() / 1_000 : statSync(parent).mtimeMs / 1_000 + 1
     utimesSync(join(work, archiveName), seconds, seconds)

@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { espPaths, imageFiles } from '../../model/layout.ts'
+import { espPaths, loaderPaths, imageFiles } from '../../model/layout.ts'
 import { runProgram } from '../run.ts'
+import { efiArchitecture } from '../pe.ts'
 
 /** What the install media boots. */
 export interface LoaderFiles {
@@ -37,7 +38,9 @@ export async function makeEsp(
     writeFileSync(join(config, 'loader.conf'), loaderConfig + (lists.length > 0 ? enrolmentConfig : ''))
     for (const [name, content] of lists) writeFileSync(join(config, name), content)
     const placed: readonly (readonly [from: string, to: string])[] = [
-      ...espPaths.loaders.map((path) => [files.loader, path] as const),
+      ...loaderPaths(efiArchitecture(readFileSync(files.loader)) ?? 'x86_64').map(
+        (path) => [files.loader, path] as const,
+      ),
       [join(config, 'loader.conf'), espPaths.loaderConfig],
       [files.live, liveEntry],
       ...lists.map(([name]) => [join(config, name), `${espPaths.enrolment}/${name}`] as const),

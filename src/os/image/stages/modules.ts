@@ -24,6 +24,7 @@ const watchdogTimes: Readonly<Record<string, string>> = {
   sp5100_tco: 'heartbeat',
   hpwdt: 'soft_margin',
   wdat_wdt: 'timeout',
+  sbsa_gwdt: 'timeout',
 }
 
 const watchdogs: readonly string[] = Object.keys(watchdogTimes)
@@ -46,6 +47,16 @@ const onDemand: readonly string[] = [
   'ohci_pci',
   'uhci_hcd',
   'mmc_block',
+  // On arm64 boards, which have USB without PCI, and whose disks wait for the drivers of their power and reset lines.
+  ...['xhci_plat_hcd', 'ehci_platform', 'ohci_platform', 'dwc2', 'dwc3', 'phy_generic'],
+  ...[
+    'pcie_brcmstb',
+    'reset_raspberrypi',
+    'clk_raspberrypi',
+    'gpio_raspberrypi_exp',
+    'gpio_regulator',
+    'fixed',
+  ],
   'mtip32xx',
   'vmd',
   'pci_hyperv',

@@ -3,6 +3,7 @@ import { levelMax } from '../../../core/model/level.ts'
 import { MusterError } from '../../../errors/index.ts'
 import { withSections } from '../pe.ts'
 import type { Verity } from './verity.ts'
+import { type Architecture, architectures } from '../../../system/architectures.ts'
 
 /** What a boot entry is for. */
 export type BootMode = 'installed' | 'live' | 'recovery'
@@ -16,10 +17,8 @@ export interface UkiParts {
   readonly initrd: Buffer
 }
 
-/** Kernel and system write to both consoles. `panic` reboots the machine, so that the failed boot counts as a try. */
+/** `panic` reboots the machine, so that the failed boot counts as a try. */
 const commonParameters: readonly string[] = [
-  'console=tty0',
-  'console=ttyS0,115200n8',
   'panic=5',
   'loglevel=6',
   // Self-tests of the kernel's cryptography take half of its start in emulation. Linux has them off by default.
@@ -42,19 +41,25 @@ export function isOwnParameter(word: string): boolean {
 }
 
 /** The kernel command line of a boot entry. It names the root by its hash. */
-export function commandLineOf(mode: BootMode, verity: Verity, more: readonly string[] = []): string {
+export function commandLineOf(
+  mode: BootMode,
+  verity: Verity,
+  more: readonly string[] = [],
+  architecture: Architecture = 'x86_64',
+): string {
   return [
     `${kernelParameters.mode}=${mode}`,
     `${kernelParameters.root}=${verity.imageId}`,
     `${kernelParameters.blocks}=${verity.blocks}`,
     `${kernelParameters.salt}=${verity.salt}`,
+    ...architectures[architecture].consoles,
     ...commonParameters,
     ...more,
   ].join(' ')
 }
 
 /**
- * What the kernel reads of its command line: COMMAND_LINE_SIZE of x86 without the zero at its end. Of a longer one, the
+ * What the kernel reads of its command line: COMMAND_LINE_SIZE without the zero at its end. Of a longer one, the
  * word that crosses this limit is lost whole, and all words behind it.
  */
 const commandLineBytesMax = 2_047

@@ -2,7 +2,7 @@ import type { ModelDisk } from '../../../../src/testing/boot-model.ts'
 import { bootUntilSettled } from '../../../../src/testing/boot-model.ts'
 import { parseEntryName } from '../../../../src/os/model/entry-name.ts'
 import { isProtectiveMbr } from '../../../../src/os/model/gpt.ts'
-import { espPaths, partitionNames } from '../../../../src/os/model/layout.ts'
+import { espPaths, loaderPaths, partitionNames } from '../../../../src/os/model/layout.ts'
 import { parseRecords } from '../../../../src/os/model/records.ts'
 import type { BootFacts } from '../../../../src/os/model/slots.ts'
 import { partitionOf } from '../../../../src/os/model/slots.ts'
@@ -187,7 +187,7 @@ export async function modelOf(content: MachineContent, images: readonly FakeImag
   )
   return {
     hasTable: true,
-    hasLoader: espPaths.loaders.every((path) =>
+    hasLoader: loaderPaths('x86_64').every((path) =>
       isOneOf(esp?.find((file) => file.path === path)?.bytes ?? new Uint8Array(0), 'loader.efi'),
     ),
     entries: [...entries].map(([name, bytes]) => ({

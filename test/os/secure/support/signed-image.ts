@@ -16,7 +16,7 @@ const missing = [
   ...['swtpm', 'tpm2', 'cryptsetup', 'busybox', 'sbverify'].filter(
     (tool) => spawnSync('which', [tool]).status !== 0,
   ),
-  ...(existsSync(`/${efiFiles.stub}`) ? [] : ['systemd-boot-efi']),
+  ...(existsSync(`/${efiFiles('x86_64').stub}`) ? [] : ['systemd-boot-efi']),
 ]
 
 export const isSkipped: boolean = missing.length > 0
@@ -44,7 +44,7 @@ export function signedImage(
   const { manifest, root } = fakeImage({ version })
   const entry = (mode: BootMode): Buffer => {
     const parts = {
-      stub: readFileSync(`/${efiFiles.stub}`),
+      stub: readFileSync(`/${efiFiles('x86_64').stub}`),
       osRelease: entryRelease(mode, version),
       commandLine: commandLineOf(mode, manifest, words),
       kernel: Buffer.from(`kernel ${version}`),
@@ -53,7 +53,7 @@ export function signedImage(
     return keys === undefined ? makeUki(parts) : signedUki(mode, parts, keys, canUnlock)
   }
   const entries = { installed: entry('installed'), recovery: entry('recovery'), live: entry('live') }
-  const plain = readFileSync(`/${efiFiles.loader}`)
+  const plain = readFileSync(`/${efiFiles('x86_64').loader}`)
   const loader = keys === undefined ? plain : signProgram(plain, keys.signer)
   const files = {
     'root.img': root,
