@@ -5,20 +5,24 @@ import { compareVersions } from '../core/model/version.ts'
 import { refuseSkew } from '../core/node/rollout-requests.ts'
 import { listed } from '../core/status/phrases.ts'
 import { MusterError } from '../errors/index.ts'
+import { architectureNamed } from '../system/architectures.ts'
+import { imageIdPrefix, isImageSet } from '../system/image-set-id.ts'
 
 /** What must be known about an image before it is rolled out. */
 export interface ImageSummary {
+  /** `all` for an image set. */
   readonly architecture: string
   /** Bytes of its largest file. */
   readonly rootBytes: number
   readonly release: Pick<Release, 'id' | 'version' | 'k3sVersion'>
 }
 
-const architectures: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }
+/** The first protocol level whose nodes understand image sets. */
+const imageSetLevel = 3
 
 /**
  * Refuses an image that some node cannot run, before anything is signed or uploaded. Excluded nodes do not
- * count. Throws ERR_SITE_SKEW, ERR_SITE_ARCHITECTURE, ERR_SITE_NEWER, ERR_SITE_ROOM.
+ * count. Throws ERR_SITE_SKEW, ERR_SITE_MIXED, ERR_SITE_ARCHITECTURE, ERR_SITE_NEWER, ERR_SITE_ROOM.
  */
 export function checkImage(
   { release, architecture, rootBytes }: ImageSummary,
@@ -40,14 +44,18 @@ export function checkImage(
     if (names.length === 0) return
     throw new MusterError(code, { detail: detail(listed(names)), name: names[0] ?? '' })
   }
+  const isSet = isImageSet(release.id)
+  const older = targets.filter(({ arch, level }) => isSet && arch !== '' && level < imageSetLevel)
+  if (older.length > 0)
+    throw new MusterError('ERR_SITE_MIXED', { names: listed(older.map(({ name }) => name)) })
   refuse(
     'ERR_SITE_ARCHITECTURE',
-    ({ arch }) => arch !== '' && architectures[arch] !== architecture,
+    ({ arch }) => !isSet && arch !== '' && architectureNamed(arch) !== architecture,
     (names) => `it is for ${architecture}, which ${names} cannot run`,
   )
-  const isNewer = ({ system }: RolloutItem): boolean =>
+  const isNewer = ({ system, arch }: RolloutItem): boolean =>
     system !== null &&
-    !release.id.startsWith(system.imageId) &&
+    !imageIdPrefix(release.id, architectureNamed(arch)).startsWith(system.imageId) &&
     compareVersions(system.version, release.version) >= 0
   refuse('ERR_SITE_NEWER', isNewer, (names) => {
     const versions = new Set(targets.filter(isNewer).map(({ system }) => system?.version ?? ''))

@@ -333,14 +333,23 @@ export class MusterClient {
 
   // Roll out images and configurations
 
-  /** Rolls out an image from a directory, a tar archive or `oci:…`, and waits for the end. Calling it again resumes the wait. */
-  async rollOutImage(source: string, options: ImageRolloutOptions = {}): Promise<RolloutResult> {
+  /**
+   * Rolls out an image from a directory, a tar archive or `oci:…`, or one for each architecture, and waits for the end.
+   * Calling it again resumes the wait.
+   */
+  async rollOutImage(
+    source: string | readonly string[],
+    options: ImageRolloutOptions = {},
+  ): Promise<RolloutResult> {
     const { rollOutImage } = await import('./rollout/image.ts')
     return rollOutImage(this.#session(options), source, options)
   }
 
   /** Checks an image as `rollOutImage` does, and changes nothing. Needs no key. */
-  async previewImage(source: string, options: ImagePreviewOptions = {}): Promise<RolloutPreview> {
+  async previewImage(
+    source: string | readonly string[],
+    options: ImagePreviewOptions = {},
+  ): Promise<RolloutPreview> {
     const { previewImage } = await import('./rollout/image.ts')
     return previewImage(this.#session(options), source, options)
   }

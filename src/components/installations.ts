@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import type { Release, ShownSystem } from '../core/model/rollout.ts'
 import type { Installations, PrepareWork } from '../core/ports.ts'
 import { MusterError } from '../errors/index.ts'
@@ -5,7 +6,7 @@ import { healthBaseline } from '../os/boot/health.ts'
 import { configPartOfMachine } from '../os/install/config-part.ts'
 import { imagePartOfMachine } from '../os/install/image-part.ts'
 import { inspectMachine } from '../os/install/inspect.ts'
-import { openInstalled, readRelease } from '../os/install/machine-facts.ts'
+import { architectureOfMachine, openInstalled, readRelease } from '../os/install/machine-facts.ts'
 import { MachineReboot } from '../os/install/machine-reboot.ts'
 import { ChunkSource } from '../os/install/chunk-source.ts'
 import { releasesOfMachine } from '../os/install/release-parts.ts'
@@ -16,6 +17,9 @@ import { thisProgram } from '../system/this-program.ts'
 import type { InstallerComponents } from '../os/ports.ts'
 import { createInstaller } from '../os/wiring/installer.ts'
 import { digestOf, siteConfigOfMachine } from '../site-config/site-config.ts'
+import { requireMounted } from '../os/install/mounted.ts'
+import { persistentNames, systemPaths } from '../os/model/layout.ts'
+import { ImageSetStore } from '../os/releases/image-set-store.ts'
 
 /** What `createInstallations` needs. */
 export interface InstallationsInit {
@@ -26,15 +30,28 @@ export interface InstallationsInit {
   readonly say: (line: string) => void
 }
 
+/** What a node on the muster image can store for nodes of another architecture. */
+export interface HoldsImageSets {
+  readonly imageSets?: Pick<ImageSetStore, 'seed' | 'keep'>
+}
+
 /** What a node on the muster image can boot: the images in its slots, and its configuration. */
 export async function createInstallations({
   root,
   socketPath,
   say,
-}: InstallationsInit): Promise<Installations> {
+}: InstallationsInit): Promise<Installations & HoldsImageSets> {
   const installer = createInstaller()
   const writer = [...thisProgram(), 'machine', 'write-release', '--root', root]
-  const write = (release: Release, work: PrepareWork): Promise<void> => writeInChild(writer, release, work)
+  const directory = join(root, systemPaths.persistent, persistentNames.imageSet)
+  const imageSets = new ImageSetStore({
+    directory,
+    architecture: architectureOfMachine(),
+    requireDisk: () => requireMounted(root, systemPaths.persistent),
+    sync: () => installer.run(['sync', '--file-system', directory], { timeoutMs: syncMsMax }),
+  })
+  const write = async (release: Release, work: PrepareWork): Promise<void> =>
+    writeInChild(writer, await imageSets.resolve(release, work), work)
   const look = (): Promise<HealthBaseline> => healthBefore(root, socketPath)
   const config = configPartOfMachine(root, look, installer)
   const chunkSource = new ChunkSource(installer, root)
@@ -49,10 +66,15 @@ export async function createInstallations({
       restart,
       say,
     }),
-    readPiece: async (piece) => (await config.readPiece(piece)) ?? chunkSource.read(piece),
+    readPiece: async (piece) =>
+      (await config.readPiece(piece)) ?? (await chunkSource.read(piece)) ?? imageSets.read(piece),
+    imageSets,
     running: () => runningOn(root, installer),
   }
 }
+
+/** A slow memory card needs minutes for an image. */
+const syncMsMax = 600_000
 
 /** How often the agent is queried for its health. On a slow machine, a query can time out. */
 const attemptsMax = 5

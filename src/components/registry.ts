@@ -1,4 +1,5 @@
 import type { PublishedImage } from '../os/install/published-image.ts'
+import { imageSetSuffix } from '../system/image-set-id.ts'
 
 export type { PublishedImage }
 
@@ -11,6 +12,10 @@ export type OpenPublished = (reference: string) => Promise<PublishedImage>
  */
 export function publishedImages(root: string, keys: readonly string[], signal: AbortSignal): OpenPublished {
   return async (reference) => {
+    if (reference.endsWith(imageSetSuffix)) {
+      const { openPublishedSet } = await import('../os/install/published-set.ts')
+      return openPublishedSet(reference.slice(0, -imageSetSuffix.length), keys, { root, signal })
+    }
     const { openPublishedImage } = await import('../os/install/published-image.ts')
     return openPublishedImage(reference, keys, { root, signal })
   }

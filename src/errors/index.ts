@@ -776,7 +776,17 @@ const catalogue = {
   },
   ERR_SITE_ARCHITECTURE: {
     message: 'Not all nodes can run this image: {detail}.',
-    hint: 'Roll out an image for their architecture, or skip them with `--without {name}`. No rollout was started.',
+    hint: 'Add an image for their architecture with another `--site`, or skip them with `--without {name}`. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_SET: {
+    message: 'The images cannot be rolled out together: {detail}.',
+    hint: 'Build one image for each architecture, with the same `--image-version`, k3s and key. No rollout was started.',
+    exitCode: 1,
+  },
+  ERR_SITE_MIXED: {
+    message: 'muster on {names} is too old for a rollout with two architectures.',
+    hint: 'Upgrade these nodes first, with their own image and `--without` for the nodes of the other architecture. No rollout was started.',
     exitCode: 1,
   },
   ERR_SITE_NEWER: {

@@ -12,6 +12,9 @@ import { sameData } from '../../core/model/same-data.ts'
 import { MusterError } from '../../errors/index.ts'
 import { reasonOf, retryMs } from './failures.ts'
 import type { Time } from './time.ts'
+import { isMixed } from '../../api/site-architectures.ts'
+import { type Architecture, architectureNamed } from '../../system/architectures.ts'
+import { imageSetSuffix, isImageSet } from '../../system/image-set-id.ts'
 
 /** How often a node checks whether it is the one that polls. */
 const tickMs = 2_000
@@ -69,9 +72,12 @@ export class ChannelPoller {
   /** A chunk of the rollout's image from the registry; undefined if peers are to be asked for it. */
   async fetch(chunk: Hash): Promise<Uint8Array | undefined> {
     const { rollout, isPoller } = this.#init.situation() ?? {}
-    if (isPoller !== true || rollout?.channel === undefined || !this.#isOnlySource(rollout)) return undefined
-    if (this.#found === undefined) await this.#poll(rollout.channel)
+    if (isPoller !== true || rollout?.channel === undefined) return undefined
+    const isSet = isImageSet(rollout.image?.id)
+    if (!isSet && !this.#isOnlySource(rollout)) return undefined
+    if (this.#found === undefined) await this.#poll(rollout.channel, rollout)
     const target = this.#targetOf(rollout)
+    if (isSet && !this.#isOnlySource(rollout, target?.architectureOf?.(chunk))) return undefined
     return target?.read(chunk).catch((error: unknown) => {
       // An image keeps the credentials and mirrors that it was opened with.
       const found = this.#found
@@ -102,7 +108,7 @@ export class ChannelPoller {
     if (rollout.turns.length > 0) return
     if (time.now() >= this.#pollAt) {
       this.#targetOf(rollout)
-      await this.#poll(channel)
+      await this.#poll(channel, rollout)
       this.#pollAt = time.now() + Math.min(1_000 * channel.intervalSeconds, this.#backoffMs())
     }
     const current = situation()?.rollout
@@ -118,11 +124,13 @@ export class ChannelPoller {
     return Number.POSITIVE_INFINITY
   }
 
-  #poll({ reference }: Channel): Promise<void> {
+  #poll({ reference }: Channel, { without }: Rollout): Promise<void> {
     const poll = async (): Promise<void> => {
       const before = this.#found
-      if (before !== undefined && 'image' in before && (await before.isCurrent())) return
-      this.#keep(await this.#init.open(reference), this.#target)
+      const needsSet = isMixed(this.#init.progress().items, without)
+      const isOpen = before !== undefined && 'image' in before && isImageSet(before.image.id) === needsSet
+      if (isOpen && (await before.isCurrent())) return
+      this.#keep(await this.#init.open(`${reference}${needsSet ? imageSetSuffix : ''}`), this.#target)
     }
     this.#polling ??= poll()
       .catch((error: unknown) => this.#keep({ error }, this.#target))
@@ -166,8 +174,12 @@ export class ChannelPoller {
   }
 
   /** Whether no peer has the image. One that the operator's request brought is on some node, which may not have said so yet. */
-  #isOnlySource({ followed }: Rollout): boolean {
-    const others = this.#init.progress().items.filter(({ self }) => !self)
+  #isOnlySource({ followed }: Rollout, architecture?: Architecture): boolean {
+    const others = this.#init
+      .progress()
+      .items.filter(
+        ({ self, arch }) => !self && (architecture === undefined || architectureNamed(arch) === architecture),
+      )
     const holding: readonly RolloutItem['progress'][] = [
       'ready',
       'resting',

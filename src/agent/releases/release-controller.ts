@@ -20,6 +20,8 @@ import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from './chunk-fetcher.ts'
 import { ChunkFetcher } from './chunk-fetcher.ts'
 import type { Time } from './time.ts'
+import type { HoldsImageSets } from '../../components/installations.ts'
+import { isImageSet } from '../../system/image-set-id.ts'
 
 /** How long each state is cached before the disk is read again. Short for `trial`, which the whole rollout waits on. */
 const pollIntervalMs: Readonly<Record<ReleaseState, number>> = {
@@ -48,7 +50,7 @@ const backupWaitMsMax: number = 5 * 60_000
 
 /** What `ReleaseController` needs. */
 export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> {
-  readonly installations: Installations
+  readonly installations: Installations & HoldsImageSets
   readonly chunks: ChunkExchange
   /** Drains this node before a reboot. */
   readonly node: Pick<OwnNode, 'restart' | 'stay'>
@@ -101,11 +103,11 @@ export class ReleaseController implements MachineSystem {
   #loop: Promise<void> | undefined
 
   constructor(init: ReleaseControllerInit) {
-    const { chunks, installations, run, time, origin } = init
+    const { chunks, run, time, origin } = init
     this.#init = init
     this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
     this.#check = new OperatorCheck({ run, time, onResult: () => this.#sendReport() })
-    chunks.serve((chunk) => this.#fetcher.find(chunk) ?? installations.readPiece(chunk))
+    chunks.serve((chunk) => this.#fetcher.find(chunk) ?? this.#read(chunk))
   }
 
   watch(onReport: (report: SystemReport) => void): void {
@@ -137,14 +139,14 @@ export class ReleaseController implements MachineSystem {
    * is rebooting.
    */
   async receive(releases: Releases, work: PrepareWork): Promise<void> {
-    const { installations, time } = this.#init
+    const { time } = this.#init
     if (this.#isRestarting) throw new MusterError('ERR_ORDER_REFUSED', { detail: 'this node is rebooting' })
     this.#heldUntil = Number.POSITIVE_INFINITY
     this.#preparing.abort()
     let waitMs = 0
     try {
       await this.#writing.catch(() => undefined)
-      await installations.prepare(releases, work)
+      await this.#stageUpload(releases, work)
       waitMs = uploadHoldMs
     } finally {
       this.#heldUntil = time.now() + waitMs
@@ -159,6 +161,32 @@ export class ReleaseController implements MachineSystem {
     this.#wake()
     // The reboot ends this process.
     if (!this.#isRestarting) await this.#loop
+  }
+
+  /** Of an image set, this node also stores the image that it cannot run: no other node has it yet. */
+  async #stageUpload(releases: Releases, work: PrepareWork): Promise<void> {
+    const { installations } = this.#init
+    if (releases.image === null || !isImageSet(releases.image.id))
+      return installations.prepare(releases, work)
+    const half = (start: number): PrepareWork => ({
+      ...work,
+      onProgress: (share) => work.onProgress(start + share / 2),
+    })
+    await installations.imageSets?.seed(releases.image, half(0))
+    await installations.prepare(releases, half(0.5))
+  }
+
+  /** A chunk for a peer. The node that polls a channel downloads those of another architecture on demand. */
+  async #read(chunk: Hash): Promise<Uint8Array | undefined> {
+    const { installations, origin, logger } = this.#init
+    const stored = await installations.readPiece(chunk)
+    if (stored !== undefined || !isImageSet(this.#intent?.image?.id)) return stored
+    const pulled = await origin?.(chunk)
+    if (pulled !== undefined)
+      await installations.imageSets
+        ?.keep(pulled)
+        .catch((error: unknown) => logger.debug(`cannot cache a chunk: ${errorText(error)}`))
+    return pulled
   }
 
   async #run(): Promise<void> {

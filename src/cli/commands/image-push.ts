@@ -5,6 +5,8 @@ import { keepHeapSmall } from '../../system/small-heap.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
+import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
+import { usage } from '../arguments.ts'
 
 export const imagePushCommand: Command = {
   path: ['image', 'push'],
@@ -17,9 +19,9 @@ docs/registries.md.`,
     image: {
       type: 'string',
       value: 'PATH',
-      default: '.cache/image/image',
-      summary: 'the image directory, or a tar archive of it',
+      summary: 'the image directory, or a tar archive of it (default: that of the last build)',
     },
+    ...archFlag('amd64'),
     key: {
       type: 'string',
       value: 'FILE',
@@ -39,9 +41,13 @@ async function push(invocation: Invocation): Promise<void> {
   keepHeapSmall()
   const { pushImage } = await import('../../os/install/push-image.ts')
   const { signingKey } = await import('../../os/image/signing.ts')
-  const path = flags.text('image') ?? ''
+  const given = flags.text('image')
+  if (given !== undefined && flags.isSet('arch'))
+    throw usage('--arch selects the output of a build, and cannot be used with --image')
+  const path = given ?? join(imageDirectory(archOf(invocation)), 'image')
+  const keys = given === undefined ? imageDirectory() : dirname(resolve(given))
   const isFile = (await stat(path).catch(() => undefined))?.isFile() === true
-  const key = signingKey(flags.text('key') ?? join(dirname(resolve(path)), 'signing.key'), false)
+  const key = signingKey(flags.text('key') ?? join(keys, 'signing.key'), false)
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
   const screen = new Redraw(terminal.stderr)
   let last = ''

@@ -41,7 +41,8 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
   site: {
     type: 'string',
     value: 'SOURCE',
-    summary: 'the image for every node: a directory, a tar archive, or `oci:…` in a registry',
+    multiple: true,
+    summary: 'the image for all nodes of an architecture: a directory, tar archive or `oci:…`',
   },
   follow: { type: 'boolean', summary: 'also roll out every newer image that is pushed to this tag' },
   'poll-interval': {

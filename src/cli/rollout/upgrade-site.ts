@@ -9,7 +9,7 @@ import { previewText } from './text.ts'
 /** `muster upgrade --site`. */
 export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
-  const source = flags.text('site') ?? ''
+  const source = flags.texts('site')
   const view = new RolloutView(invocation, 'image')
   const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))
   const interval = flags.text('poll-interval')

@@ -1,9 +1,6 @@
-import { stat } from 'node:fs/promises'
 import { checkImage } from '../../api/check-image.ts'
 import { apiVersion, type RegistryImageResource, type RolloutResource } from '../../api/resources.ts'
-import type { Release } from '../../core/model/rollout.ts'
 import { MusterError } from '../../errors/index.ts'
-import { openSiteImage, type SiteImage } from '../../os/install/site-image.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import type { Session } from '../session.ts'
 import type {
@@ -17,24 +14,28 @@ import { channelOf, lookUpImage, reviewImage } from './registry-image.ts'
 import { readClusterRollout, type StartSettings, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
 import { uploadReleases } from './upload.ts'
+import { type LocalImage, openLocalImages } from './local-images.ts'
+import { isMixed } from '../../api/site-architectures.ts'
+import { architectureNamed } from '../../system/architectures.ts'
+import { imageSetSuffix } from '../../system/image-set-id.ts'
 
 /** An image that this computer uploads, or one that the node downloads from a registry. */
-type FoundImage = (SiteImage & { readonly release: Release }) | RegistryImageResource
+type FoundImage = LocalImage | RegistryImageResource
 
 /** Everything that can be checked is checked before anything is uploaded or signed. */
 export async function rollOutImage(
   session: Session,
-  source: string,
+  source: string | readonly string[],
   options: ImageRolloutOptions,
 ): Promise<RolloutResult> {
   const key = await session.key()
   const current = await readClusterRollout(session)
-  const followed = channelOf(source, options, current.level)
+  const followed = channelOf(onlyOf(source), options, current.level)
   await key.open(current.operators)
   return withCheckedImage(session, source, current, options, async (image, start) => {
     if ('key' in image) await reviewImage(session, image, followed !== undefined)
     else if (followed !== undefined) throw new MusterError('ERR_CHANNEL_LEVEL')
-    else if (current.level === 1) {
+    else if (current.level === 1 && 'source' in image) {
       const { upgradeLegacySite } = await import('../legacy/upgrade.ts')
       await upgradeLegacySite(session, { ...options, image, change: start })
     }
@@ -53,11 +54,11 @@ export async function rollOutImage(
 
 export async function previewImage(
   session: Session,
-  source: string,
+  source: string | readonly string[],
   options: ImagePreviewOptions,
 ): Promise<RolloutPreview> {
   const current = await readClusterRollout(session)
-  channelOf(source, options, current.level)
+  channelOf(onlyOf(source), options, current.level)
   return withCheckedImage(session, source, current, options, async ({ release }, { pace, without }) => ({
     apiVersion,
     kind: 'RolloutPreview',
@@ -70,7 +71,7 @@ export async function previewImage(
 /** Opens an image that the nodes trust and can run. Throws ERR_SITE_*, and why the source is unusable. */
 async function withCheckedImage<T>(
   session: Session,
-  source: string,
+  source: string | readonly string[],
   current: RolloutResource,
   options: StrategyOptions,
   use: (image: FoundImage, settings: StartSettings) => Promise<T>,
@@ -78,17 +79,21 @@ async function withCheckedImage<T>(
   const { keys } = await session.call('GET /v1/image-keys')
   const firstNode = current.items.find(({ self }) => self)
   if (keys.length === 0 || firstNode?.system === null) throw new MusterError('ERR_SITE_ENTRY')
-  const openHere = async (): Promise<FoundImage> => {
-    const architecture = firstNode?.arch === 'arm64' ? 'aarch64' : 'x86_64'
-    const { signal } = session
-    const opened = await openSiteImage(await referenceOf(source), keys, { architecture, signal })
-    return { ...opened, release: opened.offer.release }
+  const settings = startSettings(current, options)
+  const architecture = architectureNamed(firstNode?.arch) ?? 'x86_64'
+  const site = {
+    keys,
+    architecture,
+    isMixed: isMixed(current.items, settings.without),
+    signal: session.signal,
   }
+  const reference = onlyOf(source)
   // Nodes with an older muster get an image in a registry through this computer.
-  const mayPull = isInRegistry(source) && current.level > 1
-  const image = (mayPull ? await lookUpImage(session, source) : undefined) ?? (await openHere())
+  const mayPull = isInRegistry(reference) && current.level > 1
+  const image =
+    (mayPull ? await lookUpImage(session, `${reference}${site.isMixed ? imageSetSuffix : ''}`) : undefined) ??
+    (await openLocalImages([source].flat(), site))
   try {
-    const settings = startSettings(current, options)
     checkImage(image, current, settings.without)
     return await use(image, settings)
   } finally {
@@ -96,14 +101,10 @@ async function withCheckedImage<T>(
   }
 }
 
-/** Adds `dir:` or `file:` to a plain path. */
-async function referenceOf(source: string): Promise<string> {
-  if (/^(dir|file):/.test(source) || isInRegistry(source)) return source
-  const isDirectory = await stat(source).then(
-    (found) => found.isDirectory(),
-    () => false,
-  )
-  return `${isDirectory ? 'dir' : 'file'}:${source}`
+/** Empty if there are several sources. */
+function onlyOf(source: string | readonly string[]): string {
+  const [first = '', ...others] = [source].flat()
+  return others.length === 0 ? first : ''
 }
 
 async function upload(session: Session, image: FoundImage): Promise<void> {

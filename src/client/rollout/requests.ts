@@ -3,7 +3,7 @@ import type { RolloutResource, SignedRequestBody } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
-import { hasTarget, isRunning, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
+import { hasTarget, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import { MusterError } from '../../errors/index.ts'
 import { didYouMean, usage } from '../input.ts'
@@ -12,6 +12,7 @@ import { signedSettings } from '../operator.ts'
 import { hasCode, requireOperator, type Session } from '../session.ts'
 import type { StrategyOptions } from '../types.ts'
 import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
+import { runsRelease } from '../../api/site-architectures.ts'
 
 // A rollout request always contains all settings, so each one starts from the previous one: a new image keeps the
 // configuration that is being rolled out, and vice versa.
@@ -142,8 +143,7 @@ export function abortedRollout({
   const over: readonly RolloutProgress[] = serial === applied ? ['foreign', 'done'] : ['foreign']
   const ifOnEveryNode = (kind: 'image' | 'config', release: Release | null): Release | null => {
     const isMissing = items.some(
-      ({ progress, system }) =>
-        !over.includes(progress) && !(release && isRunning(system ?? undefined, kind, release)),
+      (item) => !over.includes(item.progress) && !(release && runsRelease(item, kind, release)),
     )
     return isMissing ? null : release
   }

@@ -1,6 +1,6 @@
 import type { RolloutResource } from '../../api/resources.ts'
 import type { Release } from '../../core/model/rollout.ts'
-import { hasTarget, isRunning } from '../../core/model/rollout.ts'
+import { hasTarget } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
 import { MusterError } from '../../errors/index.ts'
@@ -8,6 +8,7 @@ import { hasCode, type Session } from '../session.ts'
 import type { RolloutOptions, RolloutResult } from '../types.ts'
 import { awaitApplied, followRollout, readRollout, type SubmittedRollout } from './follow.ts'
 import { type StartSettings, submitRollout } from './requests.ts'
+import { runsRelease } from '../../api/site-architectures.ts'
 
 type Kind = 'image' | 'config'
 
@@ -88,8 +89,6 @@ function hasFailed(kind: Kind, current: RolloutResource): boolean {
   const release = current[kind]
   return (
     release !== null &&
-    current.items.some(
-      ({ progress, system }) => progress === 'refused' && !isRunning(system ?? undefined, kind, release),
-    )
+    current.items.some((item) => item.progress === 'refused' && !runsRelease(item, kind, release))
   )
 }

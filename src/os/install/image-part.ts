@@ -1,14 +1,15 @@
 import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
-import { progressOf } from '../model/slots.ts'
+import { preparedImage, progressOf, type SlotsState } from '../model/slots.ts'
 import { inspectMachine } from './inspect.ts'
 import { clearLoaderOverrides } from './loader-choices.ts'
 import type { OpenedMachine } from './machine-facts.ts'
-import { openInstalled } from './machine-facts.ts'
+import { architectureOfMachine, openInstalled } from './machine-facts.ts'
 import type { ReleasePart } from './release-parts.ts'
 import type { StartInit } from './start-image.ts'
 import { startImage } from './start-image.ts'
+import { imageIdPrefix } from '../../system/image-set-id.ts'
 
 /** What `ImagePart` needs. */
 export interface ImagePartInit {
@@ -32,14 +33,15 @@ export class ImagePart implements ReleasePart {
   look: ReleasePart['look'] = ({ id }) =>
     this.#with('read', async (machine) => {
       const { state } = await inspectMachine(machine, machine.running.boot)
-      return progressOf(state, id)
+      return progressOf(state, ownImageId(state, id))
     })
 
   prepare: ReleasePart['prepare'] = (release, work) => this.#init.write(release, work)
 
   start: ReleasePart['start'] = ({ id }) =>
     this.#with('write', async (machine) => {
-      await startImage(machine, id, { boot: machine.running.boot, look: this.#init.look })
+      const { state } = await inspectMachine(machine, machine.running.boot)
+      await startImage(machine, ownImageId(state, id), { boot: machine.running.boot, look: this.#init.look })
       await this.#init.clearOverrides()
     })
 
@@ -51,6 +53,18 @@ export class ImagePart implements ReleasePart {
       await machine.close()
     }
   }
+}
+
+/** The full id of this machine's image in a release, if the machine knows that image. */
+function ownImageId(state: SlotsState, releaseId: string): string {
+  const prefix = imageIdPrefix(releaseId, architectureOfMachine())
+  const known = [
+    state.boot,
+    preparedImage(state),
+    ...state.records.rejected,
+    ...state.entries.map(({ uki }) => uki),
+  ]
+  return known.find((image) => image?.imageId.startsWith(prefix))?.imageId ?? releaseId
 }
 
 /** The image part of a node that runs the muster image. */

@@ -24,10 +24,20 @@ export interface PublishedImage
   extends SignedRelease, Pick<RegistrySource, 'pinned' | 'isCurrent' | 'close'> {
   /** The image key that signed it, in hexadecimal. */
   readonly key: string
-  readonly architecture: Architecture
+  /** `all` for an image set. */
+  readonly architecture: Architecture | 'all'
+  /** Only in an image set: whose image has this chunk. */
+  architectureOf?(chunk: Hash): Architecture | undefined
   readonly rootBytes: number
   /** Downloads a chunk, or the chunk list; undefined if it is not in this image. */
   read(chunk: Hash): Promise<Uint8Array | undefined>
+}
+
+interface SingleImage extends PublishedImage {
+  readonly architecture: Architecture
+  has(chunk: Hash): boolean
+  /** Unverified. Undefined if no other architecture was under the tag when this one was pushed. */
+  setSignature(): Promise<Uint8Array | undefined>
 }
 
 const signedReleaseCodec = struct({ image: releaseCodec, signature: bytes(signatureBytes) })
@@ -37,7 +47,7 @@ export async function openPublishedImage(
   reference: string,
   keys: readonly string[],
   user: RegistryUser,
-): Promise<PublishedImage> {
+): Promise<SingleImage> {
   const source = await openInRegistry(reference, user)
   try {
     const { manifest } = await openImage(source, createInstaller().trustKeys(keys))
@@ -58,6 +68,8 @@ export async function openPublishedImage(
       pinned: source.pinned,
       isCurrent: () => source.isCurrent(),
       read: async (chunk) => (chunk === signed.image.pieces ? list : chunks.read(chunk)),
+      has: (chunk) => chunk === signed.image.pieces || chunks.has(chunk),
+      setSignature: () => source.read(extraFiles.setSignature, signatureBytes),
       close: () => source.close(),
     }
   } catch (error) {

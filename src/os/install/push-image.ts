@@ -16,6 +16,7 @@ import { openImage } from './open-image.ts'
 import type { RegistryUser } from './registries.ts'
 import { accessOf } from './registries.ts'
 import { countBytes, drain } from './stages.ts'
+import { signSet } from './published-set.ts'
 
 export interface PushRequest extends RegistryUser {
   /** `dir:PATH` or `file:PATH`. */
@@ -69,7 +70,12 @@ export async function pushImage(request: PushRequest): Promise<PushedImage> {
     add(extraFiles.release, encodeCanonical(signRelease(release, key)))
     add(extraFiles.sbom, await source.read(extraFiles.sbom, sbomBytesMax))
     const options = { access: await accessOf(root), signal, say }
-    const reference = await pushArtifact(destination, { ...manifest, files, key }, options)
+    const filesBeside = async (sibling: string): Promise<ReadonlyMap<string, Blob>> => {
+      const signature = await signSet({ ...manifest, release }, sibling, key, { root, signal, say })
+      const name = extraFiles.setSignature
+      return new Map(signature === undefined ? [] : [[name, blobOf(mediaTypeOf(name), signature)]])
+    }
+    const reference = await pushArtifact(destination, { ...manifest, files, filesBeside, key }, options)
     return { reference, manifest, files: [...files.keys()] }
   } finally {
     await source.close()

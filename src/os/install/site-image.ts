@@ -8,6 +8,7 @@ import { offerImage } from './offer-image.ts'
 import { openImage } from './open-image.ts'
 import type { RegistryUser } from './registries.ts'
 import { withRegistries } from './with-registries.ts'
+import { offerSet } from '../releases/image-set.ts'
 
 /** An image on this computer that a site can get. */
 export interface SiteImage {
@@ -44,6 +45,18 @@ export async function openSiteImage(
     await close()
     throw error
   }
+}
+
+/** An image for each architecture, as one release. */
+export interface SiteImageSet extends Pick<SiteImage, 'rootBytes'> {
+  readonly offer: Pick<OfferedImage, 'release' | 'read'>
+  readonly architecture: 'all'
+}
+
+/** Throws ERR_IMAGE_SET. */
+export function joinSiteImages(amd64: SiteImage, arm64: SiteImage): SiteImageSet {
+  const offer = offerSet({ x86_64: amd64.offer, aarch64: arm64.offer })
+  return { offer, architecture: 'all', rootBytes: Math.max(amd64.rootBytes, arm64.rootBytes) }
 }
 
 /** Turns an error about a signature into ERR_SITE_SIGNATURE. */

@@ -176,6 +176,8 @@ export const persistentNames = {
   binds: 'binds',
   /** Backups of etcd data that may still be needed. */
   backup: 'backup',
+  /** Chunks of an image for nodes of another architecture. */
+  imageSet: 'image-set',
 } as const
 
 /** Data that survives a reboot, bound from below `systemPaths.persistent`. Never a directory of units. */

@@ -1,6 +1,3 @@
-import type { Architecture } from '../model/manifest.ts'
-import type { OciArchitecture } from './manifest.ts'
-
 // A muster image in a registry is an index with one manifest per architecture. Each file is one uncompressed layer, so its
 // digest is the one in manifest.json, and any part of it can be requested by range.
 
@@ -16,12 +13,9 @@ export const extraFiles = {
   chunks: 'chunks.cbor',
   /** The release as a rollout names it, with the signature of the image key. */
   release: 'release.cbor',
+  /** The image key's signature of the release that stands for all architectures of the index. */
+  setSignature: 'set.sig',
 } as const
-
-export const ociArchitectures: Readonly<Record<Architecture, OciArchitecture>> = {
-  x86_64: 'amd64',
-  aarch64: 'arm64',
-}
 
 export function mediaTypeOf(file: string): string {
   return file === extraFiles.sbom ? 'application/spdx+json' : 'application/vnd.muster.image.file.v1'

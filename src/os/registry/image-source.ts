@@ -3,10 +3,11 @@ import { imageFiles } from '../model/layout.ts'
 import type { Architecture } from '../model/manifest.ts'
 import { manifestFiles } from '../model/manifest.ts'
 import type { ImageSource } from '../ports.ts'
-import { ociArchitectures, titleAnnotation } from './artifact.ts'
+import { titleAnnotation } from './artifact.ts'
 import type { RegistryOptions } from './connection.ts'
 import { parseReference, referenceText } from './reference.ts'
 import { Repository } from './repository.ts'
+import { architectures } from '../../system/architectures.ts'
 
 /** A muster image in a registry. */
 export interface RegistrySource extends ImageSource {
@@ -35,7 +36,7 @@ export async function openRegistrySource(
     new MusterError('ERR_IMAGE_SOURCE', { source: name, detail })
   try {
     const { digest, manifest } = await repository.resolve(
-      ociArchitectures[architecture],
+      architectures[architecture].name,
       takesAnyArchitecture,
     )
     const layers = new Map(manifest.layers.map((layer) => [layer.annotations?.[titleAnnotation], layer]))

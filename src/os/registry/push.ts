@@ -1,7 +1,7 @@
 import type { KeyObject } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
 import type { ImageManifest } from '../model/manifest.ts'
-import { artifactType, ociArchitectures, titleAnnotation, versionAnnotation } from './artifact.ts'
+import { artifactType, titleAnnotation, versionAnnotation } from './artifact.ts'
 import type { RegistryOptions } from './connection.ts'
 import { pushCosignSignature } from './cosign.ts'
 import type { Descriptor } from './manifest.ts'
@@ -9,9 +9,12 @@ import { mediaTypes } from './manifest.ts'
 import { parseReference, referenceText } from './reference.ts'
 import type { Blob } from './uploader.ts'
 import { blobOf, Uploader } from './uploader.ts'
+import { architectures } from '../../system/architectures.ts'
 
 export interface Artifact extends Pick<ImageManifest, 'version' | 'architecture'> {
   readonly files: ReadonlyMap<string, Blob>
+  /** More files if the tag has this version for another architecture, whose reference it is given. */
+  readonly filesBeside?: (sibling: string) => Promise<ReadonlyMap<string, Blob>>
   /** The image key, for cosign's signature. */
   readonly key: KeyObject
 }
@@ -32,27 +35,33 @@ export function parseDestination(text: string): ReturnType<typeof parseReference
  */
 export async function pushArtifact(
   destination: string,
-  { version, architecture, files, key }: Artifact,
+  { version, architecture, files, filesBeside, key }: Artifact,
   options: RegistryOptions,
 ): Promise<string> {
   const reference = parseDestination(destination)
   const uploader = new Uploader(reference, options)
   try {
     const layers: Descriptor[] = []
-    for (const [name, blob] of files)
-      layers.push({ ...(await uploader.putBlob(blob)), annotations: { [titleAnnotation]: name } })
-    const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
-    const annotations = { [versionAnnotation]: version }
-    const about = { schemaVersion: 2, artifactType, annotations }
-    const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
-    const platform = { os: 'linux', architecture: ociArchitectures[architecture] }
-    const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
+    const put = async (named: Artifact['files']): Promise<void> => {
+      for (const [name, blob] of named)
+        layers.push({ ...(await uploader.putBlob(blob)), annotations: { [titleAnnotation]: name } })
+    }
+    await put(files)
+    const platform = { os: 'linux', architecture: architectures[architecture].name }
     const present = (await uploader.manifest(reference.tag))?.content
     const others = (present !== undefined && 'manifests' in present ? present.manifests : []).filter(
       (entry) =>
         entry.annotations?.[versionAnnotation] === version &&
         entry.platform?.architecture !== platform.architecture,
     )
+    const [sibling] = others
+    if (sibling !== undefined && filesBeside !== undefined)
+      await put(await filesBeside(referenceText({ ...reference, digest: sibling.digest })))
+    const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
+    const annotations = { [versionAnnotation]: version }
+    const about = { schemaVersion: 2, artifactType, annotations }
+    const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
+    const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
     const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
     const index = { ...about, mediaType: mediaTypes.index, manifests }
     const { digest } = await uploader.putManifest(index)

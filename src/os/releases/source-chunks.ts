@@ -34,6 +34,10 @@ export class SourceChunks {
     this.#indexOf = new Map(this.#places.map(({ id }, index) => [id, index]))
   }
 
+  has(id: Hash): boolean {
+    return this.#indexOf.has(id)
+  }
+
   /** Undefined if the list has no such chunk. Throws ERR_IMAGE_DAMAGED, and what the source throws. */
   async read(id: Hash): Promise<Uint8Array | undefined> {
     const index = this.#indexOf.get(id)

@@ -47,7 +47,12 @@ export function fakeImage({
     architecture,
     data: Buffer.concat(
       Array.from({ length: blocks }, (_, index) =>
-        fill(index < commonBlocks ? `block ${index}` : `${version} ${epoch} block ${index}`, blockBytes),
+        fill(
+          index < commonBlocks
+            ? `block ${index}`
+            : `${version}${architecture === 'x86_64' ? '' : architecture} ${epoch} block ${index}`,
+          blockBytes,
+        ),
       ),
     ),
     kernel: fill(`kernel ${version} ${epoch}`, 6_000),
