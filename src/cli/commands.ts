@@ -40,6 +40,7 @@ export interface Section {
 /** Commands that muster's own units and processes call. */
 const internal: ReadonlySet<string> = new Set([
   'machine apply',
+  'machine setup-card',
   'machine write-release',
   'console',
   'lab boot',

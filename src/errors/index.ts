@@ -600,6 +600,11 @@ const catalogue = {
     hint: "Use an image built for this machine's architecture. Nothing was changed.",
     exitCode: 1,
   },
+  ERR_CARD: {
+    message: 'The card cannot be set up: {detail}.',
+    hint: "Write the card image unmodified, and save the site's configuration as site.yaml on the partition MUSTER. Nothing was changed.",
+    exitCode: 1,
+  },
   ERR_ESP_FULL: {
     message: 'The boot partition has no room for another entry: {detail}.',
     hint: 'Remove files that do not belong to muster from the ESP, or reinstall with a larger `install.partitions.efi`. The running image is unchanged.',

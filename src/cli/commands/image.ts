@@ -44,6 +44,12 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         summary: 'root filesystem: oci:, oci-archive:, docker-archive:, dir: or tar:',
       },
       ...archFlag('amd64'),
+      board: {
+        type: 'string',
+        value: 'BOARD',
+        choices: ['rpi4'],
+        summary: 'also write a card image for this board; implies --arch arm64',
+      },
       config: configFlag,
       k3s: {
         type: 'string',
@@ -116,6 +122,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
       'muster image build',
       'muster image build --from oci:registry.example.com/edge/root:1 --image-version 1.0.0',
       'muster image build --config site.yaml --k3s v1.36.3 --airgap v1.36.3',
+      'muster image build --board rpi4 --k3s v1.36.3',
       'muster image build --config site.yaml --secure-boot keys',
       'muster image build --image-version 1.4.0 --epoch 2 --key release.pem --compression 19',
     ],
@@ -193,7 +200,8 @@ async function build(invocation: Invocation): Promise<void> {
   const own = kernelArguments.find((word) => isOwnParameter(word))
   if (own !== undefined) throw usage(`--kernel-arguments: muster sets '${own}' itself`)
   const root = rootOf(invocation)
-  const architecture = archOf(invocation) ?? 'x86_64'
+  const board = boardOf(invocation)
+  const architecture = archOf(invocation) ?? (board === undefined ? 'x86_64' : 'aarch64')
   const output = flags.text('out') ?? imageDirectory(architecture)
   const key = flags.text('key')
   const configPath = flags.text('config')
@@ -215,6 +223,7 @@ async function build(invocation: Invocation): Promise<void> {
     output,
     cache: imageCache,
     architecture,
+    board,
     version,
     epoch: wholeNumber('epoch', flags.text('epoch') ?? '', 0, 999_999_999),
     root:
@@ -232,10 +241,34 @@ async function build(invocation: Invocation): Promise<void> {
     ...(config === undefined ? {} : { config }),
     ...(k3s === undefined ? {} : { k3s }),
   })
-  const { iso, image, manifest, isoBytes, stages } = result
-  const resource = { apiVersion, kind: 'ImageBuild', iso, image, isoBytes, stages, manifest } as const
-  await printResource(terminal, formatOf(invocation), resource, () => `${iso}\n${image}\n`)
+  const { iso, image, card, manifest, isoBytes, stages } = result
+  const resource = {
+    apiVersion,
+    kind: 'ImageBuild',
+    iso,
+    image,
+    ...(card && { card }),
+    isoBytes,
+    stages,
+    manifest,
+  } as const
+  await printResource(
+    terminal,
+    formatOf(invocation),
+    resource,
+    () => `${[iso, image, card ?? []].flat().join('\n')}\n`,
+  )
   say(`version ${manifest.version}, image ${manifest.imageId}, ISO ${(isoBytes / 1e6).toFixed(0)} MB`)
+}
+
+/** Throws ERR_USAGE if the board could not boot an image with these flags. */
+function boardOf({ flags }: Invocation): BuildOptions['board'] {
+  if (!flags.isSet('board')) return undefined
+  // Before Linux 6.8, the board's watchdog cannot wait longer than 15 seconds.
+  const unusable = { arch: 'amd64', kernel: 'cloud', debian: '12' }
+  const found = Object.entries(unusable).find(([name, value]) => flags.text(name) === value)
+  if (found !== undefined) throw usage(`a Raspberry Pi cannot boot an image with --${found.join(' ')}`)
+  return 'rpi4'
 }
 
 /** No machine would install from an unsigned ISO whose configuration asks for encryption. Throws ERR_USAGE. */

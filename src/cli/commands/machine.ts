@@ -10,6 +10,7 @@ import { usage } from '../arguments.ts'
 import { rootOf, socketPathOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
+import { setupCard } from './setup-card.ts'
 
 /** Commands for a machine that runs from an image of muster. */
 export const machineCommands: readonly Command[] = [
@@ -27,6 +28,15 @@ an action fails, the failure is reported and recorded, the remaining actions sti
     },
     examples: ['muster machine apply --early', 'muster machine apply --stage reconcile'],
     run: apply,
+  },
+  {
+    path: ['machine', 'setup-card'],
+    summary: 'Create the partitions of a card image at its first boot',
+    description: "Run by the initrd. DIR has the files of the card's partition MUSTER; see docs/arm64.md.",
+    positionals: [{ name: 'DIR' }, { name: 'DEVICE' }],
+    flags: rootFlag,
+    examples: ['muster machine setup-card /MUSTER /dev/loop0'],
+    run: (invocation) => setupCard(invocation, rootOf(invocation)),
   },
   {
     path: ['machine', 'write-release'],

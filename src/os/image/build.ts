@@ -41,6 +41,8 @@ import { provideTools } from './tools.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 import { architectureOf } from './elf.ts'
 import { emulated, isForeign } from './emulator.ts'
+import { raspberryPiFiles } from './card/raspberry-pi.ts'
+import { writeCard } from './card/write-card.ts'
 
 /** The default root, which a build makes itself. */
 export interface DefaultRoot extends Omit<Recipe, 'architecture'> {
@@ -57,6 +59,8 @@ export interface BuildOptions {
   /** Directory for what later builds reuse: the Debian root and a signing key. Created only for them. */
   readonly cache: string
   readonly architecture: Architecture
+  /** Also writes a card image for this board. */
+  readonly board?: 'rpi4' | undefined
   readonly version: string
   readonly epoch: number
   /** A value of `--from`, or the default root. */
@@ -85,6 +89,8 @@ export interface BuildOptions {
 /** Result of a build. */
 export interface BuildResult {
   readonly iso: string
+  /** The card image, if a board was given. */
+  readonly card?: string
   /** The directory with the files of `imageFiles`. */
   readonly image: string
   readonly manifest: ImageManifest
@@ -135,6 +141,9 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   emptyDirectory(work)
   try {
     const root = await stage('base', () => provideRoot(options, work))
+    const fresh = typeof options.root !== 'string' && options.root.fresh
+    const firmware =
+      options.board && (await stage('board', () => raspberryPiFiles(root, { ...options, fresh })))
     const k3s =
       options.k3s === undefined
         ? undefined
@@ -185,7 +194,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       )
     const parts = { directory: work, loader, live, imageId: verity.imageId, enrolment: keys?.enrolment }
     await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
-    return { iso, image, manifest, isoBytes: statSync(iso).size, stages }
+    const result = { iso, image, manifest, isoBytes: statSync(iso).size, stages }
+    if (firmware === undefined) return result
+    const card = join(options.output, `muster-${options.board}.img`)
+    await stage('card', () =>
+      writeCard(card, { image, manifest, firmware, config: options.config, epochSeconds }),
+    )
+    return { ...result, card }
   } finally {
     rmSync(work, { recursive: true, force: true })
   }

@@ -56,6 +56,8 @@ export interface CloudConfigFile {
 
 export interface InstallInit {
   readonly architecture: Architecture
+  /** Set if the boot partition and slot a are already written, as on a card image. */
+  readonly isCard?: boolean
   readonly wishes: RequestedPartitions
   /** Files of the configuration, as they are in its directory. */
   readonly cloudConfig: readonly CloudConfigFile[]
@@ -156,10 +158,27 @@ class Installation {
 
   steps(moved: (bytes: number) => void): readonly Step[] {
     const { disk } = this.#components
+    const { slotA, recovery } = partitionNames
+    const image: readonly Step[] =
+      this.#init.isCard === true
+        ? [
+            {
+              name: 'slots',
+              title: 'writing the recovery slot',
+              run: () => this.#writeSlots([recovery], moved),
+            },
+          ]
+        : [
+            { name: 'erase', title: 'erasing the partition tables', run: () => this.#erase() },
+            { name: 'boot', title: 'writing the boot partition', run: () => this.#writeBoot(moved) },
+            {
+              name: 'slots',
+              title: 'writing slot a and the recovery slot',
+              run: () => this.#writeSlots([slotA, recovery], moved),
+            },
+          ]
     return [
-      { name: 'erase', title: 'erasing the partition tables', run: () => this.#erase() },
-      { name: 'boot', title: 'writing the boot partition', run: () => this.#writeBoot(moved) },
-      { name: 'slots', title: 'writing slot a and the recovery slot', run: () => this.#writeSlots(moved) },
+      ...image,
       { name: 'config', title: 'writing the configuration', run: () => this.#writeConfig(moved) },
       { name: 'data', title: 'formatting the data partitions', run: () => this.#makeData(moved) },
       { name: 'flush', title: 'flushing the disk', run: () => disk.flush() },
@@ -195,10 +214,10 @@ class Installation {
     ])
   }
 
-  /** Writes both in one pass over the source, because install media is slow. */
-  async #writeSlots(moved: (bytes: number) => void): Promise<void> {
+  /** Writes them in one pass over the source, because install media is slow. */
+  async #writeSlots(names: readonly string[], moved: (bytes: number) => void): Promise<void> {
     const { disk, image } = this.#components
-    const targets = [partitionNames.slotA, partitionNames.recovery].map((name) => this.#partition(name))
+    const targets = names.map((name) => this.#partition(name))
     await pipe(image.open(imageFiles.root), inChunks(this.#chunkBytes), countBytes(moved), async (source) => {
       let at = 0
       for await (const chunk of source) {

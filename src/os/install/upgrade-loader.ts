@@ -7,6 +7,8 @@ import type { LoaderFiles } from '../ports.ts'
 import { openLoaderFiles } from '../wiring/installer.ts'
 import { architectureOfMachine, readRunningSystem } from './machine-facts.ts'
 import { requireMounted } from './mounted.ts'
+import { exists } from '../../system/files.ts'
+import { card } from '../model/card.ts'
 
 /** The boot loader of the machine below this root. */
 export function loaderFilesOf(root: string): LoaderFiles {
@@ -30,6 +32,8 @@ export async function upgradeLoader(
     const wanted = program && loaderVersion(program)
     if (!program || !wanted || (await readRunningSystem(root))?.boot.mode !== 'installed') return []
     await requireMounted(root, systemPaths.esp)
+    // A card has only one copy, so a loader that does not work could not be undone.
+    if (await exists(join(root, systemPaths.esp, card.bootScript))) return []
     const versionAt = async (path: string): Promise<string | undefined> =>
       loaderVersion((await files.read(path)) ?? new Uint8Array())
     const [fallback, listed] = loaderPaths(architectureOfMachine())

@@ -208,8 +208,12 @@ open_live() {
   return 1
 }
 
+# shellcheck source=src/os/image/initrd/card.sh
+. /etc/muster/card.sh
+
 open_installed() {
   disk=$(find_disk) || return 1
+  count_boot
   for slot in $slots; do
     part=$(partition_of "$disk" "$slot") || continue
     verify "/dev/$part" && return 0
@@ -309,6 +313,7 @@ link_airgap() {
 # For chroot. The originals are moved to $top at the end.
 mount --bind /dev $top/dev
 mount --bind /proc $top/proc
+[ "$mode" != installed ] || ! is_new_card || set_up_card
 # shellcheck source=src/os/image/initrd/unlock.sh
 . /etc/muster/unlock.sh
 if [ "$mode" = live ]; then end_unsealing; else unlock_disk; fi

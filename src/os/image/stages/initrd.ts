@@ -23,7 +23,7 @@ export const applets: readonly string[] =
   )
 
 /**
- * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and four scripts. The
+ * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and the scripts. The
  * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND,
  * ERR_IMAGE_CONTENT.
  */
@@ -128,6 +128,8 @@ function ownEntries(): readonly CpioEntry[] {
     file('etc/modprobe.d/watchdog.conf', 0o644, watchdogOptions(watchdogSeconds)),
     file('etc/muster/modules', 0o644, `${alwaysLoaded.join('\n')}\n`),
     file('etc/muster/persistent', 0o644, `${persistentPaths.join('\n')}\n`),
+    file('etc/muster/card.sh', 0o644, script('card.sh')),
+    file('etc/muster/count.sh', 0o755, script('count.sh')),
     file('etc/muster/distrust.sh', 0o755, script('distrust.sh')),
     file('etc/muster/erase.sh', 0o755, script('erase.sh')),
     file('etc/muster/unlock.sh', 0o644, script('unlock.sh')),

@@ -25,6 +25,7 @@ const watchdogTimes: Readonly<Record<string, string>> = {
   hpwdt: 'soft_margin',
   wdat_wdt: 'timeout',
   sbsa_gwdt: 'timeout',
+  bcm2835_wdt: 'heartbeat',
 }
 
 const watchdogs: readonly string[] = Object.keys(watchdogTimes)

@@ -1,0 +1,54 @@
+# shellcheck shell=sh disable=SC2154 # init.sh includes this file, and sets the variables.
+# Boards that boot with U-Boot, and the first boot of a card image. docs/arm64.md describes both.
+
+# Whether the firmware is U-Boot, and the loader has not counted this boot.
+is_uncounted() {
+  [ -d /sys/firmware/devicetree ] && mount -t efivarfs -o ro efivarfs /run/efivars 2>/dev/null || return 1
+  loader=4a67b082-0a4c-41cf-b6c7-440b29bb8c4f
+  [ ! -e /run/efivars/LoaderBootCountPath-$loader ] &&
+    tr -d '\000' </run/efivars/LoaderFirmwareInfo-$loader | grep -q U-Boot
+  code=$?
+  umount /run/efivars
+  return $code
+}
+
+# Once per boot, as soon as the disk is known: a slot that does not verify must use up a try too.
+isCounted=''
+count_boot() {
+  [ -z "$isCounted" ] || return 0
+  isCounted=1
+  is_uncounted && esp=$(partition_of "$disk" muster-esp) || return 0
+  # Neither the recovery system nor the setup of a card is a try of an image.
+  tried=$root
+  if [ "$mode" != installed ] || is_new_card; then tried=none; fi
+  mkdir -p /run/efi
+  mount -t vfat -o nosuid,nodev,noexec,sync "/dev/$esp" /run/efi || return 0
+  sh /etc/muster/count.sh /run/efi "/dev/$disk" "$tried" | while read -r line; do tell "$line"; done
+  umount /run/efi
+}
+
+is_new_card() { partition_of "$disk" muster-setup >/dev/null && ! partition_of "$disk" muster-config >/dev/null; }
+
+# Creates the other partitions, and reboots. A board often has no screen, so an error is also written to the card.
+set_up_card() {
+  setup=/dev/$(partition_of "$disk" muster-setup)
+  mkdir -p /run/setup
+  mount -t vfat -o ro,umask=0077 "$setup" /run/setup || fail "the partition MUSTER is damaged: write the image to the card again"
+  cp -r /run/setup "$top/MUSTER"
+  umount /run/setup
+  mount --bind /sys "$top/sys"
+  # mke2fs refuses a disk that is in use, and slot a is.
+  loop=$(chroot "$top" losetup --find --show --direct-io=on "/dev/$disk") || fail "/dev/$disk cannot be opened"
+  tell "first boot: setting up /dev/$disk"
+  { chroot "$top" muster machine setup-card /MUSTER "$loop" 2>&1 && : >/run/card-ready; } | while IFS= read -r line; do
+    tell "$line"
+    printf '%s\r\n' "$line" >>/run/card.log
+  done
+  sync
+  if [ -e /run/card-ready ]; then
+    tell "/dev/$disk is set up; rebooting"
+    reboot -f
+  fi
+  mount -t vfat "$setup" /run/setup && cp /run/card.log /run/setup/error.txt && umount /run/setup
+  while warn "/dev/$disk was not set up: switch off, and read error.txt on its partition MUSTER"; do sleep 600; done
+}
