@@ -1,8 +1,8 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|pieces|roll-out|backups|recovery|registry|image|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|pieces|roll-out|backups|recovery|registry|image|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image` and
-// `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image`,
+// `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula;
 // `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
@@ -12,6 +12,7 @@ import { spawnSync } from 'node:child_process'
 import os from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { measureArm64 } from './bench/arm64.ts'
 import { measureBackups } from './bench/backups.ts'
 import { ClusterFigures } from './bench/cluster.ts'
 import type { ClusterPart } from './bench/cluster.ts'
@@ -43,6 +44,8 @@ const measurements = [
   'recovery',
   'registry',
   'image',
+  'arm64',
+  'arm64-first',
   'machines',
   'large',
 ] as const
@@ -86,6 +89,8 @@ if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
+if (isWanted('arm64')) figures.push(...(await measureArm64(runs, 'cached')))
+if (isWanted('arm64-first')) figures.push(...(await measureArm64(1, 'empty')))
 if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
 if (isWanted('large'))
   figures.push(...(await measureLargeSite(bundle, wholeNumber('nodes', flags.nodes), idleSeconds)))

@@ -35,7 +35,7 @@ afterEach(() => site.agent.close())
 
 /** The files of an image in a directory, as a build leaves them. */
 function publish(options: FakeImageOptions, key = privateKey): string {
-  const path = join(site.agent.directory, `image-${options.version}`)
+  const path = join(site.agent.directory, `image-${options.version}${options.architecture ?? ''}`)
   image = fakeImage(options)
   mkdirSync(path, { recursive: true })
   writeFileSync(join(path, 'manifest.json'), image.manifestBytes)
@@ -273,5 +273,43 @@ it('goes on after ^C, and says so', async () => {
   expect(await ran).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('The rollout of image 0.3.0 continues in the background.'),
+  })
+})
+
+describe('with an image for each architecture', () => {
+  const arm64 = (version = '0.3.0'): string[] => ['--site', publish({ version, architecture: 'aarch64' })]
+  const mix = (change: Partial<RolloutItem> = {}): void => {
+    site.installations = {
+      prepare: async (releases, { fetch }) => void (await fetch(releases.image!.pieces)),
+    }
+    site.change({
+      items: [machine('h1', { level: 3 }), machine('h2', { level: 3, arch: 'arm64', ...change })],
+    })
+  }
+
+  it('one request names both, also if a node already runs its own', async () => {
+    const [first, more, second] = [image.manifest.imageId, arm64(), image.manifest.imageId]
+    mix({ system: { ...machine('h2').system!, version: '0.3.0', imageId: second.slice(0, 16) } })
+    expect(await upgrade(...more)).toMatchObject({ code: 0 })
+    expect(site.orders).toMatchObject([
+      { image: { id: expect.stringContaining(first.slice(0, 24) + second.slice(0, 24)) } },
+    ])
+  })
+
+  it('a site of one architecture gets a plain image, which 0.2.0 can read', async () => {
+    const { imageId } = image.manifest
+    expect(await upgrade(...arm64())).toMatchObject({ code: 0 })
+    expect(site.orders).toMatchObject([{ image: { id: imageId } }])
+  })
+
+  it.each<[string, () => string[], Partial<RolloutItem>]>([
+    ['ERR_SITE_ARCHITECTURE', () => [], {}],
+    ['ERR_IMAGE_SET', () => arm64('0.4.0'), {}],
+    ['ERR_IMAGE_SET', () => ['--site', source], {}],
+    ['ERR_SITE_MIXED', arm64, { level: 2 }],
+  ])('nothing is sent after %s', async (code, more, change) => {
+    mix(change)
+    expect((await upgrade(...more())).stderr).toContain(`(${code})`)
+    expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
   })
 })

@@ -1,9 +1,7 @@
 // Executes docs/dockerfile.md: buildah builds a root with a package and a service, an ordinary user makes it an image and pushes
 // it to a real registry, and an emulated machine installs it from there, is upgraded to the next tag, and rolls back.
 import { execFile, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -18,6 +16,7 @@ import { buildahEnvironment, provideDebian, stepsOfPage } from './support/contai
 import { reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { readSlots, runningVersion } from './support/slots.ts'
+import { freePort } from './support/free-port.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const tools = ['buildah', 'docker-registry', 'skopeo', 'socat', 'cosign', 'pyspdxtools']
@@ -97,14 +96,6 @@ function textOf(step: string): string {
   const text = steps.get(step)
   if (text === undefined) throw new Error(`docs/dockerfile.md has no step ${step}`)
   return changes.reduce((all, [from, to]) => all.replace(from, to), text)
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  return port
 }
 
 /** A shell with the page's settings. It runs `muster image` as nobody, and its ssh reaches the machine. */

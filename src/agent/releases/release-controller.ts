@@ -185,7 +185,9 @@ export class ReleaseController implements MachineSystem {
     if (pulled !== undefined)
       await installations.imageSets
         ?.keep(pulled)
-        .catch((error: unknown) => logger.debug(`cannot cache a chunk: ${errorText(error)}`))
+        .catch((error: unknown) =>
+          logger.debug({ reason: 'ReleaseNotReady' }, `cannot cache a chunk: ${errorText(error)}`),
+        )
     return pulled
   }
 

@@ -9,6 +9,7 @@ import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { machine } from '../../cli/fake-site.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
+import { imageSetId, imageSetSuffix } from '../../../src/system/image-set-id.ts'
 
 const key = 'a1'.repeat(32)
 const channel = { reference: 'oci:a.example/os:stable', key, intervalSeconds: 60, after: '' }
@@ -32,13 +33,14 @@ class Rig {
   isPoller = true
   /** What the tag points to. */
   tagged: Partial<PublishedImage> | Error = { image: imageOf('2') }
+  reference = ''
   opened = 0
   closed = 0
   report: ChannelReport = {}
   readonly poller = new ChannelPoller({
     situation: () => this,
     progress: () => ({ serial: 1, applied: 1, items: this.items }) as RolloutResource,
-    open: async () => this.#open(),
+    open: async (reference) => this.#open(reference),
     report: (report) => (this.report = report),
     logger: { warn: () => undefined },
     time: this.time,
@@ -51,7 +53,8 @@ class Rig {
     return this
   }
 
-  #open(): PublishedImage {
+  #open(reference: string): PublishedImage {
+    this.reference = reference
     const { tagged } = this
     if (tagged instanceof Error) throw tagged
     const image = tagged.image ?? imageOf('2')
@@ -144,4 +147,23 @@ describe('the poller', () => {
     rig.items = [machine('h1', { progress: 'getting' }), machine('h2', { progress: 'ready' })]
     expect(await rig.poller.fetch('chunk')).toBeUndefined()
   })
+})
+
+it('in a mixed site, the poller offers both images, and downloads the one that no peer has', async () => {
+  const rig = new Rig()
+  const image = { ...imageOf('2'), id: imageSetId(() => 'c'.repeat(64)) }
+  rig.tagged = {
+    image,
+    architecture: 'all',
+    architectureOf: (chunk) => (chunk === 'arm' ? 'aarch64' : 'x86_64'),
+  }
+  rig.items = [
+    machine('h1', { level: 3 }),
+    machine('h2', { level: 3 }),
+    machine('h3', { level: 3, arch: 'arm64', progress: 'getting' }),
+  ]
+  await rig.start()
+  expect([rig.reference, rig.report.offer?.image]).toEqual([channel.reference + imageSetSuffix, image])
+  rig.rollout = { ...rig.rollout, image, followed }
+  expect([await rig.poller.fetch('x86'), String(await rig.poller.fetch('arm'))]).toEqual([undefined, '2'])
 })

@@ -19,6 +19,8 @@ import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage, verifySignature } from './support/fake-image.ts'
 import type { MachineContent } from './support/world.ts'
 import { bootOf, bootsOneOf, installed, MemoryMachine, modelOf, opened, sourceOf } from './support/world.ts'
+import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
+import { imageSetId } from '../../../src/system/image-set-id.ts'
 
 const one = fakeImage({ version: '1' })
 const two = fakeImage({ version: '2' })
@@ -273,4 +275,22 @@ it('an older image that is still here is not taken for one that lies ready', asy
   await bless(new MemoryMachine(content), boot, 1)
   expect(await part.look(releaseOf(one))).toMatchObject({ state: 'getting' })
   await expect(part.prepare(releaseOf(one), work)).rejects.toMatchObject({ code: 'ERR_IMAGE_NOT_NEWER' })
+})
+
+it('a machine follows its own image of a set, from the slot to the fallback', async () => {
+  const id = imageSetId((each) => (each === architectureOfMachine() ? two : one).manifest.imageId)
+  const set = { ...releaseOf(two), id }
+  let machine = new MemoryMachine(await goodOne())
+  const part = partOf(machine, bootOf(one, 'a'))
+  const states = [(await part.look(set)).state]
+  await part.prepare(releaseOf(two), work)
+  states.push((await part.look(set)).state)
+  await part.start(set)
+  for (let boots = 0; boots < 4; boots++) {
+    const [content, boot] = await powered(machine.content)
+    machine = new MemoryMachine(content)
+    await recordBoot(machine, boot)
+    states.push((await partOf(machine, boot).look(set)).state)
+  }
+  expect(states).toEqual(['getting', 'ready', 'trial', 'trial', 'trial', 'refused'])
 })

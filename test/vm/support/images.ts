@@ -24,6 +24,8 @@ interface Variant {
   readonly tree: Tree
   /** Signs it for Secure Boot. */
   readonly keys?: KeysName
+  /** More flags of the build. */
+  readonly more?: readonly string[]
 }
 
 /** `next` replaces `owner`. */
@@ -68,6 +70,13 @@ const variants = {
   },
   /** k3s exits at once. */
   'no-k3s': { version: '1.2.4', tree: { 'usr/local/bin/k3s': script('exit 1'), ...impatient } },
+  'arm-a': { version: '1.0.0', tree: {}, more: ['--board', 'rpi4'] },
+  'arm-b': { version: '1.1.0', tree: {}, more: ['--arch', 'arm64'] },
+  'arm-panics': {
+    version: '1.2.1',
+    tree: { 'usr/lib/systemd/systemd': script('exit 1') },
+    more: ['--arch', 'arm64'],
+  },
   signed: { version: '2.0.0', tree: {}, keys: 'owner' },
   'signed-next': { version: '2.1.0', tree: {}, keys: 'next' },
   'signed-panics': { version: '2.2.0', tree: { 'usr/lib/systemd/systemd': script('exit 1') }, keys: 'next' },
@@ -147,7 +156,7 @@ function buildIso(name: VariantName): string {
       mkdirSync(dirname(join(scratch, path)), { recursive: true })
       writeFileSync(join(scratch, path), text, { mode })
     }
-    const { version, keys }: Variant = variants[name]
+    const { version, keys, more = [] }: Variant = variants[name]
     // An emulated machine needs no firmware, and microcode would double what its loader reads at each boot.
     const flags = [
       '--firmware',
@@ -159,6 +168,7 @@ function buildIso(name: VariantName): string {
       '--tree',
       scratch,
       ...(keys === undefined ? [] : ['--secure-boot', keysOf(keys)]),
+      ...more,
       '--out',
       output,
     ]
@@ -174,6 +184,8 @@ function buildIso(name: VariantName): string {
     mkdirSync(join(output, name))
     renameSync(join(output, 'muster.iso'), iso)
     renameSync(join(output, 'image'), join(output, name, 'image'))
+    if (more.includes('--board'))
+      renameSync(join(output, 'muster-rpi4.img'), join(output, name, 'muster-rpi4.img'))
     writeFileSync(stamp, wanted)
     return iso
   } finally {

@@ -21,17 +21,22 @@ export async function withInstalledVms(
   source: string = top,
 ): Promise<void> {
   await withVms({ ...options, start: false }, async (lab) => {
-    const { directory } = lab.state
-    const key = join(directory, 'image.pem')
-    const signingKey = readFileSync(join(imageCache, 'signing.key'))
-    writeFileSync(key, createPublicKey(signingKey).export({ type: 'spki', format: 'pem' }))
-    const image = `dir:${join(dirname(options.iso), 'image')}`
-    const words = ['--source', image, '--config', join(directory, 'config.yaml'), '--key', key]
-    for (const { name } of lab.machines) {
-      const install = ['src/cli/main.ts', 'install', '--device', lab.paths(name).disk, ...words]
-      execFileSync(process.execPath, install, { cwd: source, stdio: 'pipe' })
-    }
+    installFromHere(lab, options.iso, source)
     if (options.start !== false) await Promise.all(lab.machines.map(({ name }) => lab.start(name)))
     await test(lab)
   })
+}
+
+/** Installs the image beside this ISO on the disks of a lab, whose machines are off. */
+export function installFromHere(lab: VmLab, iso: string, source: string = top): void {
+  const { directory } = lab.state
+  const key = join(directory, 'image.pem')
+  const signingKey = readFileSync(join(imageCache, 'signing.key'))
+  writeFileSync(key, createPublicKey(signingKey).export({ type: 'spki', format: 'pem' }))
+  const image = `dir:${join(dirname(iso), 'image')}`
+  const words = ['--source', image, '--config', join(directory, 'config.yaml'), '--key', key]
+  for (const { name } of lab.machines) {
+    const install = ['src/cli/main.ts', 'install', '--device', lab.paths(name).disk, ...words]
+    execFileSync(process.execPath, install, { cwd: source, stdio: 'pipe' })
+  }
 }
