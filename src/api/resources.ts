@@ -425,6 +425,7 @@ export interface RegistryImageResource extends Resource<'RegistryImage'> {
   /** With the digest. */
   readonly reference: string
   readonly release: Release
+  /** `all` if the reference ends with `?arch=all`, which asks for the images of all architectures as one release. */
   readonly architecture: string
   readonly rootBytes: number
   /** The public image key that signed it, in hexadecimal. */

@@ -83,7 +83,6 @@ describe.skipIf(isSkipped)(`a site with two architectures${skipNote}`, () => {
         'upgrade',
         '--key',
         key,
-        '--yes',
         '--no-wait',
         ...variants.flatMap((each) => ['--site', imageOf(each)]),
       )
