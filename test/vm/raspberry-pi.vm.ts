@@ -1,4 +1,4 @@
-// Proves under the card's own U-Boot that a card image sets itself up, and falls back from images that panic, although the
+// Proves under U-Boot that a card image sets itself up, and falls back from images that panic, although the
 // boot loader cannot count tries there. The card stays in .cache, so `-t` repeats a single step.
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -50,20 +50,26 @@ describe.skipIf(isSkipped)(`a card image${skipNote}`, () => {
       expect(await pi.boot(/muster-a of/)).toMatch(/muster-b of \S+ verified.*Kernel panic/s)
       expect(entries()).toContain(`muster_1.2.1+${tries}.efi`)
     }
-    expect(await pi.boot(/is known to be good/)).toMatch(/muster-a of \S+ verified.*is known to be good/s)
+    expect(await pi.boot(/handing over/)).toMatch(/muster-a of \S+ verified.*handing over/s)
   })
 
   it('falls back from a kernel that never reaches its initrd', async () => {
-    const entry = readFileSync(fileOf('arm-b', 'image/installed.efi'))
+    const entry = readFileSync(fileOf('arm-panics', 'image/installed.efi'))
     sectionContent(entry, '.initrd')!.fill(0)
-    stage('arm-b', entry)
+    stage('arm-panics', entry)
     for (let tries = 0; tries < 3; tries++) expect(await pi.boot(/initrd started/)).toContain('Kernel panic')
     expect(await pi.boot(/handing over/)).toMatch(/three boots did not reach.*muster-a of \S+ verified/s)
-    expect(entries()).toContain('muster_1.1.0+0-3.efi')
+    expect(entries()).toContain('muster_1.2.1+0-3.efi')
+  })
+
+  it("on a Pi 3, the card's own U-Boot starts an image, and its try is counted", async () => {
+    stage('arm-panics', readFileSync(fileOf('arm-panics', 'image/installed.efi')))
+    expect(await pi.boot(/ verified/, 'pi3')).toMatch(/Failed to rename.*muster-b of \S+ verified/s)
+    expect(entries()).toContain('muster_1.2.1+2-1.efi')
   })
 })
 
-/** Writes slot b and a boot entry, as an upgrade does. The emulated board has no network to get an image from. */
+/** Writes slot b and a boot entry, as an upgrade does. */
 function stage(variant: VariantName, entry: Buffer): void {
   const place = [`of=${pi.card}`, 'bs=1M', `seek=${pi.offsetOf(partitionNames.slotB) / 2 ** 20}`]
   execFileSync('dd', [`if=${fileOf(variant, 'image/root.img')}`, ...place, 'conv=notrunc', 'status=none'])

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { machineMac } from './addresses.ts'
 import type { VirtualMachine, MachineSettings } from './state.ts'
-import { type Architecture, architectures } from '../../system/architectures.ts'
+import type { Architecture } from '../../system/architectures.ts'
 
 /** Paths of one machine's files and sockets. */
 export interface MachinePaths {
@@ -167,6 +167,9 @@ function forwardingCard({ forwarded: port, ssh }: HostPorts): string[] {
  */
 const emulatedProcessor = 'Opteron_G3,-sse4a,-misalignsse'
 
+/** On older arm64 models, each process has two page tables too. The extensions that are off are slow to emulate. */
+const emulatedArmProcessor = 'max,pauth=off,sve=off,sme=off,lpa2=off'
+
 /** Size of QEMU's cache for translated code, in MiB. Holds one boot with an agent. QEMU empties it when it is full. */
 const translatedMiB = 1_024
 
@@ -175,7 +178,7 @@ export function acceleratorArguments(
   accelerator: MachineSettings['accelerator'],
   architecture?: Architecture,
 ): string[] {
-  const processor = architecture === 'aarch64' ? architectures.aarch64.emulatedCpu : emulatedProcessor
+  const processor = architecture === 'aarch64' ? emulatedArmProcessor : emulatedProcessor
   return accelerator === 'kvm'
     ? ['-accel', 'kvm', '-cpu', 'host']
     : ['-accel', `tcg,thread=multi,tb-size=${translatedMiB}`, '-cpu', processor]

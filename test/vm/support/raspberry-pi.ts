@@ -1,7 +1,17 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { monitor } from '../../../src/lab/vm/monitor.ts'
 import { provideFirmware } from '../../../src/lab/vm/tools.ts'
 import { imageCache } from '../../../src/os/image/build.ts'
 import { deviceTrees } from '../../../src/os/image/card/raspberry-pi.ts'
@@ -9,6 +19,8 @@ import { defaultRecipe } from '../../../src/os/image/packages.ts'
 import { openRoot } from '../../../src/os/image/root/open-root.ts'
 import { provideBase } from '../../../src/os/image/stages/base.ts'
 import { timeFactor } from '../../support/site.ts'
+import { acceleratorArguments } from '../../../src/lab/vm/qemu.ts'
+import { debianSources } from '../../../src/os/image/apt-sources.ts'
 
 interface Partition {
   readonly name: string
@@ -16,10 +28,25 @@ interface Partition {
   readonly size: number
 }
 
-/**
- * A card in QEMU's Raspberry Pi 3, which runs the same U-Boot and kernel as a Pi 4. QEMU takes the place of the Pi's own
- * firmware: it loads U-Boot and a device tree.
- */
+const boards = {
+  /**
+   * Runs the card's own U-Boot, which QEMU loads in place of the Pi's firmware. It is too slow for a whole boot, and its
+   * card slot would take minutes for the kernel alone, so the card is a USB disk.
+   */
+  pi3: [
+    '-M raspi3b -accel tcg,thread=single -kernel u-boot.bin -dtb board.dtb -serial null',
+    '-device usb-storage,drive=card,id=disk,port=1 -qmp unix:monitor,server=on,wait=off',
+  ],
+  /** The same release of U-Boot, built for QEMU's own board. */
+  generic: [
+    '-nodefaults -M virt,acpi=off -m 2048 -bios ../u-boot/usr/lib/u-boot/qemu_arm64/u-boot.bin',
+    ...acceleratorArguments('tcg', 'aarch64'),
+    '-device virtio-blk-device,drive=card -device virtio-rng-device',
+    '-netdev user,id=link,restrict=on -device virtio-net-device,netdev=link',
+  ],
+}
+
+/** A card in an emulated board with U-Boot. */
 export class EmulatedPi {
   readonly card: string
   readonly #directory: string
@@ -34,6 +61,16 @@ export class EmulatedPi {
     await provideFirmware('aarch64', false)
     rmSync(this.#directory, { recursive: true, force: true })
     mkdirSync(this.#directory, { recursive: true })
+    const uBoot = join(this.#directory, '../u-boot')
+    if (!existsSync(uBoot))
+      execFileSync('mmdebstrap', [
+        '--quiet',
+        '--variant=extract',
+        '--include=u-boot-qemu',
+        'trixie',
+        uBoot,
+        ...debianSources('trixie'),
+      ])
     copyFileSync(image, this.card)
     truncateSync(this.card, cardBytes)
     this.mtools('mcopy', 'muster-esp', '::/u-boot.bin', this.#directory)
@@ -68,23 +105,35 @@ export class EmulatedPi {
   }
 
   /** Powers the board on until it reboots, panics or prints `until`. Returns what its console showed. */
-  async boot(until?: RegExp): Promise<string> {
-    const board =
-      '-M raspi3b -accel tcg,tb-size=1024 -display none -no-reboot -kernel u-boot.bin -dtb board.dtb'
-    const devices = '-drive if=sd,format=raw,cache=unsafe,file=card -serial null -serial stdio'
-    const qemu = spawn('qemu-system-aarch64', `${board} ${devices}`.split(' '), {
+  async boot(until: RegExp, board: keyof typeof boards = 'generic'): Promise<string> {
+    const common =
+      '-display none -no-reboot -blockdev file,node-name=card,filename=card,cache.no-flush=on -serial stdio'
+    const qemu = spawn('qemu-system-aarch64', `${boards[board].join(' ')} ${common}`.split(' '), {
       cwd: this.#directory,
       stdio: ['ignore', 'pipe', 'ignore'],
       timeout: 1_800_000 * timeFactor,
     })
     let text = ''
+    let replugged: Promise<unknown> | undefined
     qemu.stdout.setEncoding('utf8').on('data', (more: string) => {
       text += more
       appendFileSync(join(this.#directory, 'console.log'), more)
       const end = text.slice(-more.length - 200)
-      if (until?.test(end) === true || /Kernel panic - |reboot: Restarting/.test(end)) qemu.kill()
+      if (board === 'pi3' && end.includes('muster: drivers loaded')) replugged ??= this.#replug()
+      if (until.test(end) || /Kernel panic - |reboot: Restarting/.test(end)) qemu.kill()
     })
     await once(qemu, 'close')
+    await replugged
     return text
+  }
+
+  /** QEMU's USB controller reports a device only once, and U-Boot has taken that report. */
+  async #replug(): Promise<void> {
+    const socket = join(this.#directory, 'monitor')
+    await monitor(socket, [{ execute: 'device_del', arguments: { id: 'disk' } }])
+    await sleep(2_000)
+    await monitor(socket, [
+      { execute: 'device_add', arguments: { driver: 'usb-storage', drive: 'card', port: '1' } },
+    ])
   }
 }

@@ -38,7 +38,7 @@ set_up_card() {
   umount /run/setup
   mount --bind /sys "$top/sys"
   # mke2fs refuses a disk that is in use, and slot a is.
-  loop=$(chroot "$top" losetup --find --show --direct-io=on "/dev/$disk") || fail "/dev/$disk cannot be opened"
+  loop=$(chroot "$top" /sbin/losetup --find --show --direct-io=on "/dev/$disk") || fail "/dev/$disk cannot be opened"
   tell "first boot: setting up /dev/$disk"
   { chroot "$top" muster machine setup-card /MUSTER "$loop" 2>&1 && : >/run/card-ready; } | while IFS= read -r line; do
     tell "$line"
