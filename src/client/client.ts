@@ -333,10 +333,7 @@ export class MusterClient {
 
   // Roll out images and configurations
 
-  /**
-   * Rolls out an image from a directory, a tar archive or `oci:…`, or one for each architecture, and waits for the end.
-   * Calling it again resumes the wait.
-   */
+  /** Rolls out an image (a directory, a tar archive or `oci:…`), or one per architecture, and waits. Another call resumes the wait. */
   async rollOutImage(
     source: string | readonly string[],
     options: ImageRolloutOptions = {},

@@ -56,7 +56,7 @@ describe.skipIf(isSkipped)(`a site with two architectures${skipNote}`, () => {
     )
   })
 
-  it('it forms a cluster with an x86 machine', async () => {
+  it('and forms a cluster with an x86 machine', async () => {
     const lab = openVmLab(name)
     const ssh = await freePort()
     const options = `-p ${ssh} -i ${laptop}/login -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=${laptop}/known`

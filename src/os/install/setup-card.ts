@@ -43,7 +43,8 @@ export async function setUpCard(
     say('warning: the sizes of the boot partition and the slots are fixed on a card')
   const verify = await installer.readKeys([join(root, systemPaths.imageKeys)])
   const source = await installer.openSource(`dir:${join(directory, imageFiles.directory)}`)
-  const signed = await openImage(source, verify).finally(() => source.close())
+  const signed = await openImage(source, verify)
+  await source.close()
   const { manifest } = signed
   const partitions = cardPartitions(manifest)
   const disk = await installer.openDisk(device, 'claim')

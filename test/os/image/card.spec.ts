@@ -71,7 +71,9 @@ describe.skipIf(lacks('mkfs.vfat', 'mcopy', 'mke2fs'))(
       expect([hasToken(), statSync(at('card')).mode & 0o777]).toEqual([true, 0o600])
       expect(await setUp()).toMatchObject({ code: 0 })
       const disk = await createInstaller().openDisk(at('card'), 'read')
-      expect(await findInstallation(disk).finally(() => disk.close())).toMatchObject({
+      const found = await findInstallation(disk)
+      await disk.close()
+      expect(found).toMatchObject({
         receipt: { imageId: manifest.imageId },
       })
       expect(hasToken()).toBe(false)
