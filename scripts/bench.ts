@@ -1,9 +1,9 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|pieces|roll-out|backups|recovery|registry|image|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|pieces|roll-out|backups|recovery|registry|image|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image`,
 // `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula;
+// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
@@ -23,6 +23,7 @@ import { measureImage, measureRebuild } from './bench/image.ts'
 import { measureLargeSite } from './bench/large-site.ts'
 import { measureMachines } from './bench/machines.ts'
 import { measureNat } from './bench/nat.ts'
+import { measureNetboot } from './bench/netboot.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
@@ -38,6 +39,7 @@ const measurements = [
   'site',
   'overlay',
   'nat',
+  'netboot',
   'pieces',
   'roll-out',
   'backups',
@@ -83,6 +85,7 @@ if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSecon
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
 if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
+if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
 if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))

@@ -32,6 +32,8 @@ import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
+import { startBootProcess } from '../components/netboot.ts'
+import { Netboot } from './netboot.ts'
 import { NodeController } from './nodes/controller.ts'
 import { Demotions } from './nodes/demotion.ts'
 import type { Observing } from './observing.ts'
@@ -251,6 +253,15 @@ async function run(
         socketPath,
       }),
     )
+    const netboot = new Netboot({
+      view: () => agent.view(),
+      token,
+      crypto: components.crypto,
+      siteFile: async () => (await own.site.own())?.text,
+      start: components.installations && ((job, onMachine) => startBootProcess(options.root, job, onMachine)),
+      logger,
+    })
+    ended.signal.addEventListener('abort', () => void netboot.close('the agent has stopped'))
     const api: ApiServer = new ApiServer(
       {
         agent,
@@ -264,6 +275,7 @@ async function run(
         backups,
         site: observing.site,
         encryption,
+        netboot,
         recording: observing,
         time: time.k3s,
         siteConfig: own.site,

@@ -1,3 +1,4 @@
+import type { NetbootRequest, NetbootResource } from './netboot-resources.ts'
 import type {
   AccessResource,
   AddressList,
@@ -135,6 +136,12 @@ export interface Routes {
   'POST /v1/start': Call<SignedRequestResource, StartRequest>
   /** Releases this node from quarantine. Only for a token without an operator key. */
   'POST /v1/identity/keep': Call<SignedRequestResource>
+  /** This node's window for network boot, and the machines that have asked. */
+  'GET /v1/netboot': Call<NetbootResource>
+  /** Lets this node boot new machines over the network. It replaces an open window. */
+  'POST /v1/netboot/open': Call<NetbootResource, NetbootRequest>
+  /** Closes that window. */
+  'POST /v1/netboot/close': Call<NetbootResource>
   /** The backups of this node and of all nodes that it is connected to, the newest first. */
   'GET /v1/backups': Call<BackupList>
   /** The encrypted file of a backup. The node fetches it from its peers if need be. */

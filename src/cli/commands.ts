@@ -8,6 +8,7 @@ import { configCommands } from './commands/config.ts'
 import { configInitCommand } from './commands/config-init.ts'
 import { connectCommands } from './commands/connect.ts'
 import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
+import { dataDiskCommands } from './commands/data-disks.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
@@ -17,6 +18,7 @@ import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
+import { netbootCommands } from './commands/netboot.ts'
 import { netcheckCommand } from './commands/netcheck.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { observingCommands } from './commands/observing.ts'
@@ -42,6 +44,9 @@ const internal: ReadonlySet<string> = new Set([
   'machine apply',
   'machine setup-card',
   'machine write-release',
+  'machine mount-disks',
+  'machine serve-netboot',
+  'machine fetch-config',
   'console',
   'lab boot',
   'vm switch',
@@ -78,9 +83,17 @@ export const sections: readonly Section[] = [
     ...keyCommands,
     ...configCommands,
     ...imageCommands,
+    ...netbootCommands,
     ...relayCommands,
   ),
-  section('Manage this machine', ...diskCommands, agentCommand, ...machineCommands, healthCommand),
+  section(
+    'Manage this machine',
+    ...diskCommands,
+    agentCommand,
+    ...machineCommands,
+    ...dataDiskCommands,
+    healthCommand,
+  ),
   section(
     'Run a lab on this computer',
     ...labCommands,

@@ -1,3 +1,4 @@
+import type { NetbootResource } from '../api/netboot-resources.ts'
 import type {
   AccessResource,
   AddressList,
@@ -39,6 +40,7 @@ import type {
   LeaveOptions,
   NamedNode,
   RecoverOptions,
+  NetbootOptions,
   RecoveryKeySource,
   RecoveryResult,
   RekeyOptions,
@@ -444,6 +446,26 @@ export class MusterClient {
   async recoveryKey(source: RecoveryKeySource, options?: RequestOptions): Promise<string> {
     const { recoveryKey } = await import('./recovery-key.ts')
     return recoveryKey(this.#session(options), source)
+  }
+
+  // Network boot
+
+  /** This node's window for network boot, and the machines that have asked. */
+  async netboot(options?: RequestOptions): Promise<NetbootResource> {
+    const { netbootStatus } = await import('./netboot.ts')
+    return netbootStatus(this.#session(options))
+  }
+
+  /** Lets this node install new machines on its network. If the cluster admits by voucher, signs one for them too. */
+  async openNetboot(window: NetbootOptions, options?: RequestOptions): Promise<NetbootResource> {
+    const { openNetboot } = await import('./netboot.ts')
+    return openNetboot(this.#session(options), window)
+  }
+
+  /** Closes that window. It needs no key. */
+  async closeNetboot(options?: RequestOptions): Promise<NetbootResource> {
+    await this.netboot(options)
+    return this.#session(options).call('POST /v1/netboot/close')
   }
 
   // Recover from disasters. Each method needs `confirm`, and waits until the Kubernetes API is ready.

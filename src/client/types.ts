@@ -309,3 +309,13 @@ export interface SupportResult {
 export type RecoveryKeySource =
   | { readonly node: string; readonly backup?: string | undefined }
   | { readonly code: string }
+
+/** Which machines a node boots over the network. */
+export interface NetbootOptions {
+  readonly machines: number
+  readonly durationMs: number
+  /** Only machines with one of these MAC addresses. Default: any. */
+  readonly macs?: readonly string[] | undefined
+  /** The node's network interface. Default: its only one. */
+  readonly interface?: string | undefined
+}

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { dataDiskFaults } from '../system/data-disk-state.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import type { OffReason } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
@@ -13,7 +14,27 @@ export function k3sWhereAllowed(
   { enabled, root }: { readonly enabled: boolean; readonly root: string },
 ): Distribution {
   if (!enabled) return withoutK3s(k3s, 'K3sOff')
-  return existsSync(join(root, machineMarks.persistFailed)) ? withoutK3s(k3s, 'DataUnreachable') : k3s
+  if (existsSync(join(root, machineMarks.persistFailed))) return withoutK3s(k3s, 'DataUnreachable')
+  return existsSync(join(root, machineMarks.dataDisks)) ? withDataDisks(k3s, root) : k3s
+}
+
+/** k3s is off while a data disk is not mounted, and is otherwise unchanged. */
+function withDataDisks(k3s: Distribution, root: string): Distribution {
+  const observe: Distribution['observe'] = async () => {
+    const [observation, [fault]] = await Promise.all([k3s.observe(), dataDiskFaults(root)])
+    if (fault === undefined) return observation
+    const offText = { ...fault, message: `k3s is waiting because ${fault.message}` }
+    return { ...observation, off: 'DataDiskUnavailable', offText }
+  }
+  return {
+    observe,
+    run: (step) => k3s.run(step),
+    kubeconfig: (serverUrl) => k3s.kubeconfig(serverUrl),
+    version: () => k3s.version(),
+    ...(k3s.handOver && { handOver: k3s.handOver.bind(k3s) }),
+    ...(k3s.snapshot && { snapshot: k3s.snapshot.bind(k3s) }),
+    ...(k3s.rehearse && { rehearse: k3s.rehearse.bind(k3s) }),
+  }
 }
 
 /** k3s can still be observed and stopped, but the core does not start it. */

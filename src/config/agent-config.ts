@@ -9,6 +9,7 @@ import type { LogLevel } from './schema/muster.ts'
 import type { InstallBlock } from './schema/install.ts'
 import type { StageStep } from './schema/stages.ts'
 import type { User, WriteFile } from './schema/system.ts'
+import type { WifiBlock } from './schema/wifi.ts'
 
 /** The configuration of one machine: checked, complete, with all defaults filled in. */
 export interface AgentConfig {
@@ -120,4 +121,5 @@ export interface MachineConfig {
   readonly runCommands: readonly (string | readonly string[])[]
   readonly stages: Readonly<Record<string, readonly StageStep[]>>
   readonly install: InstallBlock | undefined
+  readonly wifi?: WifiBlock
 }

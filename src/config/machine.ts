@@ -59,6 +59,7 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     runCommands: root.runcmd ?? [],
     stages,
     install: root.install,
+    ...(root.wifi && { wifi: root.wifi }),
   }
   if (reader === 'machine') warnOfAccess(machine, statements)
   return machine
@@ -84,6 +85,7 @@ const onMachines: ReadonlySet<string> = new Set([
   'ssh_pwauth',
   'timezone',
   'locale',
+  'wifi',
   'write_files',
   'runcmd',
   'stages',

@@ -146,7 +146,7 @@ function isStaticAddress(file: string): boolean {
 export function isSameForMember(before: AgentConfig, after: AgentConfig, reader: Reader): boolean {
   const effective = ({ machine, ...config }: AgentConfig): object => {
     const { install, ...others } = machine
-    const mounts = [install?.['bind_mounts'], install?.['ephemeral_mounts']]
+    const mounts = [install?.['bind_mounts'], install?.['ephemeral_mounts'], install?.['data_disks']]
     const unused = {
       token: 0,
       admission: 0,

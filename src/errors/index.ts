@@ -504,6 +504,21 @@ const catalogue = {
     hint: "The table above shows why each disk was skipped. Select one with `install.device`, or allow overwriting other systems' data with `install.wipe: foreign` (`--wipe`). Nothing was written.",
     exitCode: 1,
   },
+  ERR_DATA_DISK: {
+    message: 'A data disk cannot be used: {detail}.',
+    hint: '{remedy} See docs/disks.md.',
+    exitCode: 1,
+  },
+  ERR_NETBOOT: {
+    message: 'Cannot serve network boot: {detail}.',
+    hint: '{remedy} See docs/netboot.md.',
+    exitCode: 1,
+  },
+  ERR_NETBOOT_REFUSED: {
+    message: 'The boot server sent no configuration: {detail}.',
+    hint: 'Run `muster netboot status` on the node that serves, and open a new window if this one is over.',
+    exitCode: 1,
+  },
   ERR_INSTALL_INCOMPLETE: {
     message: 'The boot configuration is incomplete: {detail}.',
     hint: '`muster machine status` shows each error and its location. Fix them and reboot, or run `muster install` to install without those parts. Nothing was written.',

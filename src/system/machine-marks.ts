@@ -6,6 +6,8 @@ export const machineMarks = {
   live: '/run/muster/live',
   /** Exists if `muster-persistent` could not be mounted: this boot runs no k3s. Written by the initrd. */
   persistFailed: '/run/muster/persist-failed',
+  /** JSON: a `DataDiskState`. Exists if the configuration has data disks. */
+  dataDisks: '/run/muster/data-disks.json',
   /** Public keys that may sign images, one file each. */
   imageKeys: '/usr/lib/muster/image-keys',
 } as const

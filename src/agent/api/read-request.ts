@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { z } from 'zod'
+import { netbootLimits } from '../../api/netboot-limits.ts'
 import type { ReleasesRequest } from '../../api/resources.ts'
 import type { RequestOf, Route } from '../../api/routes.ts'
 import type { EventQuery } from '../../api/site-resources.ts'
@@ -60,6 +61,20 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
         without: z.array(z.string().regex(/^[1-9A-HJ-NP-Za-km-z]{32,64}$/)).max(charterListMax),
       }),
       '{"without": ["<node id>"]}',
+    ),
+    'POST /v1/netboot/open': json(
+      z.strictObject({
+        terms: z.strictObject({
+          machines: z.int().min(1).max(netbootLimits.machines),
+          seconds: z.int().min(1).max(netbootLimits.seconds),
+          macs: z.array(z.string().regex(/^[\da-f]{2}(:[\da-f]{2}){5}$/)),
+        }),
+        interface: z.string().max(64),
+        voucher: z.string().regex(/^[\w-]*$/),
+        signer: z.string().regex(/^[\da-f]{64}$/),
+        signature: z.string().regex(/^[\da-f]{128}$/),
+      }),
+      '{"terms": {"machines": 5, "seconds": 3600, "macs": []}, "interface": "", "voucher": "", "signer": "<hex>", "signature": "<hex>"}',
     ),
     'GET /v1/backups/download': (_, url) => ({ id: backupIdOf(url) }),
     'POST /v1/backups/import': (incoming, url) => ({

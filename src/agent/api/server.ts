@@ -22,6 +22,7 @@ import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import type { Encryption } from '../encryption/index.ts'
+import type { Netboot } from '../netboot.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
 import type { Components, NetworkInspection } from '../../components/index.ts'
 import type { Observing } from '../observing.ts'
@@ -85,6 +86,7 @@ export interface ApiComponents {
   readonly backups: BackupService
   readonly site: SiteService
   readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
+  readonly netboot: Pick<Netboot, 'status' | 'open' | 'close'>
   readonly recording?: Pick<Observing, 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
   readonly siteConfig: Pick<SiteConfig, 'texts'>
@@ -175,7 +177,7 @@ export class ApiServer {
   }
 
   #createHandlers(): Handlers {
-    const { agent, network, apiAddress, intake, backups, site, encryption } = this.#components
+    const { agent, network, apiAddress, intake, backups, site, encryption, netboot } = this.#components
     const { token, imageKeys } = this.#init
     const dated = <T extends object>(body: T): T => this.#dates.addTo(body)
     return {
@@ -245,6 +247,9 @@ export class ApiServer {
       'POST /v1/drain': (request) => this.#drain(request),
       'POST /v1/start': ({ without }, response) => this.#submit({ kind: 'go-on-without', without }, response),
       'POST /v1/identity/keep': (_, response) => this.#submit({ kind: 'keep-identity' }, response),
+      'GET /v1/netboot': () => netboot.status(),
+      'POST /v1/netboot/open': (request) => netboot.open(request),
+      'POST /v1/netboot/close': () => netboot.close('`muster netboot close` was run'),
       'GET /v1/backups': async () => ({ apiVersion, kind: 'BackupList', items: await backups.list() }),
       'GET /v1/backups/download': ({ id }, response) => streamBackup(backups, id, response, errorResource),
       'POST /v1/backups': (_, response) => streamTaking(backups, response, errorResource),

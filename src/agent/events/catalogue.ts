@@ -257,6 +257,24 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: '`muster leave --cancel` ran on the node.',
   },
+  NetbootOpened: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'An operator has let the node boot new machines over the network.',
+  },
+  NetbootServed: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'The node has given the configuration, with the token, to a new machine.',
+  },
+  NetbootClosed: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'The node no longer boots new machines.',
+  },
   ClockSet: {
     scope: 'node',
     level: 'warn',

@@ -187,7 +187,8 @@ journal) except the paths in \`install.bind_mounts\`. \`factory\` also deletes t
 machine id and the SSH keys. \`reinstall\` deletes the installation, and requires attached install media that
 reinstalls the machine unattended. Data deleted by these levels can still be recovered from the disk. Before you
 give a machine away, use \`erase\`: it overwrites the whole disk, which can take hours, and then powers off. On an
-encrypted disk it destroys the keys instead, which takes seconds.
+encrypted disk it destroys the keys instead, which takes seconds. Each level treats data disks like the same paths on
+the system disk, and the command first lists the disks that it touches.
 
 For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member does.
 If it is not allowed to leave, times out, or its agent is not running, the reset is refused and the node stays
@@ -204,6 +205,7 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
         type: 'boolean',
         summary: 'reset even if the node cannot leave or no install media is attached',
       },
+      'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
       timeout: {
         type: 'string',
@@ -374,6 +376,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   durationMs('timeout', flags.text('timeout') ?? '')
   drainMsOf(invocation)
   if (flags.isSet('cancel')) {
+    if (flags.isSet('dry-run')) throw usage('use only one of --cancel and --dry-run')
     const { cancelReset } = await import('../../os/install/reset.ts')
     await cancelReset(root)
     terminal.stderr.write('No reset is pending now.\n')
@@ -394,6 +397,10 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   // Check before the machine leaves: without the mount the data cannot be deleted, and the machine must stay a member.
   if (level === 'data' || level === 'factory') await requireMounted(root, systemPaths.persistent)
   await checkReset({ root, level, force })
+  const { resetScope } = await import('../../os/install/reset-data-disks.ts')
+  const { lines, dataDisks } = await resetScope(root, level)
+  terminal.stderr.write(`${lines.join('\n')}\n`)
+  if (flags.isSet('dry-run')) return 0
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
@@ -406,7 +413,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     const { hasIdentity } = await import('../../os/install/reset.ts')
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
-    await runReset({ root, level, left, force })
+    await runReset({ root, level, left, force, dataDisks })
     isScheduled = true
   } finally {
     // Without a reset, the machine stays in the cluster.

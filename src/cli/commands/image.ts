@@ -74,6 +74,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         choices: ['common', 'none'],
         summary: 'microcode and firmware of network cards (default: common)',
       },
+      wifi: { type: 'boolean', summary: 'add the drivers, firmware and programs for Wi-Fi' },
       packages: { type: 'string', value: 'A,B', multiple: true, summary: 'additional Debian packages' },
       fresh: { type: 'boolean', summary: 'fetch the latest Debian packages, including security fixes' },
       tree: { type: 'string', value: 'DIR', multiple: true, summary: 'files to add to the root filesystem' },
@@ -208,6 +209,7 @@ async function build(invocation: Invocation): Promise<void> {
   const config = configPath === undefined ? undefined : await checkedConfig(configPath, terminal)
   const secureBoot = flags.text('secure-boot')
   if (config !== undefined && secureBoot === undefined) await refuseEncryption(config)
+  if (config !== undefined && typeof root !== 'string' && !root.wifi) await refuseWifi(config)
   const contract = flags.text('k3s') === 'contract' ? await contractTree(output) : undefined
   const named = contract === undefined ? flags.text('k3s') : undefined
   const k3s = named && (await k3sFile(named, 'program', invocation, architecture))
@@ -282,6 +284,12 @@ async function refuseEncryption(text: string): Promise<void> {
     )
 }
 
+async function refuseWifi(text: string): Promise<void> {
+  const { readConfig } = await import('../../config/index.ts')
+  if (readConfig([{ path: '', text }], 'machine').config?.machine.wifi !== undefined)
+    throw usage('the configuration has `wifi`, which needs --wifi')
+}
+
 async function check(invocation: Invocation): Promise<0 | 1> {
   const { words, terminal } = invocation
   const { checkRoot } = await import('../../os/image/root/check-root.ts')
@@ -308,17 +316,20 @@ function rootOf({ flags }: Invocation): BuildOptions['root'] {
   const packages = flags.texts('packages').flatMap((list) => list.split(',').filter(Boolean))
   if (from !== undefined) {
     const given = ['debian', 'firmware', 'kernel'].find((name) => flags.text(name) !== undefined)
-    const other = packages.length > 0 ? 'packages' : flags.isSet('fresh') ? 'fresh' : given
+    const other =
+      packages.length > 0 ? 'packages' : (['fresh', 'wifi'].find((name) => flags.isSet(name)) ?? given)
     if (other !== undefined)
       throw usage(`--${other} is for the default root: with --from, change the Dockerfile instead`)
     return from
   }
   const kernel = (flags.text('kernel') ?? defaultRecipe.kernel) as KernelFlavour
+  if (kernel === 'cloud' && flags.isSet('wifi')) throw usage('--kernel cloud has no drivers for --wifi')
   return {
     debian: (flags.text('debian') ?? defaultRecipe.debian) as DebianRelease,
     kernel,
     // Virtual machines need neither microcode nor firmware.
     firmware: (flags.text('firmware') ?? (kernel === 'cloud' ? 'none' : 'common')) === 'common',
+    wifi: flags.isSet('wifi'),
     packages,
     fresh: flags.isSet('fresh'),
   }

@@ -175,7 +175,8 @@ async function status(invocation: Invocation): Promise<void> {
   const missing = facts.mode === 'installed' ? await missingPartitions(root) : []
   const { readProtection } = await import('../../os/install/boot-security.ts')
   const protection = facts.mode === 'none' ? null : await readProtection(root)
-  const resource = { apiVersion, kind: 'Machine', ...facts, protection, missing, stages } as const
+  const wifi = (await import('../../os/boot/wifi.ts')).wifiState(root)
+  const resource = { apiVersion, kind: 'Machine', ...facts, protection, wifi, missing, stages } as const
   await printResource(invocation.terminal, formatOf(invocation), resource, (view) => {
     const lines: readonly (readonly [string, string])[] = [
       ['hostname', facts.hostname],
@@ -183,6 +184,7 @@ async function status(invocation: Invocation): Promise<void> {
       ['system', facts.mode === 'none' ? 'not a muster image' : facts.mode],
       ['image', [facts.imageVersion, facts.imageId.slice(0, 12)].filter(Boolean).join('  ')],
       ...(protection === null ? [] : protectionLines(protection)),
+      ...(wifi === '' ? [] : [['wi-fi', wifi] as const]),
       ...missing.map((sentence) => ['disk', sentence] as const),
     ]
     const head = lines.map(([name, value]) => `${name.padEnd(12)}${value === '' ? '-' : value}\n`).join('')

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { dataDisksSchema, diskSelectorSchema } from './disks.ts'
 import { anything, flag, oneOf, pattern, text, texts, variables, whole } from './fields.ts'
 
 /** Kairos' block `install:`. It is checked here and applied by the installer. */
@@ -53,6 +54,12 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
       '`auto` or a path such as `/dev/disk/by-id/…`',
       'Disk to install to: `auto` (the default), a device, or a path under /dev/disk/by-*.',
     ),
+    disk: diskSelectorSchema
+      .optional()
+      .describe(
+        'Selects the system disk by its properties, instead of `device`. Exactly one disk must match.',
+      ),
+    data_disks: dataDisksSchema,
     reboot: flag('Reboot after installing.', true),
     poweroff: flag('Power off after installing.'),
     source: text('Image to install: `dir:…` or `file:…`. Default: the image on the install media.'),

@@ -11,6 +11,7 @@ import { stagesSchema } from './stages.ts'
 import type { StageStep } from './stages.ts'
 import { runCommandsSchema, usersSchema, writeFilesSchema } from './system.ts'
 import type { User, WriteFile } from './system.ts'
+import { type WifiBlock, wifiSchema } from './wifi.ts'
 
 /** A whole configuration as its files state it. */
 export interface RootBlock {
@@ -27,6 +28,7 @@ export interface RootBlock {
   ssh_pwauth?: boolean | undefined
   timezone?: string | undefined
   locale?: string | undefined
+  wifi?: WifiBlock | undefined
   write_files?: WriteFile[] | undefined
   runcmd?: (string | string[])[] | undefined
   stages?: Record<string, StageStep[] | undefined> | undefined
@@ -64,6 +66,7 @@ const root = z
       'a locale such as `de_DE.UTF-8`',
       'System locale. The image must include it.',
     ),
+    wifi: wifiSchema,
     write_files: writeFilesSchema,
     runcmd: runCommandsSchema,
     stages: stagesSchema,

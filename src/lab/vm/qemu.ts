@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { machineMac } from './addresses.ts'
 import type { VirtualMachine, MachineSettings } from './state.ts'
 import type { Architecture } from '../../system/architectures.ts'
@@ -43,6 +43,12 @@ export interface StartOptions {
   readonly disk?: string
   /** File of an additional disk, which the kernel finds before the machine's own. */
   readonly otherDisk?: string
+  /** Files of more disks, which the kernel finds in this order. Each has its file name as its serial number. */
+  readonly dataDisks?: readonly string[]
+  /** The firmware tries the network first, and the machine has no ISO. */
+  readonly netboot?: 'PXE' | 'HTTP'
+  /** A second network card on the same switch port, for a bond. */
+  readonly hasTwoCards?: boolean
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
   readonly clock?: string
   /** A string in the firmware's SMBIOS tables (type 11). */
@@ -106,7 +112,17 @@ export function qemuArguments(
     ...device({ '': 'virtio-blk-pci', drive: 'disk', serial: machine.diskSerial, bootindex: '1' }),
     // Media can be inserted while the machine runs, so the bus exists even without an ISO.
     ...device({ '': 'virtio-scsi-pci', id: mediaBus }),
-    ...(settings.iso === ''
+    ...(special.dataDisks ?? []).flatMap((file, index) => [
+      ...drive({ ...diskOptions(file), id: `data${index}` }),
+      ...device({
+        '': 'scsi-hd',
+        bus: `${mediaBus}.0`,
+        drive: `data${index}`,
+        id: basename(file),
+        serial: basename(file),
+      }),
+    ]),
+    ...(settings.iso === '' || special.netboot !== undefined
       ? []
       : [
           ...drive({ if: 'none', id: 'iso', format: 'raw', readonly: 'on', file: settings.iso }),
@@ -116,8 +132,7 @@ export function qemuArguments(
       '-netdev',
       options({ '': 'stream', id: 'link', server: 'off', 'addr.type': 'unix', 'addr.path': paths.port }),
     ],
-    // An empty romfile, so that the firmware does not try to boot from the network.
-    ...device({ '': 'virtio-net-pci', netdev: 'link', mac: machineMac(machine.index), romfile: '' }),
+    ...networkCards(machineMac(machine.index), special),
     ...(hostPorts === undefined ? [] : forwardingCard(hostPorts)),
     ...device({ '': 'virtio-rng-pci' }),
     ...device({ '': 'virtio-serial-pci' }),
@@ -148,6 +163,26 @@ function secureArguments({ tpmSocket }: MachinePaths): string[] {
     ...['-global', 'driver=cfi.pflash01,property=secure,value=on'],
     ...chardev({ '': 'socket', id: 'tpm', path: tpmSocket }),
     ...['-tpmdev', 'emulator,id=tpm,chardev=tpm', ...device({ '': 'tpm-crb', tpmdev: 'tpm' })],
+  ]
+}
+
+/** Without a ROM or a boot index, the firmware does not try to boot from a card. */
+function networkCards(mac: string, { netboot, hasTwoCards }: StartOptions): string[] {
+  const card = (netdev: string, more: Readonly<Record<string, string>>): string[] =>
+    device({ '': 'virtio-net-pci', netdev, ...more, romfile: '' })
+  const hubPort = (fields: string): string[] => ['-netdev', `hubport,hubid=0,${fields}`]
+  const without = (name: string): string[] => ['-fw_cfg', `name=opt/org.tianocore/${name}Support,string=no`]
+  if (hasTwoCards)
+    return [
+      ...['id=uplink,netdev=link', 'id=first', 'id=second'].flatMap(hubPort),
+      ...card('first', { mac }),
+      ...card('second', {}),
+    ]
+  if (netboot === undefined) return card('link', { mac })
+  return [
+    ...card('link', { mac, bootindex: '0' }),
+    ...without('IPv6PXE'),
+    ...(netboot === 'HTTP' ? without('IPv4PXE') : []),
   ]
 }
 

@@ -154,10 +154,8 @@ export class VmSwitch {
     port.received += 1
     this.#record(port, frame)
     const answer = this.#options.network === 'dhcp' ? answerDhcp(frame, leaseOf(port.index)) : undefined
-    if (answer !== undefined) {
-      this.#send(port, withLength(answer))
-      return
-    }
+    // The request is forwarded too: a boot server on another machine may have something to add.
+    if (answer !== undefined) this.#send(port, withLength(answer))
     for (const name of this.#table.route(frame, port.name, this.#ports.keys())) {
       const to = this.#ports.get(name)
       if (to !== undefined) this.#pass(port, to, framed)

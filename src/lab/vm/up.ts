@@ -43,6 +43,8 @@ export interface VmOptions {
   readonly config?: string
   /** More cloud-config behind that default, for example what a test needs on each machine. */
   readonly more?: string
+  /** More lines for its `install:` block. */
+  readonly install?: string
   /** Whether the machines run k3s by that default; without it they start sooner. Default yes. */
   readonly k3s?: boolean
   /** Gives the machines Secure Boot in setup mode and a TPM. By that default, they then encrypt their disks. */
@@ -209,7 +211,7 @@ async function provideIso(
 function newConfig(
   directory: string,
   name: string,
-  { nodes = vmDefaults.nodes, expect = nodes, k3s = true, more = '', secureBoot }: VmOptions,
+  { nodes = vmDefaults.nodes, expect = nodes, k3s = true, more = '', install = '', secureBoot }: VmOptions,
   accelerator: Accelerator,
 ): string {
   const isSlow = accelerator === 'tcg'
@@ -222,7 +224,7 @@ install:
   auto: true
   device: auto
   reboot: true
-${secureBoot === true ? '  encrypt: tpm\n' : ''}muster:
+${secureBoot === true ? '  encrypt: tpm\n' : ''}${install}muster:
   token: ${token}
   bootstrap:
     expect: ${expect}

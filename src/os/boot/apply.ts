@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { AgentConfig, Diagnostic } from '../../config/index.ts'
 import { formatDiagnostic, readConfig } from '../../config/index.ts'
+import { dataDiskRules } from '../model/data-disks.ts'
 import { systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
 import { gatherConfig, placeGathered, placedSources } from './gather-config.ts'
@@ -48,6 +49,13 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   await attempt('configuration', () => placeGathered(root, gathered))
   const { config } = gathered
   await attempt('install', () => makeMounts(machine, mode, planMounts(config?.machine.install)))
+  await attempt('install.data_disks', async () => {
+    if (mode !== 'installed' || dataDiskRules(config?.machine.install).length === 0) return
+    const { DataDisks } = await import('./data-disks.ts')
+    // Not a problem of this stage: the disk may still appear.
+    const { faults } = await new DataDisks(machine).mount(config?.machine.install, true)
+    for (const { message } of faults) say(message)
+  })
   let result: StageResult = { stage: 'early', done: 0, durationMs: 0, problems: [] }
   if (config !== undefined) {
     const runner = new StageRunner(machine, settingsOf(config))

@@ -16,6 +16,8 @@ export interface ConsoleView {
   readonly partition: string
   /** Addresses of the machine's own links, for example `eth0 192.0.2.7`. */
   readonly addresses: readonly string[]
+  /** State of the wireless cards, if Wi-Fi is configured. */
+  readonly wifi?: string
   /** Status of the agent; undefined if it does not answer. */
   readonly agent: StatusResource | undefined
   /** The nodes of its cluster, once that is active. */
@@ -62,6 +64,7 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
     rule,
     ...field('system', systemLine(view)),
     ...field('addresses', view.addresses.length === 0 ? 'none yet' : view.addresses.join(', ')),
+    ...(view.wifi ? field('wi-fi', view.wifi) : []),
     ...(view.site ? [] : field('machine', machineLine(view))),
     ...view.missing.flatMap((sentence) => field('disk', sentence)),
   ]
@@ -193,6 +196,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
   return new Map([
     ['system', `${view.facts.hostname}, ${systemLine(view)}`],
     ['addresses', view.addresses.join(', ')],
+    ['wi-fi', view.wifi ?? ''],
     [
       'install',
       install === undefined

@@ -11,6 +11,7 @@ import { readBoot, readFacts } from './machine.ts'
 import { ownLink } from './observe-network.ts'
 import { readIfThere } from './rooted-files.ts'
 import { readReport } from './stage-report.ts'
+import { wifiState } from './wifi.ts'
 
 /** Where the console shows the machine. */
 export interface ConsoleInit {
@@ -76,6 +77,7 @@ async function readView({ root, socketPath, siteFor }: ConsoleInit): Promise<Con
     version,
     partition: readBoot(root)?.partition ?? '',
     addresses: addressesOf(networkInterfaces()),
+    wifi: wifiState(root),
     agent,
     members: members?.items,
     site,

@@ -70,7 +70,7 @@ function moveAbsent(from: string, to: string): void {
 }
 
 /** Throws for a path through a link: the owner of a directory above it could choose where it leads. */
-function refuseLink(root: string, path: string): void {
+export function refuseLink(root: string, path: string): void {
   const found = realpathSync(under(root, path)).slice(root === '' ? 0 : realpathSync(root).length)
   if (found !== path) throw new Error(`the path resolves through a symlink to ${found}`)
 }

@@ -18,6 +18,7 @@ export function observeNetwork(root: string): NetworkHealth {
     linksOn: on.length,
     linksUp: up.length,
     dark: on.filter((link) => !up.includes(link)),
+    ...(up.some((link) => exists(root, `/sys/class/net/${link}/phy80211`)) && { wireless: true }),
     addressed: routes.length > 0,
     routed: ways.length > 0,
     ways: [...new Set(ways)].toSorted(),

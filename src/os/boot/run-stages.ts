@@ -33,6 +33,7 @@ import type { AccountsSituation } from './plan-users.ts'
 import { exists, readIfThere } from './rooted-files.ts'
 import type { StageProblem, StageResult } from './stage-report.ts'
 import { skipReason, stepsOf } from './steps.ts'
+import { planWifi } from './wifi.ts'
 
 /** What the configuration says about the machine, with its host name. */
 export type MachineSettings = MachineConfig & { readonly hostname: string | undefined }
@@ -74,6 +75,7 @@ export class StageRunner {
       await this.#do('users', () => planUsers(settings.users, this.#accounts()))
       await this.#giveKeys(topKeys(settings), 'ssh_authorized_keys')
       await this.#do('ssh_pwauth', () => planSshPasswords(settings.sshPasswords))
+      await this.#do('wifi', () => planWifi(settings.wifi, has))
       await this.#writeFiles()
       for (const stage of ['initramfs', 'fs', 'boot']) await this.#runSteps(stage)
       await this.#do('write_files', () => planWriteFiles(settings.writeFiles, true))

@@ -19,6 +19,7 @@ interface LsblkDevice {
   readonly rm: boolean
   readonly hotplug: boolean
   readonly ro: boolean
+  readonly rota?: boolean
   readonly fstype: string | null
   readonly pttype: string | null
   readonly partlabel: string | null
@@ -112,6 +113,7 @@ export function factsOf(
     removable: device.rm,
     hotplug: device.hotplug,
     readOnly: device.ro,
+    isRotational: device.rota === true,
     lateDriver: '',
     holders: descendants(device)
       .filter(({ type }) => type !== 'part')

@@ -30,8 +30,10 @@ import { sbomFile } from './sbom/spdx.ts'
 import { readSecureBootKeys } from './secure-boot-keys.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
 import { provideBase } from './stages/base.ts'
+import { liveFile, makeEntries } from './stages/entries.ts'
 import { makeInitrd } from './stages/initrd.ts'
 import { emptyDirectory } from './stages/iso.ts'
+import { networkInitrd } from './stages/network-initrd.ts'
 import { makeSquashfs } from './stages/root.ts'
 import { missingForEncryption, signedParameters, signedUki } from './stages/sign.ts'
 import { checkCommandLine, commandLineOf, entryRelease, makeUki, type UkiParts } from './stages/uki.ts'
@@ -171,19 +173,15 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       await makeSquashfs(root, at(imageFiles.root), { epochSeconds, compression: options.compression })
     })
     const verity = await stage('verity', () => addVerity(at(imageFiles.root)))
-    const [loader, live] = [at(imageFiles.loader), at('live.efi')]
+    const [loader, live] = [at(imageFiles.loader), at(liveFile)]
     await stage('entries', async () => {
-      const outputs = [
-        ['installed', at(imageFiles.installed)],
-        ['recovery', at(imageFiles.recovery)],
-        ['live', live],
-      ] as const
-      for (const [mode, output] of outputs) {
+      const entries = makeEntries(boot, networkInitrd(root, boot.release), (mode, own) => {
         const osRelease = entryRelease(mode, version, k3s?.version)
         const commandLine = commandLineOf(mode, verity, kernelArguments, architecture)
-        const parts = { ...boot, osRelease, commandLine }
-        await writeFile(output, keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts))
-      }
+        const parts = { ...boot, osRelease, commandLine, ...own }
+        return keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts)
+      })
+      for (const [name, entry] of entries) await writeFile(at(name), entry)
       await writeFile(loader, signedLoader)
     })
     const manifest = await stage('manifest', () => writeManifest(work, options, verity, key))
@@ -227,12 +225,18 @@ async function bootParts(
   root: Root,
   work: string,
   architecture: Architecture,
-): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer }> {
+): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer; release: string }> {
   const [kernel] = kernelsOf(root)
   const efi = efiFiles(architecture)
   const [stub, loader, program] = [efi.stub, efi.loader, kernel?.image ?? ''].map((path) => root.read(path))
   if (!kernel || !stub || !loader || !program) throw new Error('the root was not checked')
-  return { stub, loader, kernel: program, initrd: await makeInitrd(root, kernel, join(work, 'modules')) }
+  return {
+    stub,
+    loader,
+    kernel: program,
+    release: kernel.release,
+    initrd: await makeInitrd(root, kernel, join(work, 'modules')),
+  }
 }
 
 /** The directory is emptied later. Throws ERR_USAGE if it holds anything but the files of an image. */

@@ -21,13 +21,21 @@ export interface Recipe {
   readonly kernel: KernelFlavour
   /** Whether it has microcode and the firmware of common network cards. */
   readonly firmware: boolean
+  /** Set if it has the drivers and programs for Wi-Fi. */
+  readonly wifi?: boolean
 }
 
 /** The root of a build without options. */
 export const defaultRecipe: Recipe = { debian: '13', kernel: 'generic', firmware: true }
 
 /** All packages of a default root, sorted. */
-export function packagesOf({ architecture = 'x86_64', debian, kernel, firmware }: Recipe): readonly string[] {
+export function packagesOf({
+  architecture = 'x86_64',
+  debian,
+  kernel,
+  firmware,
+  wifi,
+}: Recipe): readonly string[] {
   const { name, microcode } = architectures[architecture]
   return [
     ...basePackages,
@@ -37,6 +45,9 @@ export function packagesOf({ architecture = 'x86_64', debian, kernel, firmware }
     ...(firmware ? [...microcode, ...firmwarePackages] : []),
     // In Debian 12, firmware-misc-nonfree has these files.
     ...(firmware && debian !== '12' ? ['firmware-intel-misc'] : []),
+    ...(wifi ? wifiPackages : []),
+    ...(wifi && firmware ? wifiFirmware : []),
+    ...(wifi && firmware && debian !== '12' ? ['firmware-mediatek'] : []),
   ].toSorted()
 }
 
@@ -47,6 +58,11 @@ const firmwarePackages: readonly string[] = [
   'firmware-misc-nonfree',
   'firmware-realtek',
 ]
+
+const wifiPackages: readonly string[] = ['iw', 'wireless-regdb', 'wpasupplicant']
+
+/** Realtek's is in the package for its wired cards. */
+const wifiFirmware: readonly string[] = ['firmware-atheros', 'firmware-brcm80211', 'firmware-iwlwifi']
 
 /** Debian package of each kernel, without the architecture. */
 const kernelPackages: Readonly<Record<KernelFlavour, string>> = {
@@ -100,14 +116,14 @@ export const basePackages: readonly string[] = [
 ]
 
 /** Lines for dpkg's configuration: what it does not unpack, and the exceptions. */
-export function dpkgOptions({ debian, kernel }: Recipe): readonly string[] {
+export function dpkgOptions({ debian, kernel, wifi }: Recipe): readonly string[] {
   // dpkg compares the paths in the package. Those of Debian 12 are not below /usr yet.
   const placed = (path: string): string =>
     debian !== '12' && path.startsWith('/lib/') ? `/usr${path}` : path
   const excludes = kernel === 'full' ? fileExcludes : [...fileExcludes, ...driverExcludes]
   return [
     ...excludes.map((path) => `path-exclude=${placed(path)}`),
-    ...pathIncludes.map((path) => `path-include=${placed(path)}`),
+    ...[...pathIncludes, ...(wifi ? wifiIncludes : [])].map((path) => `path-include=${placed(path)}`),
   ]
 }
 
@@ -177,6 +193,13 @@ const pathIncludes: readonly string[] = [
   '/usr/share/doc/*/copyright',
   // Solarflare's network cards (sfc) need it.
   '/lib/modules/*/kernel/drivers/mtd/mtd.ko*',
+]
+
+const wifiIncludes: readonly string[] = [
+  ...['drivers/net/wireless', 'net/mac80211', 'net/wireless'].map(
+    (path) => `/lib/modules/*/kernel/${path}/*`,
+  ),
+  ...['rtlwifi', 'rtw88', 'rtw89'].map((folder) => `/lib/firmware/${folder}/*`),
 ]
 
 /** Paths that an image leaves out of a default root, because nothing in it needs them. */

@@ -1,6 +1,6 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
+import { imageFiles, mediaConfigBytes, netbootFile } from '../model/layout.ts'
 import { injectConfig } from './inject.ts'
 import { paddedConfig } from './media.ts'
 import { sbomFile } from './sbom/spdx.ts'
@@ -8,7 +8,7 @@ import { emptyDirectory, type LoaderFiles, makeEsp, makeIso } from './stages/iso
 
 /** What a build made, in its own directory. */
 export interface BuiltParts {
-  /** Directory with the files of the image, by the names of `imageFiles`, and the SBOM. */
+  /** Directory with the files of the image, by the names of `imageFiles`, the SBOM and `netbootFile`. */
   readonly directory: string
   /** systemd-boot. */
   readonly loader: string
@@ -41,7 +41,7 @@ export async function writeOutputs(
   const unfinished = `${to.iso}.part`
   try {
     const mode = config === undefined ? 0o644 : 0o600
-    const medium = [...imageFileNames, imageFiles.config].map(at)
+    const medium = [...imageFileNames, imageFiles.config, netbootFile].map(at)
     await makeIso(medium, at('esp.img'), unfinished, { epochSeconds, volume: 'MUSTER', mode })
     emptyDirectory(to.image)
     for (const name of imageFileNames) renameSync(at(name), join(to.image, name))

@@ -14,7 +14,7 @@ import type { HealthBaseline } from '../model/records.ts'
 import type { BootFacts, SlotStatus } from '../model/slots.ts'
 import { slotStatuses } from '../model/slots.ts'
 import { MusterError } from '../../errors/index.ts'
-import { exists } from '../../system/files.ts'
+import { exists, readIfThere } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { rollback } from './boot-records.ts'
 import type { RollbackResult } from './boot-records.ts'
@@ -96,7 +96,8 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
       count: diagnostics.filter(({ severity }) => severity === 'error').length,
     })
   }
-  const options = optionsOf(config, request)
+  const netboot = await readIfThere(join(root, systemPaths.netboot))
+  const options = optionsOf(config, request, netboot === undefined || netboot.trim() === 'named')
   if (request.unattended && !options.auto) {
     return {
       kind: 'skipped',
@@ -137,6 +138,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     security: await securityOfMachine(installer, root),
     owner: () => encryptionOwner(config, inImage),
     again: request.force,
+    isFirstOnly: netboot !== undefined && !request.force,
     dryRun: request.dryRun,
     onTable: request.onTable,
   })
@@ -160,16 +162,20 @@ async function refuseInstalled(root: string): Promise<void> {
   }
 }
 
-function optionsOf(config: AgentConfig, request: InstallRequest): InstallOptions {
+/** @param isIntended false for a machine that may have booted from the network by accident: its data is never wiped */
+function optionsOf(config: AgentConfig, request: InstallRequest, isIntended: boolean): InstallOptions {
   const { options, faults } = readInstallOptions(config.machine.install)
   const detail = faults.map(({ path, message }) => `${path} ${message}`).join('; ')
   if (faults.length > 0) throw new MusterError('ERR_INSTALL_UNSUPPORTED', { detail })
+  if (!isIntended && options.wipe === 'foreign' && !request.wipe)
+    request.say('install.wipe is ignored: after a network boot, it applies only to machines named with --mac')
   return {
     ...options,
     device: request.device ?? options.device,
+    selector: request.device === undefined ? options.selector : undefined,
     source: request.source ?? options.source,
     reinstall: request.force ? 'wipe' : options.reinstall,
-    wipe: request.wipe ? 'foreign' : options.wipe,
+    wipe: request.wipe ? 'foreign' : isIntended ? options.wipe : 'none',
     afterwards: request.afterwards ?? options.afterwards,
   }
 }
@@ -359,6 +365,8 @@ export interface ResetRequest {
   readonly level: ResetLevel
   /** Whether the machine has left the cluster. */
   readonly left: boolean
+  /** From `resetScope`. */
+  readonly dataDisks?: readonly string[]
   readonly force: boolean
 }
 
@@ -384,13 +392,13 @@ export async function checkReset(
  * data that the cluster may still need.
  */
 export async function runReset(
-  { root, level, left, force }: ResetRequest,
+  { root, level, left, force, dataDisks = [] }: ResetRequest,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   if (level !== 'soft' && !left && !force && (await hasEtcdData(root)))
     throw new MusterError('ERR_RESET_MEMBER', { level })
   await checkReset({ root, level, force }, installer)
-  await requestReset(installer, root, { level, left })
+  await requestReset(installer, root, { level, left, ...(dataDisks.length > 0 && { dataDisks }) })
   // The next boot performs the reset, so it must not wait in the boot menu.
   await clearLoaderOverrides(installer, root, { once: true })
 }

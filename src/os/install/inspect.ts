@@ -28,6 +28,8 @@ export interface KeptRecords {
 export interface InstalledComponents extends KeptRecords {
   readonly disk: DiskTarget
   readonly entries: BootEntries
+  /** Left out: no manifests are kept. */
+  readonly manifests?: TextFile
   /** Left out: the machine boots any image. */
   readonly security?: BootSecurity
 }

@@ -25,6 +25,7 @@ import { MusterError } from '../../errors/index.ts'
 import { withTokens } from '../secure/luks-header.ts'
 import type { Volume } from '../secure/volume.ts'
 import { encryptedImage } from '../secure/volume.ts'
+import { encodeManifests } from './kept-manifests.ts'
 import type { DiskEncryption } from './prepare-encryption.ts'
 import { eraseEdges, eraseSignatures, eraseTables } from './partition-table.ts'
 import type { OpenImage } from './open-image.ts'
@@ -243,6 +244,7 @@ class Installation {
       file(configPaths.machineId, 0o444, `${machineId}\n`),
       file(configPaths.receipt, 0o644, encodeReceipt(this.receipt)),
       file(configPaths.images, 0o644, encodeRecords(records)),
+      file(configPaths.manifests, 0o644, encodeManifests([[imageId, this.#components.image.signed]])),
       { path: configPaths.state, mode: 0o700, content: undefined },
     ]
     if (encryption === undefined) return this.#writeFileSystem('ext4', partitionNames.config, moved, files)

@@ -1,10 +1,11 @@
 import { randomBytes, randomUUID } from 'node:crypto'
+import { chooseDataDisks } from '../model/data-disks.ts'
 import type { DiskChoice, DiskFacts } from '../model/disk-choice.ts'
 import { chooseDisk } from '../model/disk-choice.ts'
 import { bootTries, espPaths, loaderPaths, imageFiles, keyPaths } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { edgeBytes, planPartitions } from '../model/partitions.ts'
-import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
+import { headBytes } from '../model/unmarked-data.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { manifestFiles } from '../model/manifest.ts'
 import { isInRegistry } from '../model/source-name.ts'
@@ -12,7 +13,6 @@ import type { DiskTarget, Firmware, InstallerComponents } from '../ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { version } from '../../version.ts'
 import type { BootSecurity } from './admit-entry.ts'
-import { findInstallation } from './inspect.ts'
 import type { CloudConfigFile } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
 import type { InstallOptions } from './install-options.ts'
@@ -24,6 +24,7 @@ import type { DiskEncryption, EncryptionOwner } from './prepare-encryption.ts'
 import { cannotEncrypt, prepareEncryption } from './prepare-encryption.ts'
 import { drain } from './stages.ts'
 import type { OnProgress } from './steps.ts'
+import { surveyDisks } from './survey-disks.ts'
 
 /** Name of the loader in the firmware's list. */
 const loaderLabel = 'Muster'
@@ -46,6 +47,8 @@ export interface InstallMachineInit {
   readonly owner?: () => EncryptionOwner
   /** Set by `--force`: replace any installation, even one from this install media. A configuration does so only once. */
   readonly again: boolean
+  /** Set after a network boot: an installed machine is left alone, whatever the configuration says. */
+  readonly isFirstOnly?: boolean
   /** Only show the table and what would be done. */
   readonly dryRun: boolean
   readonly onProgress: OnProgress
@@ -78,8 +81,11 @@ export async function installMachine(
 ): Promise<InstallOutcome> {
   const { options, say } = init
   const choose = async (image?: OpenImage): Promise<DiskChoice> =>
-    chooseDisk(await factsOf(installer), {
+    chooseDisk(await surveyDisks(installer), {
       device: options.device,
+      selector: options.selector,
+      reserved: options.dataDisks.map(({ disk }) => disk),
+      isFirstOnly: init.isFirstOnly === true,
       minimumBytes: image === undefined ? 0 : minimumBytes(image, options),
       wipe: options.wipe,
       reinstall: options.reinstall,
@@ -105,6 +111,7 @@ export async function installMachine(
     init.onTable(choice)
     say(choice.reason)
     if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
+    if (choice.kind === 'install') checkDataDisks(choice, choice.disk, init)
     // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
     const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
     if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
@@ -207,44 +214,24 @@ async function verifyBeforeErasing(
   }
 }
 
-/** Facts about every disk, including what its partition table shows. A disk that cannot be read has no installation. */
-async function factsOf(installer: InstallerComponents): Promise<readonly DiskFacts[]> {
-  const facts: DiskFacts[] = []
-  for (const disk of await installer.readDisks()) {
-    const isReadable = disk.type === 'disk' && disk.sizeBytes > 0
-    const found = isReadable ? await inspectDisk(installer, disk.path, findInstallation) : undefined
-    const showsNothing = isReadable && disk.signatures.length === 0 && disk.table === ''
-    const unmarked = showsNothing
-      ? await inspectDisk(installer, disk.path, async (target) =>
-          unmarkedData(await target.read(0, headBytes)),
-        )
-      : undefined
-    facts.push({
-      ...disk,
-      signatures: unmarked === undefined ? disk.signatures : [unmarked],
-      hasInstallation: found !== undefined,
-      receipt: found?.receipt,
-      isEncrypted: found?.isEncrypted === true,
-    })
-  }
-  return facts
-}
-
-/** The result of `inspect`; undefined if the disk cannot be read. */
-async function inspectDisk<T>(
-  installer: InstallerComponents,
-  path: string,
-  inspect: (disk: DiskTarget) => Promise<T>,
-): Promise<T | undefined> {
-  try {
-    const disk = await installer.openDisk(path, 'read')
-    try {
-      return await inspect(disk)
-    } finally {
-      await disk.close()
-    }
-  } catch {
-    return undefined
+/** A machine whose data disks cannot be used would never start k3s. Throws ERR_DATA_DISK. */
+function checkDataDisks(
+  { table }: DiskChoice,
+  system: DiskFacts,
+  { options, say }: InstallMachineInit,
+): void {
+  const disks = table.map(({ disk }) => disk).filter((disk) => disk !== system)
+  const situation = { disks, records: [], isEncrypted: options.encrypt !== 'none' }
+  for (const choice of chooseDataDisks(options.dataDisks, situation)) {
+    if (choice.kind === 'fault')
+      throw new MusterError('ERR_DATA_DISK', {
+        detail: choice.message,
+        remedy: `${choice.hint} Nothing was written.`,
+      })
+    const fate = choice.kind === 'empty' ? 'is formatted at the first boot' : 'keeps its data'
+    say(
+      `data disk "${choice.rule.name}": ${choice.kind === 'absent' ? 'none' : `${choice.disk.path} ${fate}`}`,
+    )
   }
 }
 

@@ -1,5 +1,9 @@
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
+import type { DataDiskRule } from '../model/data-disks.ts'
+import { dataDiskRules, ruleFaults } from '../model/data-disks.ts'
+import type { DiskSelector } from '../model/disk-selector.ts'
+import { sizeBytes } from '../model/disk-selector.ts'
 import { partitionNames } from '../model/layout.ts'
 import { isInRegistry } from '../model/source-name.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
@@ -12,6 +16,8 @@ export interface InstallOptions {
   /** Install without being asked. */
   readonly auto: boolean
   readonly device: string
+  readonly selector: DiskSelector | undefined
+  readonly dataDisks: readonly DataDiskRule[]
   /** Image to install instead of the one on the install media. */
   readonly source: string | undefined
   readonly wipe: WipePolicy
@@ -32,6 +38,8 @@ const elsewhere = new Set(['bind_mounts', 'ephemeral_mounts', 'nousers'])
 const known = new Set([
   'auto',
   'device',
+  'disk',
+  'data_disks',
   'reboot',
   'poweroff',
   'source',
@@ -86,11 +94,12 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
     no(stated ?? 'system', 'must name an image that begins with `dir:`, `file:` or `oci:`')
   if (recovery.source !== undefined && recovery.source !== source)
     no('recovery-system.source', 'is not supported: the recovery slot gets the same image')
+  const disks = readDisks(install, no)
   return {
     faults,
     options: {
       auto: install['auto'] === true,
-      device: textOf(install['device']) ?? 'auto',
+      ...disks,
       source,
       wipe: install['wipe'] === 'foreign' ? 'foreign' : 'none',
       reinstall: install['reinstall'] === 'wipe' || install['force'] === true ? 'wipe' : 'never',
@@ -149,6 +158,29 @@ function insteadOf(value: unknown): string {
 }
 
 type Refuse = (key: string, why: string) => void
+
+function readDisks(
+  install: Readonly<Record<string, unknown>>,
+  no: Refuse,
+): Pick<InstallOptions, 'device' | 'selector' | 'dataDisks'> {
+  const device = textOf(install['device']) ?? 'auto'
+  const selector = isEmpty(install['disk']) ? undefined : (install['disk'] as DiskSelector)
+  const dataDisks = dataDiskRules(install)
+  const check = (key: string, { min_size, max_size, path = [] }: DiskSelector): void => {
+    if (min_size && max_size && sizeBytes(min_size) > sizeBytes(max_size))
+      no(`${key}.min_size`, 'is above max_size')
+    if (![path].flat().every((each) => /^(\*|\/dev\/disk\/by-)/.test(each)))
+      no(
+        `${key}.path`,
+        'must be under /dev/disk/by-path or /dev/disk/by-id: a name such as /dev/sdb can change at each boot',
+      )
+  }
+  if (selector && device !== 'auto') no('disk', 'contradicts install.device: use one of them')
+  check('disk', selector ?? {})
+  for (const [index, { disk }] of dataDisks.entries()) check(`data_disks.${index}.disk`, disk)
+  for (const { key, message } of ruleFaults(install)) no(key, message)
+  return { device, selector, dataDisks }
+}
 
 /** Labels of the two partitions that are encrypted, in Kairos and here. */
 const encryptedLabels: ReadonlySet<unknown> = new Set([

@@ -54,6 +54,7 @@ export function recordsOfMachine(
   return {
     entries: installer.openEntries(join(root, systemPaths.esp, espPaths.entries)),
     records: installer.openText(join(root, systemPaths.config, configPaths.images)),
+    manifests: installer.openText(join(root, systemPaths.config, configPaths.manifests)),
     knownEpochs: async () => [(await readRelease(root)).epoch, await readInstalledEpoch(root)],
   }
 }

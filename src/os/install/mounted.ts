@@ -4,6 +4,7 @@ import { systemPaths } from '../model/layout.ts'
 import type { MountPoint, MountState } from '../model/mount-points.ts'
 import { mountPoints, mountState } from '../model/mount-points.ts'
 import { MusterError } from '../../errors/index.ts'
+import { dataDiskFaults } from '../../system/data-disk-state.ts'
 import { exists } from '../../system/files.ts'
 
 /**
@@ -42,12 +43,12 @@ export async function requireWritable(root: string, ...paths: readonly MountPoin
   }
 }
 
-/** One sentence for each partition that is not mounted on an installed machine. */
+/** One sentence for each partition or data disk that is not mounted on an installed machine. */
 export async function missingPartitions(root: string): Promise<readonly string[]> {
   const sentences: string[] = []
   for (const path of Object.keys(mountPoints) as MountPoint[]) {
     const { fault } = await readMount(root, path)
     if (fault !== '') sentences.push(`${path} is not mounted: ${fault}`)
   }
-  return sentences
+  return [...sentences, ...(await dataDiskFaults(root)).map(({ message }) => message)]
 }

@@ -4,12 +4,14 @@ import type { ImageManifest, ManifestFile, VerifySignature } from '../model/mani
 import { manifestBytesMax, openManifest, signatureBytes } from '../model/manifest.ts'
 import type { ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import type { SignedManifest } from './kept-manifests.ts'
 import { checkDigest } from './stages.ts'
 
 /** An image whose manifest is signed with a trusted key. Its files are checked while they are read. */
 export interface OpenImage {
   readonly name: string
   readonly manifest: ImageManifest
+  readonly signed: SignedManifest
   /** The bytes of a file. Throws ERR_IMAGE_DAMAGED, at the end at the latest, if they are not what was signed. */
   open(file: ManifestFile): AsyncIterable<Uint8Array>
 }
@@ -39,6 +41,7 @@ export async function openImage(source: ImageSource, verify: VerifySignature): P
   return {
     name: source.name,
     manifest,
+    signed: { bytes: manifestBytes, signature: signature! },
     open: (file) => pipe(source.open(file), checkDigest(file, manifest.files[file])),
   }
 }

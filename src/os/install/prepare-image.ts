@@ -12,6 +12,7 @@ import { MusterError } from '../../errors/index.ts'
 import { admitEntry } from './admit-entry.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine, readRecords } from './inspect.ts'
+import { keepManifest } from './kept-manifests.ts'
 import type { OpenImage } from './open-image.ts'
 import { digestOfEntry } from './stages.ts'
 import type { Step } from './steps.ts'
@@ -77,6 +78,14 @@ export async function stepsToPrepare(
     force: init.force,
   })
   if (verdict.kind === 'refused') throw new MusterError(refusals[verdict.cause], { detail: verdict.reason })
+  // Also for an image that is present: an older muster has kept none. An upgrade does not depend on it.
+  if (components.manifests)
+    await keepManifest(
+      components.manifests,
+      manifest.imageId,
+      components.image.signed,
+      Object.values(machine.state.held),
+    ).catch(() => undefined)
   if (verdict.kind !== 'install') return { verdict, steps: [] }
   const { version, imageId, files } = manifest
   const target = {

@@ -6,6 +6,7 @@ import { MusterError } from '../../errors/index.ts'
 import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
 import { eraseTables } from './partition-table.ts'
 import { requireMounted } from './mounted.ts'
+import { resetDataDisks } from './reset-data-disks.ts'
 
 // A reset is requested by a flag in /config, and performed at the beginning of the next boot, before anything uses
 // the data. It removes files and creates no new file systems, so that both partitions can be mounted whenever the power
@@ -34,6 +35,8 @@ interface ResetFlag {
   readonly level: ResetLevel
   /** The machine has left the cluster, so its etcd data is no longer needed. */
   readonly left: boolean
+  /** UUIDs of the data disks that the operator was told would be deleted. The initrd reads them for `erase`. */
+  readonly dataDisks?: readonly string[]
 }
 
 /** Where k3s keeps etcd, below the persistent partition. */
@@ -90,6 +93,7 @@ export async function performReset(
   if (request === undefined) notes.push('the reset request is unreadable: nothing was reset')
   else if (request.level === 'erase') notes.push('this image did not erase the disk: nothing was reset')
   else if (request.level === 'reinstall') {
+    await resetDataDisks(installer, root, request.level, request.dataDisks ?? [])
     await eraseInstallation(installer, disk)
     return {
       restart: true,
@@ -98,6 +102,7 @@ export async function performReset(
   } else {
     if (request.level === 'data' || request.level === 'factory') {
       await requireMounted(root, systemPaths.persistent)
+      await resetDataDisks(installer, root, request.level, request.dataDisks ?? [])
       await removeData(root, request, notes, onChange)
     }
     if (request.level === 'factory') await removeIdentity(root, onChange)

@@ -1,3 +1,6 @@
+import type { DataDiskLabel } from './data-disks.ts'
+import type { DiskSelector } from './disk-selector.ts'
+import { namesOneDisk, selectorText, selects } from './disk-selector.ts'
 import type { InstallOrigin, InstallReceipt } from './receipt.ts'
 import { isFrom } from './receipt.ts'
 
@@ -21,6 +24,7 @@ export interface DiskFacts {
   /** Can be unplugged at run time: disks on USB or FireWire, SD cards; not eMMC, which is soldered. */
   readonly hotplug: boolean
   readonly readOnly: boolean
+  readonly isRotational?: boolean
   /** A driver that it needs and the image's initrd lacks: the machine cannot boot from it. Empty: none. */
   readonly lateDriver: string
   /** Device mapper, RAID or LVM devices that use it or a partition of it. */
@@ -41,6 +45,8 @@ export interface DiskFacts {
   readonly receipt: InstallReceipt | undefined
   /** Set if that installation is encrypted. */
   readonly isEncrypted?: boolean
+  /** Set if muster has formatted it as a data disk. */
+  readonly dataLabel?: DataDiskLabel | undefined
 }
 
 /** What may be overwritten beside empty disks. */
@@ -60,6 +66,12 @@ export type ReinstallPolicy =
 export interface DiskCriteria {
   /** `auto`, a path of /dev, or one below /dev/disk/by-*. */
   readonly device: string
+  /** With `auto`: exactly one disk must match. */
+  readonly selector?: DiskSelector | undefined
+  /** Selectors of the data disks. What they match is taken last. */
+  readonly reserved?: readonly DiskSelector[]
+  /** Set if an installation on any disk rules out another one. */
+  readonly isFirstOnly?: boolean
   readonly minimumBytes: number
   readonly wipe: WipePolicy
   readonly reinstall: ReinstallPolicy
@@ -103,11 +115,17 @@ const ownDiskMissing =
 /** Ranks the disks and chooses one, or none. */
 export function chooseDisk(disks: readonly DiskFacts[], criteria: DiskCriteria): DiskChoice {
   const table = rankDisks(disks, criteria)
+  const first = criteria.isFirstOnly ? disks.find((disk) => disk.hasInstallation) : undefined
+  if (first !== undefined) return bootInstalled(table, first, { ...criteria, reinstall: 'never' })
   if (criteria.device !== 'auto') return chooseNamed(table, criteria)
   const installed = table.find((row) => staysInstalled(row, criteria))
   if (installed !== undefined) return bootInstalled(table, installed.disk, criteria)
+  if (criteria.selector !== undefined) return chooseSelected(table, criteria.selector)
   const best = table.find(({ eligible }) => eligible)
-  const alike = table.filter(({ eligible, content }) => eligible && content === best?.content)
+  const alike = table.filter(
+    ({ eligible, content, disk }) =>
+      eligible && content === best?.content && isReserved(disk, criteria) === isReserved(best.disk, criteria),
+  )
   if (best !== undefined && best.content !== 'empty' && alike.length > 1) {
     const what = best.content === 'muster' ? 'have a muster installation' : 'contain data'
     const reason = `${alike.length} disks ${what} and may be wiped: select one with install.device`
@@ -138,7 +156,18 @@ function rankDisks(disks: readonly DiskFacts[], criteria: DiskCriteria): readonl
         reason: refusal ?? `${contentText(content)}, large enough`,
       }
     })
-    .toSorted(compareRanked)
+    .toSorted((a, b) => compareRanked(a, b, criteria))
+}
+
+function chooseSelected(table: readonly RankedDisk[], selector: DiskSelector): DiskChoice {
+  const found = table.filter(({ disk }) => selects(selector, disk))
+  const paths = found.map(({ disk }) => disk.path).join(' and ')
+  const reason = `install.disk (${selectorText(selector)}) matches ${paths || 'no disk'}`
+  const [row, other] = found
+  if (row === undefined || other) return { kind: 'none', cause: row ? 'ambiguous' : 'no-disk', table, reason }
+  const verdict = { table, reason: `${reason}, which ${row.reason}` }
+  if (row.eligible) return { kind: 'install', disk: row.disk, ...verdict }
+  return { kind: 'none', cause: row.content === 'foreign' ? 'has-data' : 'unsafe', ...verdict }
 }
 
 /** How to get a second installation. */
@@ -211,6 +240,8 @@ function refusalOf(
 ): string | undefined {
   const unusable = isUnusable(disk, criteria)
   if (unusable !== undefined) return unusable
+  if (criteria.selector && !isSelected(disk, criteria)) return 'does not match install.disk'
+  if (disk.dataLabel && !hasStableName(disk, criteria)) return `is the data disk "${disk.dataLabel.name}"`
   if (disk.sizeBytes < criteria.minimumBytes) {
     return `has ${gibibytes(disk.sizeBytes)}, needs ${gibibytes(criteria.minimumBytes)}`
   }
@@ -231,15 +262,16 @@ function refusalOf(
 function isUnusable(disk: DiskFacts, criteria: DiskCriteria): string | undefined {
   if (disk.type !== 'disk') return `is of type ${disk.type}`
   if (disk.isBootMedium) return 'is the install media that this system booted from'
+  const isWanted = hasStableName(disk, criteria) || isSelected(disk, criteria)
   // Some controllers report this of every disk.
-  if (disk.removable && !hasStableName(disk, criteria)) return `is removable: ${unlessNamed}`
+  if (disk.removable && !isWanted) return `is removable: ${unlessNamed}`
   if (disk.readOnly) return 'is read-only'
   if (disk.sizeBytes === 0) return 'has no media inserted'
   if (disk.mounts.length > 0) return `is in use at ${disk.mounts.join(', ')}`
   if (disk.holders.length > 0) return `is held by ${disk.holders.join(', ')}`
   if (disk.lateDriver !== '') return `needs the driver ${disk.lateDriver}, which is not in the initrd`
   // Such a disk often holds a backup, and may be unplugged at the next boot.
-  if ((disk.hotplug || disk.transport === 'usb') && !hasStableName(disk, criteria))
+  if ((disk.hotplug || disk.transport === 'usb') && !isWanted)
     return `${disk.transport === 'usb' ? 'is a USB disk' : 'is hot-pluggable'}: ${unlessNamed}`
   return undefined
 }
@@ -251,14 +283,24 @@ function isNamed(disk: DiskFacts, { device }: DiskCriteria): boolean {
 const unlessNamed = 'it is used only if install.device gives its /dev/disk/by-id path'
 
 /** Whether a permanent name was configured: `/dev/sda` can be another disk on the next machine. */
-function hasStableName(disk: DiskFacts, { device }: DiskCriteria): boolean {
-  return disk.aliases.includes(device)
+function hasStableName(disk: DiskFacts, criteria: DiskCriteria): boolean {
+  const { device, selector = {} } = criteria
+  return disk.aliases.includes(device) || (namesOneDisk(selector) && isSelected(disk, criteria))
 }
 
-function compareRanked(a: RankedDisk, b: RankedDisk): number {
+function isSelected(disk: DiskFacts, { selector }: DiskCriteria): boolean {
+  return selector !== undefined && selects(selector, disk)
+}
+
+function isReserved(disk: DiskFacts, { reserved = [] }: DiskCriteria): boolean {
+  return !disk.hasInstallation && reserved.some((selector) => selects(selector, disk))
+}
+
+function compareRanked(a: RankedDisk, b: RankedDisk, criteria: DiskCriteria): number {
   const contents = { muster: 0, empty: 1, foreign: 2 }
   return (
     Number(b.eligible) - Number(a.eligible) ||
+    Number(isReserved(a.disk, criteria)) - Number(isReserved(b.disk, criteria)) ||
     contents[a.content] - contents[b.content] ||
     rankOf(a.disk) - rankOf(b.disk) ||
     a.disk.sizeBytes - b.disk.sizeBytes ||

@@ -37,6 +37,8 @@ export interface NetworkHealth {
   readonly linksUp: number
   /** Names of those that are switched on without a carrier. */
   readonly dark: readonly string[]
+  /** Set if a wireless link is connected. */
+  readonly wireless?: true
   /** Whether there is an address that is not only link-local. */
   readonly addressed: boolean
   /** Whether there is a default route. */
@@ -103,6 +105,7 @@ export function baselineOf(observation: HealthObservation): HealthBaseline {
     linksUp: observation.linksUp,
     addressed: observation.addressed,
     routed: observation.routed,
+    ...(observation.wireless && { wireless: true }),
     ways: observation.ways.join(','),
     full: pathsOf(observation, isFull),
     lost: pathsOf(observation, isLost),
@@ -281,16 +284,23 @@ const uplinkUnplugged =
 
 /** The links are there and switched on, but have no carrier: another image would not help. */
 function isUnplugged(
-  { links, linksOn, linksUp }: HealthObservation,
+  { links, linksOn, linksUp, wireless }: HealthObservation,
   baseline: HealthBaseline | null,
 ): boolean {
+  if (hasLostWifi(wireless, baseline)) return false
   return linksOn > 0 && linksUp === 0 && links >= numberOf(baseline, 'links')
 }
 
 /** The same for links with a default route: one to a BMC or a storage switch may keep its carrier. */
-function isUplinkUnplugged({ dark }: HealthObservation, baseline: HealthBaseline): boolean {
+function isUplinkUnplugged({ dark, wireless }: HealthObservation, baseline: HealthBaseline): boolean {
+  if (hasLostWifi(wireless, baseline)) return false
   const ways = listOf(baseline, 'ways')
   return ways.length > 0 && ways.every((link) => dark.includes(link))
+}
+
+/** Unlike that of a cable, the carrier of a wireless link depends on the image and the configuration. */
+function hasLostWifi(wireless: true | undefined, baseline: HealthBaseline | null): boolean {
+  return baseline?.['wireless'] === true && !wireless
 }
 
 function isFull({ freeShare }: MountHealth): boolean {

@@ -61,6 +61,9 @@ export const imageFiles = {
   config: 'config.yaml',
 } as const
 
+/** On an ISO, beside `imageFiles`: the live system that firmware loads from the network. */
+export const netbootFile = 'netboot.efi'
+
 /** Size of `config.yaml` on install media, in bytes. */
 export const mediaConfigBytes: number = 256 * 1_024
 
@@ -100,6 +103,14 @@ export const systemPaths = {
   /** A live or recovery system's install media. */
   medium: '/run/muster/medium',
   ...machineMarks,
+  /** The running image, without the changes that the overlay in memory holds. */
+  image: '/run/muster/root',
+  /** Exists in a live system that booted from the network. Holds `named` if the operator named this machine. */
+  netboot: '/run/muster/netboot',
+  /** Exists while muster-data-disks.service has a disk to wait for. */
+  dataDisksAwaited: '/run/muster/data-disks-awaited',
+  /** Lock for changes of data disks and their records. */
+  dataDisksLock: '/run/muster/data-disks.lock',
   /** Exists while this boot cannot be judged: it does not count as a try, and is judged again later. */
   unjudged: '/run/muster/unjudged',
   /** In a live system: names of the kernel modules that the initrd has, one per line. */
@@ -152,6 +163,10 @@ export const configPaths = {
   receipt: 'install.json',
   /** Highest epoch, blessed and rejected images, baseline before an upgrade. */
   images: 'images.json',
+  /** JSON: the signed manifests of the images in the slots, for network boot. */
+  manifests: 'manifests.json',
+  /** JSON: a `DataDiskRecord` for each data disk. */
+  dataDisks: 'data-disks.json',
   sshKeys: 'ssh',
   /** JSON: a reset that the next boot performs. */
   reset: 'reset.json',

@@ -71,17 +71,8 @@ export function planMounts(install: Readonly<Record<string, unknown>> | undefine
     const refuse = (message: string, severity: MountProblem['severity'] = 'error'): void => {
       problems.push({ key, index, path: wanted, message, severity })
     }
-    if (!/^\/[^\0\n]+$/.test(path) || path.split('/').some((part) => part === '..' || part === '.')) {
-      refuse('is not an absolute path below /')
-      continue
-    }
-    const against = refused.find((each) => isBelow(path, each.path) || isBelow(each.path, path))
-    const hidden = persistentPaths.find((each) => each !== path && isBelow(each, path))
-    if (against !== undefined) refuse(`cannot be mounted over: ${against.path}: ${against.reason}`)
-    else if (hidden !== undefined)
-      refuse(
-        `cannot be mounted over: it would hide ${hidden}, which is already persistent. List the other directories individually`,
-      )
+    const refusal = mountRefusal(path)
+    if (refusal !== undefined) refuse(refusal)
     else if (kind === 'bind' && persistentPaths.some((each) => isBelow(path, each)))
       refuse('is already persistent', 'warning')
     else if (mounts.some((each) => each.path === path && each.kind !== kind)) refuse('is in both lists')
@@ -95,6 +86,19 @@ export function planMounts(install: Readonly<Record<string, unknown>> | undefine
   }
 }
 
-function isBelow(path: string, directory: string): boolean {
+/** Why nothing may be mounted at a path; undefined if it may. */
+export function mountRefusal(path: string): string | undefined {
+  if (!/^\/[^\0\n]+$/.test(path) || path.split('/').some((part) => part === '..' || part === '.'))
+    return 'is not an absolute path below /'
+  const against = refused.find((each) => isBelow(path, each.path) || isBelow(each.path, path))
+  if (against !== undefined) return `cannot be mounted over: ${against.path}: ${against.reason}`
+  const hidden = persistentPaths.find((each) => each !== path && isBelow(each, path))
+  return (
+    hidden &&
+    `cannot be mounted over: it would hide ${hidden}, which is already persistent. List the other directories individually`
+  )
+}
+
+export function isBelow(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`)
 }

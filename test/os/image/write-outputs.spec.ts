@@ -40,6 +40,7 @@ describe.skipIf(imageToolsLacking !== '')(`what a build hands out${skipNote(imag
       imageFiles.loader,
       'sbom.spdx.json',
       'live.efi',
+      'netboot.efi',
     ]
     for (const name of made) writeFileSync(join(work, name), name)
     const parts = {

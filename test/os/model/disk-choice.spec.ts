@@ -55,6 +55,55 @@ const receipt: InstallReceipt = {
 }
 const foreign: Partial<DiskFacts> = { table: 'gpt', partitions: ['data'] }
 
+describe('a selector for the system disk', () => {
+  const disks = [
+    disk('/dev/nvme0n1', { transport: 'nvme', model: 'Fast (M.2)', serial: 'N1', sizeBytes: 512e9 }),
+    disk('/dev/sda', { serial: 'S1', sizeBytes: 128e9 }),
+    disk('/dev/sdb', { serial: 'H1', sizeBytes: 4e12, isRotational: true, ...foreign }),
+    disk('/dev/sdc', { transport: 'usb', serial: 'U1', sizeBytes: 128e9 }),
+    disk('/dev/sdi', { transport: 'iscsi', serial: 'I1', sizeBytes: 128e9 }),
+    disk('/dev/mmcblk0', { transport: 'mmc', hotplug: true }),
+  ]
+  const outcome = (criteria: Partial<DiskCriteria>, among = disks): string => {
+    const choice = chooseDisk(among, { ...wishes, ...criteria })
+    return choice.kind === 'none' ? choice.cause : `${choice.kind} ${choice.disk.path}`
+  }
+
+  it.each([
+    [{ kind: 'ssd' }, 'install /dev/sda'],
+    [{ max_size: '128GB' }, 'install /dev/sda'],
+    [{ min_size: '128GiB', max_size: '1T' }, 'install /dev/nvme0n1'],
+    [{ model: 'fast (m.*' }, 'install /dev/nvme0n1'],
+    [{ serial: ['S0', 'S1'] }, 'install /dev/sda'],
+    [{ path: '/dev/disk/by-id/sda' }, 'install /dev/sda'],
+    [{ kind: 'usb' }, 'install /dev/sdc'],
+    [{ serial: 'S' }, 'no-disk'],
+    [{ min_size: '500GB' }, 'ambiguous'],
+    [{ kind: 'hdd' }, 'has-data'],
+  ] as const)('%j: %s', (selector, expected) => expect(outcome({ selector })).toBe(expected))
+
+  it('starts an installation on another disk, and wipes no stand-in for a failed system disk', () => {
+    expect(outcome({ selector: { kind: 'ssd' } }, [...disks, disk('/dev/sdd', installed)])).toBe(
+      'boot-installed /dev/sdd',
+    )
+    expect(outcome({ selector: { kind: 'hdd' }, wipe: 'foreign' })).toBe('install /dev/sdb')
+    expect(outcome({ selector: { kind: 'hdd' }, wipe: 'foreign', wasInstalled: true })).toBe('has-data')
+  })
+
+  it('is not needed to keep the system off a data disk', () => {
+    expect(outcome({ reserved: [{ kind: 'nvme' }] })).toBe('install /dev/sda')
+    const dataLabel = { name: 'volumes', uuid: '', isEncrypted: false }
+    expect(outcome({ wipe: 'foreign' }, [disk('/dev/sda', { ...foreign, dataLabel })])).toBe('has-data')
+  })
+
+  it('leaves an installed machine alone after a network boot, whatever the configuration says', () => {
+    const criteria = { reinstall: 'wipe', device: '/dev/disk/by-id/sda' } as const
+    const among = [...disks, disk('/dev/sdd', installed)]
+    expect(outcome(criteria, among)).toBe('install /dev/sda')
+    expect(outcome({ ...criteria, isFirstOnly: true }, among)).toBe('boot-installed /dev/sdd')
+  })
+})
+
 describe('chooseDisk', () => {
   const never: readonly (readonly [string, Partial<DiskFacts>])[] = [
     ['removable', { removable: true }],

@@ -77,6 +77,8 @@ const variants = {
     tree: { 'usr/lib/systemd/systemd': script('exit 1') },
     more: ['--arch', 'arm64'],
   },
+  /** With an access point. */
+  wifi: { version: '1.0.0', tree: {}, more: ['--wifi', '--packages', 'hostapd'] },
   signed: { version: '2.0.0', tree: {}, keys: 'owner' },
   'signed-next': { version: '2.1.0', tree: {}, keys: 'next' },
   'signed-panics': { version: '2.2.0', tree: { 'usr/lib/systemd/systemd': script('exit 1') }, keys: 'next' },

@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
 import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { dataPathOf } from '../../../config/index.ts'
+import { dataDiskRules } from '../../model/data-disks.ts'
 import { persistentPaths, systemPaths } from '../../model/layout.ts'
 import { planMounts } from '../../model/wanted-mounts.ts'
 import { isWithin, parseFstab } from '../fstab.ts'
@@ -24,7 +25,8 @@ export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonl
     mounts.findLast(({ target }) => isWithin(posix.normalize(path), target))?.persists === true
   const loss = (path: string, holds: string): Pick<RuleViolation, 'message' | 'suggestion'> => ({
     message: `${path} is in memory on a machine that runs muster's image: ${holds} would be lost at each reboot`,
-    suggestion: 'Add its directory to `install.bind_mounts`, or mount a disk there with /etc/fstab.',
+    suggestion:
+      'Add its directory to `install.bind_mounts`, or mount a disk there with `install.data_disks`.',
   })
   const ofFlags = flags.flatMap(({ path, line, name, value }): readonly RuleViolation[] => {
     const data = dataPathOf(name, value)
@@ -70,6 +72,7 @@ function mountsOf({ config, files, commands }: Site): readonly Mount[] {
       target: path,
       persists: kind === 'bind',
     })),
+    ...dataDiskRules(config.machine.install).map(({ mount }) => onDisk(mount)),
     ...fstab
       .filter(({ backing, target }) => backing !== 'none' && target.startsWith('/'))
       .map(({ target, backing }) => ({ target, persists: backing !== 'memory' })),

@@ -4,7 +4,7 @@
 # request, is erased after the data, so the next boot resumes if power is lost before then.
 #
 # If KEYS-ONLY is not empty, the disk is encrypted, and only the keys are overwritten: the header of the data, and the config partition. The images
-# hold no secrets. Extra partitions are never encrypted.
+# hold no secrets. Extra partitions are never encrypted. A data disk has one partition, which takes the place of the config partition.
 disk=$1
 encrypted=$2
 failed=
@@ -27,7 +27,7 @@ data='' config='' images=''
 for path in /sys/class/block/"$disk"/"$disk"*; do
   [ -e "$path/partition" ] || continue
   case $(name_of "${path##*/}") in
-    muster-config) config=${path##*/} ;;
+    muster-config | muster-data-*) config=${path##*/} ;;
     muster-esp | muster-a | muster-b | muster-recovery) images="$images ${path##*/}" ;;
     *) data="$data ${path##*/}" ;;
   esac

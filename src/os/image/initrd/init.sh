@@ -2,7 +2,7 @@
 # The first program of every muster machine. It finds the image that the kernel's command line names by hash, lets the
 # kernel verify each of its blocks, and hands over to it. docs/image.md describes the disk.
 #
-#   live       medium by image-id -> loop -> dm-verity -> overlay in memory
+#   live       medium by image-id, or netboot.sh -> loop -> dm-verity -> overlay in memory
 #   installed  disk that the firmware booted from -> the slot that verifies -> overlay; /config, /persist and /efi of that disk
 #   recovery   as installed, from the slot muster-recovery alone; of the disk /config and /efi, so that an image can be put in place
 #
@@ -221,8 +221,12 @@ open_installed() {
   return 1
 }
 
-disk='' slot='' medium='' bootedFrom=''
-if [ "$mode" = live ]; then
+disk='' slot='' medium='' bootedFrom='' server=''
+if [ "$mode" = live ] && [ -e /etc/muster/netboot.sh ]; then
+  # shellcheck source=src/os/image/initrd/netboot.sh
+  . /etc/muster/netboot.sh
+  open_network || fail "the image from $server is damaged"
+elif [ "$mode" = live ]; then
   within_time open_live || fail "no install media with image $root was found: write the ISO to it unmodified, or attach the ISO as a virtual CD"
   tell "install media /dev/$medium verified"
 else
@@ -282,18 +286,39 @@ put_machine_id() {
   cat $file >$top/etc/machine-id
 }
 
+# Sets `dataDisk` to the disk that has a partition with this id.
+find_data_disk() {
+  for dataDisk in $(disks); do has_unique_id "$dataDisk" "$1" && return 0; done
+  return 1
+}
+
+# The data disks that the request names. One that an interrupted attempt has finished is crossed out.
+erase_data_disks() {
+  request=$top/config/reset.json
+  for uuid in $(grep -oE '[0-9a-f-]{36}' $request); do
+    if within_time find_data_disk "$(echo "$uuid" | tr -d -)" && sh /etc/muster/erase.sh "$dataDisk" "$encrypted"; then
+      sed "s/$uuid//" $request >$request.part && sync && mv $request.part $request && sync
+    else
+      unerased="the data disk with the UUID $uuid"
+    fi
+  done
+}
+
 # `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
+  unerased=''
+  erase_data_disks
   keysOnly=$encrypted
   [ ! -e $top/config/keys/was-used ] || keysOnly=''
   umount $top/config
   [ -z "$encrypted" ] || dmsetup remove --noudevsync muster-config
-  if sh /etc/muster/erase.sh "$disk" "$keysOnly"; then
+  sh /etc/muster/erase.sh "$disk" "$keysOnly" || unerased="/dev/$disk${unerased:+ and $unerased}"
+  if [ -z "$unerased" ]; then
     tell "/dev/$disk is erased; powering off"
     sleep 10
     poweroff -f
   fi
-  while warn "/dev/$disk could not be fully erased: destroy it before you dispose of the machine"; do sleep 600; done
+  while warn "$unerased could not be fully erased: destroy it before you dispose of the machine"; do sleep 600; done
 }
 
 # Links this image's container images to where k3s looks, and removes the links of the previous image.
@@ -317,6 +342,7 @@ mount --bind /proc $top/proc
 # shellcheck source=src/os/image/initrd/unlock.sh
 . /etc/muster/unlock.sh
 if [ "$mode" = live ]; then end_unsealing; else unlock_disk; fi
+[ -z "$server" ] || fetch_config
 case $mode in
   installed)
     if ! mount_ext4 muster-config /config rw,nosuid,nodev; then

@@ -153,19 +153,34 @@ export function initrdModules(modulesDep: string): readonly string[] {
   return moduleClosure(modulesDep, [...alwaysLoaded, ...onDemand, ...diskDrivers(modulesDep)])
 }
 
-/** The lists that busybox reads, by their file names, reduced to these modules, which are no longer compressed. */
+/** Wired network cards, and the chips between them and the cable. */
+const networkDriver =
+  /^kernel\/drivers\/net\/((ethernet|hyperv|mdio|phy|vmxnet3)\/|virtio_net|xen-netfront|usb\/(asix|ax88179|cdc_ether|cdc_ncm|lan78xx|r8152))/
+
+/** Paths of the modules that a network boot needs, sorted. */
+export function networkModules(modulesDep: string): readonly string[] {
+  const paths = readDependencies(modulesDep).map(({ path }) => path)
+  return moduleClosure(
+    modulesDep,
+    paths.filter((path) => networkDriver.test(path)),
+  )
+}
+
+/** The lists that busybox reads, by their file names, reduced to `paths`, which are no longer compressed, and `unchanged`. */
 export function moduleLists(
   read: (name: string) => string,
   paths: readonly string[],
+  unchanged: readonly string[] = [],
 ): ReadonlyMap<string, string> {
-  const names = new Set(paths.map((path) => moduleName(path)))
+  const renamed = (path: string, plain: string): string => (unchanged.includes(path) ? path : plain)
+  const names = new Set([...paths, ...unchanged].map((path) => moduleName(path)))
   const reduced = (
     name: string,
     moduleOf: (words: readonly string[]) => string | undefined,
   ): [string, string] => {
     const lines = read(name).split('\n')
     const kept = lines.filter((line) => names.has(moduleName(moduleOf(line.split(/:? |:$/)) ?? '')))
-    return [name, kept.map((line) => `${line.replaceAll(/\.ko\.(xz|zst|gz)\b/g, '.ko')}\n`).join('')]
+    return [name, kept.map((line) => `${line.replaceAll(/(\S+\.ko)\.(?:xz|zst|gz)\b/g, renamed)}\n`).join('')]
   }
   return new Map([
     reduced('modules.dep', (words) => words[0]),

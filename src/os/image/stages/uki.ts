@@ -1,6 +1,7 @@
 import { k3sMark, k3sVersionName, levelName, kernelParameters } from '../../model/layout.ts'
 import { levelMax } from '../../../core/model/level.ts'
 import { MusterError } from '../../../errors/index.ts'
+import { recipesSection } from '../../netboot/entry-recipes.ts'
 import { withSections } from '../pe.ts'
 import type { Verity } from './verity.ts'
 import { type Architecture, architectures } from '../../../system/architectures.ts'
@@ -15,6 +16,8 @@ export interface UkiParts {
   readonly commandLine: string
   readonly kernel: Buffer
   readonly initrd: Buffer
+  /** How a machine rebuilds the image's other entries from this one. */
+  readonly recipes?: Buffer
 }
 
 /** `panic` reboots the machine, so that the failed boot counts as a try. */
@@ -97,7 +100,7 @@ ${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n
 
 /** A unified kernel image. Machines read its first mebibyte only, so the texts come first. Throws ERR_IMAGE_CONTENT. */
 export function makeUki(
-  { stub, osRelease, commandLine, kernel, initrd }: UkiParts,
+  { stub, osRelease, commandLine, kernel, initrd, recipes }: UkiParts,
   more: readonly (readonly [name: string, content: Buffer])[] = [],
 ): Buffer {
   const bytes = withSections(stub, [
@@ -105,6 +108,7 @@ export function makeUki(
     ['.cmdline', Buffer.from(commandLine)],
     ['.linux', kernel],
     ['.initrd', initrd],
+    ...(recipes === undefined ? [] : [[recipesSection, recipes] as const]),
     ...more,
   ])
   if (bytes !== undefined) return bytes

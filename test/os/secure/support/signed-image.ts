@@ -68,6 +68,7 @@ export function signedImage(
   return {
     name: version,
     manifest: { ...manifest, files: Object.fromEntries(digests) },
+    signed: { bytes: new Uint8Array(), signature: new Uint8Array() },
     open: (file) => only(files[file])(),
     keys,
     entries,

@@ -1,0 +1,97 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { apiVersion } from '../../api/resources.ts'
+import { MusterError } from '../../errors/index.ts'
+import type { DataDisks } from '../../os/boot/data-disks.ts'
+import { formatTable } from '../../terminal/table.ts'
+import { rootOf } from '../agent-access.ts'
+import { type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
+import { formatOf, printResource } from '../render.ts'
+
+/** How often a machine looks for a data disk that it is waiting for. */
+const retryMs = 15_000
+/** An optional disk may only be slow to spin up. */
+const optionalTries = 4
+
+export const dataDiskCommands: readonly Command[] = [
+  {
+    path: ['machine', 'disks'],
+    subject: 'machine',
+    summary: "List this machine's disks, with the properties that a selector can match",
+    flags: { ...outputFlag, ...rootFlag },
+    examples: ['muster machine disks', 'muster machine disks -o wide'],
+    run: list,
+  },
+  {
+    path: ['machine', 'forget-disk'],
+    subject: 'machine',
+    summary: 'Give up a lost data disk, so that an empty one can replace it',
+    description: `The machine then selects a disk for NAME again, formats it if it is empty, and starts k3s. The old disk is not
+written. If it was encrypted, only this machine's recovery key opens it afterwards.`,
+    positionals: [{ name: 'NAME' }],
+    flags: rootFlag,
+    examples: ['muster machine forget-disk volumes'],
+    run: async (invocation) => {
+      const { name, description } = await (await dataDisksOf(invocation)).forget(invocation.words[0] ?? '')
+      invocation.terminal.stderr.write(`Forgot the data disk "${name}" (${description}).\n`)
+    },
+  },
+  {
+    path: ['machine', 'mount-disks'],
+    summary: 'Wait for the data disks, and mount them',
+    description: 'Run by systemd if a data disk could not be mounted at boot.',
+    flags: rootFlag,
+    examples: ['muster machine mount-disks'],
+    run: async (invocation) => {
+      const { signal } = invocation
+      const disks = await dataDisksOf(invocation)
+      const { readConfig } = await import('../../config/index.ts')
+      const { placedSources } = await import('../../os/boot/gather-config.ts')
+      const { config, diagnostics } = readConfig(placedSources(rootOf(invocation)), 'machine')
+      if (config === undefined) throw new MusterError('ERR_CONFIG_INVALID', { count: diagnostics.length })
+      const { install } = config.machine
+      const wanted = (await import('../../os/model/data-disks.ts')).dataDiskRules(install).length
+      for (let tries = 1; !signal.aborted; tries++) {
+        const { faults, mounted } = await disks.mount(install)
+        if (faults.length === 0 && (mounted.length === wanted || tries > optionalTries)) return
+        await sleep(retryMs, undefined, { signal }).catch(() => undefined)
+      }
+    },
+  },
+]
+
+async function dataDisksOf(invocation: Invocation): Promise<DataDisks> {
+  const { DataDisks } = await import('../../os/boot/data-disks.ts')
+  const { readFacts } = await import('../../os/boot/machine.ts')
+  const { openMachine } = await import('../../os/boot/open.ts')
+  const root = rootOf(invocation)
+  if (readFacts(root).mode !== 'installed')
+    throw new MusterError('ERR_NOT_INSTALLED', { detail: 'only an installed system has data disks' })
+  return new DataDisks(openMachine(root, (line) => void invocation.terminal.stderr.write(`${line}\n`)))
+}
+
+async function list(invocation: Invocation): Promise<void> {
+  const { listDisks } = await import('../../os/install/list-disks.ts')
+  const { sizeText } = await import('../../os/model/disk-selector.ts')
+  const { dataDiskFaults } = await import('../../system/data-disk-state.ts')
+  const root = rootOf(invocation)
+  const [items, faults] = [await listDisks(root), await dataDiskFaults(root)]
+  const resource = { apiVersion, kind: 'DiskList', items, faults } as const
+  await printResource(invocation.terminal, formatOf(invocation), resource, (view) => {
+    const table = formatTable(
+      [
+        { title: 'DISK', of: ({ device }) => device },
+        { title: 'KIND', of: ({ kind }) => kind },
+        { title: 'SIZE', of: ({ sizeBytes }) => sizeText(sizeBytes) },
+        { title: 'MODEL', of: ({ model }) => model || '-' },
+        { title: 'SERIAL', of: ({ serial }) => serial || '-' },
+        { title: 'CONTENT', of: ({ content }) => content },
+        { title: 'PATHS', of: ({ paths }) => paths.join(' ') || '-', wide: true },
+      ],
+      items,
+      view,
+    )
+    return (
+      table + faults.map(({ message, hint }) => `\nk3s is waiting because ${message}.\n${hint}\n`).join('')
+    )
+  })
+}

@@ -1,0 +1,2 @@
+export type { BootJob, BootProcess } from '../os/netboot/server-process.ts'
+export { startBootProcess } from '../os/netboot/server-process.ts'
