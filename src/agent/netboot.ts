@@ -165,7 +165,11 @@ export class Netboot {
         `the site file of this node has an address in ${own}, which every new machine would share`,
         instead,
       )
-    const text = configForNewMachine(site, { token, voucher })
+    const text = configForNewMachine(site, {
+      token,
+      voucher,
+      isJoining: this.#init.view().chain.newest !== undefined,
+    })
     const error = readConfig([{ path: 'site.yaml', text }], 'machine').diagnostics.find(
       ({ severity }) => severity === 'error',
     )

@@ -1,21 +1,31 @@
 import { isMap, parseDocument } from 'yaml'
 import { tokenKeys } from './read.ts'
 
+export interface NewMachine {
+  readonly token: string
+  readonly voucher: string
+  /** Whether the cluster exists already. */
+  readonly isJoining: boolean
+}
+
+/** With `expect: 1`, a machine that hears no node for seconds bootstraps a second cluster. This outlasts a node's reboot. */
+const joinDelay = '1h'
+
 /**
  * The site's file for a machine that a node installs: with the current token, an unattended install of the image that it
  * has booted, and a new voucher unless that is empty. A file that has all that is returned as it is.
  */
-export function configForNewMachine(
-  text: string,
-  { token, voucher }: { readonly token: string; readonly voucher: string },
-): string {
+export function configForNewMachine(text: string, { token, voucher, isJoining }: NewMachine): string {
   // With this schema every value is text, and is written back as it was: 0644 stays 0644.
   const document = parseDocument(text, { schema: 'failsafe' })
   let isChanged = false
   const set = (block: string, key: string, value: string): void => {
-    if (document.getIn([block, key]) === value) return
-    if (!isMap(document.get(block))) document.set(block, document.createNode({}))
-    document.setIn([block, key], value)
+    const path = [...block.split('.'), key]
+    if (document.getIn(path) === value) return
+    for (let depth = 1; depth < path.length; depth++)
+      if (!isMap(document.getIn(path.slice(0, depth))))
+        document.setIn(path.slice(0, depth), document.createNode({}))
+    document.setIn(path, value)
     isChanged = true
   }
   const remove = (key: string): void => {
@@ -28,6 +38,7 @@ export function configForNewMachine(
     for (const key of tokenKeys) if (key !== 'muster.token') remove(key)
   }
   if (voucher !== '') set('muster', 'voucher', voucher)
+  if (isJoining) set('muster.bootstrap', 'delay', joinDelay)
   set('install', 'auto', 'true')
   for (const key of [
     'source',

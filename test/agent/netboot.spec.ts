@@ -7,7 +7,7 @@ import { readToken } from '../../src/agent/token-config.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { signRequest } from '../../src/components/keys.ts'
 import type { BootJob } from '../../src/components/netboot.ts'
-import { configForNewMachine } from '../../src/config/index.ts'
+import { configForNewMachine, readConfig } from '../../src/config/index.ts'
 
 const { token, operatorKey } = newNetwork({ name: 'shop' })
 const terms = { machines: 2, seconds: 60, macs: [] }
@@ -88,7 +88,7 @@ it('changes only token, voucher and installation in the site file', () => {
   const rest =
     '#cloud-config\nwrite_files:\n  - path: /a # why\n    permissions: 0644\n    content: |\n      1e3\nssh_pwauth: no\nname: "007"\n'
   const change = (text: string, voucher = '') =>
-    configForNewMachine(rest + text, { token: 'new', voucher }).replace(rest, '')
+    configForNewMachine(rest + text, { token: 'new', voucher, isJoining: false }).replace(rest, '')
   expect(change('muster:\n  token_file: /t\ninstall:\n  source: oci:a/b\n', 'v')).toBe(
     'muster:\n  token: new\n  voucher: v\ninstall:\n  auto: true\n',
   )
@@ -98,3 +98,11 @@ it('changes only token, voucher and installation in the site file', () => {
   const ready = 'muster:   {token: new}\ninstall:   {auto: true}\n'
   expect(change(ready)).toBe(ready)
 })
+
+it.each(['muster: {bootstrap: {expect: 1}}', 'p2p: {network_token: old}'])(
+  'keeps a joining machine from bootstrapping: %s',
+  (site) => {
+    const text = configForNewMachine(site, { token, voucher: '', isJoining: true })
+    expect(readConfig([{ path: '', text }], 'machine').config?.bootstrapDelayMs).toBe(3_600_000)
+  },
+)

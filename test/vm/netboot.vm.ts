@@ -41,6 +41,8 @@ muster ${command} --key /run/operator.key`,
     const booting = await powerOn(machine)
     await booting(/muster: role: /)
     await booting(isGood)
+    const [, address] = /muster: role: \S+ \S+ ([\d.]+)/.exec(lab.console(machine))!
+    expect(await shell(lab, 'm1', 'muster get addresses')).toContain(address)
   }
 
   it('starts as a site of one that admits by voucher, and whose token was rotated', async () => {
@@ -68,8 +70,6 @@ muster ${command} --key /run/operator.key`,
   it('lets that machine install another by HTTP, which joins', async () => {
     await signed('m2', `netboot open --mac ${machineMac(3)} --for 2h`)
     await installsAndJoins('m3', 'HTTP')
-    const { items } = JSON.parse(await shell(lab, 'm1', 'muster get addresses -o json'))
-    expect(items).toHaveLength(3)
     await lab.cut('m2')
   })
 
