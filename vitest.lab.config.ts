@@ -51,6 +51,7 @@ const long = [
   'clocks',
   'dockerfile',
   'channel',
+  'mixed-site',
   'token-alone',
   'dashboard',
   'observing',
