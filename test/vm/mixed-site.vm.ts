@@ -93,7 +93,10 @@ describe.skipIf(isSkipped)(`a site with two architectures${skipNote}`, () => {
       const rollout = JSON.parse(
         await mustExec(lab, 'm1', ask, 20).catch(() => '{}'),
       ) as Partial<RolloutResource>
-      return rollout.state === 'done' || rollout.state === 'halted' ? rollout : undefined
+      // The state is also `done` while the other node is unreachable.
+      const isDone =
+        rollout.state === 'done' && rollout.items?.every(({ progress }) => progress === 'done') === true
+      return isDone || rollout.state === 'halted' ? rollout : undefined
     })
     expect(ended).toMatchObject({ state: 'done', items: [{ progress: 'done' }, { progress: 'done' }] })
     expect(await running()).toEqual([`x86_64 ${idOf('b')}`, `aarch64 ${idOf('arm-b')}`])
