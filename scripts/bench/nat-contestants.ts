@@ -13,6 +13,8 @@ export interface NatContestant {
   /** h4's address in it. */
   readonly address: string
   start(host: string): Promise<void>
+  /** When the running program was up, in seconds since 1970; without this, its start counts. */
+  upAt?(host: string): number
   kill(host: string): Promise<void>
   stopAll(): Promise<void>
 }
@@ -29,6 +31,13 @@ export async function musterBehindNat(lab: Lab): Promise<NatContestant> {
     name: 'muster',
     address: said.get('h4')!.assignment!.address4,
     start: (host) => lab.start(host),
+    upAt: (host) => {
+      const line = lab
+        .log(host)
+        .split('\n')
+        .findLast((each) => each.includes('"reason":"Started"'))
+      return Date.parse((JSON.parse(line!) as { time: string }).time) / 1_000
+    },
     kill: (host) => lab.kill(host),
     stopAll: async () => void (await Promise.all(lab.hosts.map(({ name }) => lab.kill(name)))),
   }

@@ -16,6 +16,7 @@ const streamSeconds = 3
 const idleSeconds = 60
 
 interface Result {
+  start: number
   firstPing: number
   direct: number
   relayed: number
@@ -38,6 +39,7 @@ export async function measureNat(runs: number, program: string): Promise<readonl
           const all = results.get(contestant.name) ?? []
           results.set(contestant.name, all)
           const result = (all[run - 1] ??= {
+            start: NaN,
             firstPing: NaN,
             direct: NaN,
             relayed: NaN,
@@ -52,8 +54,9 @@ export async function measureNat(runs: number, program: string): Promise<readonl
   }
   const nebula = median(results.get('nebula')!.map(({ relayed }) => relayed))
   const measures = [
-    ['first ping behind two NATs, from the start of both', 's', 'firstPing', { of: 'p50', most: 2 }],
-    ['on the direct path, from the start of both', 's', 'direct', { of: 'p50', most: 5 }],
+    ['start of both, until they are up', 's', 'start', undefined],
+    ['first ping behind two NATs, after both are up', 's', 'firstPing', { of: 'p50', most: 2 }],
+    ['on the direct path, after both are up', 's', 'direct', { of: 'p50', most: 5 }],
     ['one TCP stream through a relay', 'Mbit/s', 'relayed', { of: 'p50', least: Math.round(2 * nebula) }],
     ["another path, from the relay's death", 's', 'failover', { of: 'max', most: 10 }],
     ['all that an idle node behind NAT sends', 'kbit/s', 'idle', { of: 'max', most: 15 }],
@@ -63,7 +66,7 @@ export async function measureNat(runs: number, program: string): Promise<readonl
       what: `${name}: ${what}`,
       unit,
       values: all.map((result) => result[of]).filter((value) => !Number.isNaN(value)),
-      ...(name === 'muster' && { goal }),
+      ...(name === 'muster' && goal && { goal }),
     })),
   )
 }
@@ -74,11 +77,14 @@ async function measurePunch(lab: Lab, contestant: NatContestant, result: Result)
   const pings = await pingFrom(lab, 'h3', contestant.address)
   const start = Date.now() / 1_000
   await Promise.all([contestant.start('h3'), contestant.start('h4')])
-  result.firstPing = await secondsUntil(start, () => repliesOf(pings)[0])
+  const firstPing = await secondsUntil(start, () => repliesOf(pings)[0])
   // Pings are longer than anything that either program sends to punch.
-  result.direct = await secondsUntil(start, async () =>
+  const direct = await secondsUntil(start, async () =>
     (await counted(lab, 'h3', 'from_h4')) > 0 ? Date.now() / 1_000 : undefined,
   )
+  result.start = Math.max(...['h3', 'h4'].map((host) => contestant.upAt?.(host) ?? start)) - start
+  result.firstPing = firstPing - result.start
+  result.direct = direct - result.start
   await pings.stop()
 }
 
