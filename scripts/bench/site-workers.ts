@@ -8,6 +8,8 @@ import { createClock } from '../../src/adapters/clock.ts'
 import { createCrypto, tokenPrimitives } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
+import { linksWithoutStretch } from '../../src/adapters/libp2p/link-setup.ts'
+import { defaultLimits } from '../../src/adapters/libp2p/settings.ts'
 import { nativeBytes } from '../../src/adapters/tun/native-bytes.ts'
 import { createOverlayDevice, kernelEnds } from '../../src/adapters/tun/overlay-device.ts'
 import { Agent } from '../../src/agent/agent.ts'
@@ -43,6 +45,9 @@ const k3s = new VirtualK3s(() => true)
 const nothing = (): void => undefined
 const logger = { debug: nothing, info: nothing, warn: nothing, error: console.error } as unknown as Logger
 
+/** A node pings less often the more links it has. A worker's network does not know of those in memory. */
+const stretch = Math.max(1, Number(count) / linksWithoutStretch)
+
 interface Worker {
   readonly links: Set<NodeId>
   tell: (event: NetworkEvent) => void
@@ -75,6 +80,10 @@ async function networkOf(self: NodeId, identitySeed: Uint8Array): Promise<[Netwo
       remembered: [],
       discovery: { mdns: false, beacon: false, dht: false },
       protocolVersion,
+      limits: {
+        linkIdleMs: defaultLimits.linkIdleMs * stretch,
+        roundTripMs: defaultLimits.roundTripMs * stretch,
+      },
     },
   )
   const worker: Worker = { links: new Set(), tell: nothing }

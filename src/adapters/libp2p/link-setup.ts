@@ -15,7 +15,7 @@ import type { SendQueue } from './send-queue.ts'
 import type { NetworkLimits } from './settings.ts'
 
 /** With more links than this, each one is pinged less often than configured, so that the total stays small. */
-const linksWithoutStretch = 20
+export const linksWithoutStretch = 20
 
 export interface LinkSetupInit {
   readonly self: NodeId
