@@ -18,6 +18,7 @@ import { splitRelays } from '../core/model/relay.ts'
 import type { NodeGlance } from '../core/node.ts'
 import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
+import type { NodeStatus } from '../core/status/types.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { errorText, MusterError } from '../errors/index.ts'
 import { Agent } from './agent.ts'
@@ -361,7 +362,8 @@ async function serve(
     await api.start()
     await running.observing.start()
     await agent.start()
-    endStatusTimer = startStatusTimer(agent, () => api.status(), running.observing)
+    let latest: NodeStatus | undefined
+    endStatusTimer = startStatusTimer(agent, () => (latest = api.status()), running.observing)
     running.clock.start()
     nodeController.start()
     void apiAddress?.start()
@@ -370,7 +372,7 @@ async function serve(
     logger.info({ reason: 'Started' }, 'agent started')
     failedStarts.forget()
     notifier.notify({ ready: true, status: 'discovering other nodes' })
-    endWaitLog = new WaitLog(logger).watch(() => api.status())
+    endWaitLog = new WaitLog(logger).watch(() => latest ?? api.status())
     const watchdog = startWatchdog(agent, api, components)
     const evaluation = running.evaluateTrial(ending)
     const failure = await Promise.race([

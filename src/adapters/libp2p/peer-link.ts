@@ -338,36 +338,36 @@ export class PeerLink {
     const { limits } = this.#init
     const stretch = this.#init.stretch()
     const idleMs = limits.linkIdleMs * stretch
-    this.#watch = setTimeout(
-      () => {
-        const now = performance.now()
-        if (this.#probedAt !== undefined && now - this.#probedAt >= limits.linkAnswerMs) {
-          this.end({
-            reason: `no response for ${Math.round((now - this.#receivedAt) / 1_000)} s`,
-            replaced: false,
-          })
-          return
-        }
-        if (this.#writingAt !== undefined && now - this.#writingAt >= limits.linkWriteMs) {
-          // What waits is out of date, and the core repeats what it needs.
-          this.#init.queue.clear()
-          this.end({
-            reason: `the peer has not read any data for ${Math.round((now - this.#writingAt) / 1_000)} s`,
-            replaced: false,
-          })
-          return
-        }
-        const isSilent = this.#probedAt === undefined && now - this.#receivedAt >= idleMs
-        if (isSilent) this.#probedAt = now
-        // Measured apart from messages between members: their answers show how busy a node is, not how far away it is.
-        if (isSilent || now >= this.#measureAt) {
-          this.#measureAt = now + limits.roundTripMs * stretch
-          this.#ping(now)
-        }
-        this.#watchSilence()
-      },
-      Math.min(idleMs, limits.linkAnswerMs) / 2,
-    )
+    const periodMs = Math.min(idleMs, limits.linkAnswerMs) / 2
+    // Links that await no response are checked at the same moments, so that a hundred of them wake the process once.
+    const sinceTickMs = this.#probedAt === undefined ? Math.floor(performance.now() % periodMs) : 0
+    this.#watch = setTimeout(() => {
+      const now = performance.now()
+      if (this.#probedAt !== undefined && now - this.#probedAt >= limits.linkAnswerMs) {
+        this.end({
+          reason: `no response for ${Math.round((now - this.#receivedAt) / 1_000)} s`,
+          replaced: false,
+        })
+        return
+      }
+      if (this.#writingAt !== undefined && now - this.#writingAt >= limits.linkWriteMs) {
+        // What waits is out of date, and the core repeats what it needs.
+        this.#init.queue.clear()
+        this.end({
+          reason: `the peer has not read any data for ${Math.round((now - this.#writingAt) / 1_000)} s`,
+          replaced: false,
+        })
+        return
+      }
+      const isSilent = this.#probedAt === undefined && now - this.#receivedAt >= idleMs
+      if (isSilent) this.#probedAt = now
+      // Measured apart from messages between members: their answers show how busy a node is, not how far away it is.
+      if (isSilent || now >= this.#measureAt) {
+        this.#measureAt = now + limits.roundTripMs * stretch
+        this.#ping(now)
+      }
+      this.#watchSilence()
+    }, periodMs - sinceTickMs)
   }
 
   #ping(now: number): void {

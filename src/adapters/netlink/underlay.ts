@@ -33,7 +33,9 @@ export async function mtuOverLinks(
     ({ ifname = device, flags = [], mtu }) =>
       !flags.includes('LOOPBACK') && ifname !== device && !isContainerLink(ifname) && mtu !== undefined,
   )
-  const routed = await linksTo(run, hosts)
+  // Routes matter only if the links differ, and asking for them starts a program.
+  const isUniform = outward.every(({ mtu }) => mtu === outward[0]?.mtu)
+  const routed = await linksTo(run, isUniform ? [] : hosts)
   const used = outward.filter(({ ifname = '' }) => routed.has(ifname))
   // Before there are peers, they will most likely be on a network of several machines.
   const shared = outward.filter(({ flags = [] }) => !flags.includes('POINTOPOINT'))

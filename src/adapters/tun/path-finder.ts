@@ -5,7 +5,7 @@ import { TokenBucket } from '../../core/model/token-bucket.ts'
 import type { OverlayPath, OverlayPeer, OverlayReach } from '../../core/overlay/intent.ts'
 import { OwnEndpoints } from '../../core/overlay/own-endpoints.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
-import { formatEndpoint, isPrivate } from '../../core/overlay/path.ts'
+import { formatEndpoint, isPrivateEndpoint } from '../../core/overlay/path.ts'
 import type { PathContext, Sending } from '../../core/overlay/peer-path.ts'
 import { isDetour, PeerPath } from '../../core/overlay/peer-path.ts'
 import type { RelayNeed } from '../../core/overlay/relay-choice.ts'
@@ -141,7 +141,7 @@ export class PathFinder {
     if (route === undefined) return undefined
     const rtt = proof === undefined ? {} : { rttMs: proof.roundTripMs }
     if (!isDetour(route)) {
-      const kind = isPrivate(route.host) ? 'lan' : 'direct'
+      const kind = isPrivateEndpoint(route) ? 'lan' : 'direct'
       return { kind, transport: 'udp', endpoint: formatEndpoint(route), ...rtt }
     }
     const transport = route.isStream(destination) ? 'tcp' : 'udp'

@@ -35,7 +35,7 @@ export function mergeEvents(sources: readonly EventSource[], now: Instant): read
   for (const one of placed) {
     const { scope } = kindOf(one.entry.code)
     const group = scope === 'node' ? undefined : open.get(contentOf(one.entry))
-    const isRepeated = group?.some(({ source }) => source === one.source) === true
+    const isRepeated = group !== undefined && hasSource(group, one.source)
     if (
       group === undefined ||
       (scope === 'observed' && (isRepeated || one.at - group[0]!.at > sameWithinMs))
@@ -45,6 +45,10 @@ export function mergeEvents(sources: readonly EventSource[], now: Instant): read
     } else if (!isRepeated) group.push(one)
   }
   return afterTheirPlans(groups.map(mergedOf)).toSorted((a, b) => a.at - b.at || a.generation - b.generation)
+}
+
+function hasSource(group: readonly Placed[], source: EventSource): boolean {
+  return group.some((one) => one.source === source)
 }
 
 const contents = new WeakMap<Entry, string>()
@@ -87,7 +91,7 @@ function withoutRedundant(placed: readonly Placed[], self: NodeId): readonly Pla
 
 function mergedOf(records: readonly Placed[]): Merged {
   const { entry } = records[0]!
-  const exact = records.filter(({ isEstimated }) => !isEstimated)
+  const exact = records.length === 1 ? records : records.filter(({ isEstimated }) => !isEstimated)
   const { at, isEstimated } = timeOf(exact.length > 0 ? exact : records, entry.code)
   const plan = entry.base === noBase || kindOf(entry.code).scope !== 'cluster' ? '' : entry.key
   return { at, isEstimated, plan, generation: entry.generation, records }
@@ -132,7 +136,7 @@ function asClaim({ signer, ...others }: Entry['fields']): Entry['fields'] {
 /** The record that dates an event: usually the earliest. */
 function timeOf(records: readonly Placed[], code: string): Placed {
   // Otherwise a node could seem to recover before it failed.
-  if (code === 'ConditionRecovered') return records.at(-1)!
+  if (code === 'ConditionRecovered' || records.length === 1) return records.at(-1)!
   const [first, second, third] = records
   // One node alone must not be able to move an event of the cluster far.
   const isOutlier =
@@ -143,7 +147,7 @@ function timeOf(records: readonly Placed[], code: string): Placed {
 /** An estimate can be a little early. It must not put an event before the plan under which it happened. */
 function afterTheirPlans(merged: readonly Merged[]): readonly Merged[] {
   const plans = new Map(
-    merged.flatMap(({ plan, generation, at }) => (plan === '' ? [] : [[generation, at] as const])),
+    merged.filter(({ plan }) => plan !== '').map(({ generation, at }) => [generation, at]),
   )
   return merged.map((one) => {
     const earlyMs = (plans.get(one.generation) ?? one.at) - one.at

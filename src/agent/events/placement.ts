@@ -34,6 +34,13 @@ const toleranceMs = 60_000
 /** A plan that arrives this soon after a start or a reconnect may be old. */
 const catchUpMs = 15_000
 
+const returnCodes: ReadonlySet<string> = new Set([
+  'AgentStarted',
+  'AgentRecovered',
+  'Reconnected',
+  'NodeReachable',
+])
+
 /** No agent restarts faster. */
 const restartMs = 1_000
 
@@ -84,10 +91,7 @@ export function placeEntries(sources: readonly EventSource[], now: Instant): rea
 
 /** The plans that a start got at the same moment as the other nodes. */
 function anchorsOf(entries: readonly Entry[]): readonly Entry[] {
-  const returns = entries.filter(
-    ({ code, generation }) =>
-      generation >= 0 && /^(AgentStarted|AgentRecovered|Reconnected|NodeReachable)$/.test(code),
-  )
+  const returns = entries.filter(({ code, generation }) => generation >= 0 && returnCodes.has(code))
   return entries.filter(
     ({ base, generation, at }) =>
       base === generation - 1 && base >= -1 && !returns.some((one) => Math.abs(at - one.at) < catchUpMs),

@@ -7,6 +7,8 @@ export const secretLengthMin = 8
 /** Takes secrets out of texts that leave this node: those that it knows, and whatever has the form of one. */
 export class Scrubber {
   readonly #secrets: () => readonly string[]
+  /** Most nodes of a site have the same note. */
+  #last: { readonly secrets: readonly string[]; readonly text: string; readonly shown: string } | undefined
 
   constructor(secrets: () => readonly string[]) {
     this.#secrets = secrets
@@ -15,14 +17,10 @@ export class Scrubber {
   /** For a sentence of muster, which may quote k3s or a configuration. */
   text(text: string): string {
     if (text.length < secretLengthMin) return text
-    let shown = text
-    for (const secret of this.#secrets()) shown = withoutKnown(shown, secret)
-    return withoutPrivateKeys(withoutCredentials(redact(shown)))
-      .replaceAll(/(?<![\w-])(--([\w-]+)[ =]["']?)[^\s"'`]{8,}/g, (all, flag: string, name: string) =>
-        isSecretName(name) && !all.includes(' --') ? `${flag}…` : all,
-      )
-      .replaceAll(/\b(Bearer|Basic) [\w+/=.~-]{8,}/g, '$1 …')
-      .replaceAll(/AGE-SECRET-KEY-\w+/g, 'AGE-SECRET-KEY-…')
+    const secrets = this.#secrets()
+    if (this.#last?.secrets !== secrets || this.#last.text !== text)
+      this.#last = { secrets, text, shown: scrubbed(text, secrets) }
+    return this.#last.shown
   }
 
   /** For the output of any program. It also hides the value after a word such as `password`. */
@@ -39,6 +37,17 @@ export class Scrubber {
       typeof inner === 'string' ? this.text(inner) : inner,
     ) as T
   }
+}
+
+function scrubbed(text: string, secrets: readonly string[]): string {
+  let shown = text
+  for (const secret of secrets) shown = withoutKnown(shown, secret)
+  return withoutPrivateKeys(withoutCredentials(redact(shown)))
+    .replaceAll(/(?<![\w-])(--([\w-]+)[ =]["']?)[^\s"'`]{8,}/g, (all, flag: string, name: string) =>
+      isSecretName(name) && !all.includes(' --') ? `${flag}…` : all,
+    )
+    .replaceAll(/\b(Bearer|Basic) [\w+/=.~-]{8,}/g, '$1 …')
+    .replaceAll(/AGE-SECRET-KEY-\w+/g, 'AGE-SECRET-KEY-…')
 }
 
 /** Also hides the beginning of the secret where a message was cut within it. */

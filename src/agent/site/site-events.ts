@@ -6,6 +6,7 @@ import type { NodeId } from '../../core/model/ids.ts'
 import type { NodeView } from '../../core/node.ts'
 import { counted } from '../../core/status/phrases.ts'
 import type { Entry } from '../events/entry.ts'
+import { noBase } from '../events/entry.ts'
 import type { Merged } from '../events/merge.ts'
 import { mergeEvents, presentEvent } from '../events/merge.ts'
 import type { EventSource } from '../events/placement.ts'
@@ -77,7 +78,7 @@ export class SiteEvents {
     const view = this.#init.view()
     const zeroMs = this.#init.timeMs() - view.now
     const name = nodeNames(view)
-    const byPlan = Map.groupBy(this.#merged(view), ({ plan }) => plan)
+    const byPlan = Map.groupBy(this.#mergedWithAllPlans(view), ({ plan }) => plan)
     const items = view.chain.headers
       .slice(-plansMax)
       .map(({ header: { generation, epoch, phase, voters } }) => {
@@ -122,6 +123,13 @@ export class SiteEvents {
       for (const entry of entries) if (!this.#arrivals.has(entry)) this.#arrivals.set(entry, this.#merges)
     this.#last = { own, revision, merged: mergeEvents(sources, view.now) }
     return this.#last.merged
+  }
+
+  /** The last merge will do, unless a difference between plans has arrived since. */
+  #mergedWithAllPlans(view: NodeView): readonly Merged[] {
+    const isNew = (entry: Entry): boolean => entry.base !== noBase && !this.#arrivals.has(entry)
+    const hasNew = this.#sources(view).some(({ entries }) => entries.some(isNew))
+    return hasNew || this.#last === undefined ? this.#merged(view) : this.#last.merged
   }
 
   #gaps(view: NodeView, merged: readonly Merged[], from: number): readonly EventGap[] {

@@ -84,6 +84,7 @@ export class AdmissionControl {
   #shown: readonly unknown[] = []
   /** Why a cluster has refused this node. */
   #refusal: TicketFault | undefined
+  #fingerprint: string | undefined
 
   constructor(context: NodeContext, sources: AdmissionSources) {
     this.#context = context
@@ -398,7 +399,7 @@ export class AdmissionControl {
     })
     return {
       admission: this.#rule.admission,
-      fingerprint: fingerprintOf(self, crypto),
+      fingerprint: (this.#fingerprint ??= fingerprintOf(self, crypto)),
       guests: [
         ...guests,
         ...refused.filter(

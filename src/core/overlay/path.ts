@@ -70,6 +70,14 @@ export function isPrivate(host: string): boolean {
   return address !== undefined && [...local, ...unrouted].some((network) => contains(network, address))
 }
 
+const privateEndpoints = new WeakMap<UdpEndpoint, boolean>()
+
+/** `isPrivate` of its host, parsed once: the path to every peer is classified every second. */
+export function isPrivateEndpoint(endpoint: UdpEndpoint): boolean {
+  if (!privateEndpoints.has(endpoint)) privateEndpoints.set(endpoint, isPrivate(endpoint.host))
+  return privateEndpoints.get(endpoint)!
+}
+
 const unrouted = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', 'fc00::/7'].flatMap(
   (network) => parsePrefix(network) ?? [],
 )

@@ -1,7 +1,7 @@
 import type { Instant } from '../model/ids.ts'
 import { PathProof, silentMs } from './path-proof.ts'
 import type { UdpEndpoint } from './path.ts'
-import { choosePath, isPrivate, isRoutable, isSameEndpoint } from './path.ts'
+import { choosePath, isPrivate, isPrivateEndpoint, isRoutable, isSameEndpoint } from './path.ts'
 import type { Probe } from './probe.ts'
 
 /** A peer that was sent nothing for this long gets an empty frame. It keeps the NATs on the path open. */
@@ -125,7 +125,7 @@ export class PeerPath<D extends Detour> {
   /** Whether it is heard at a private address of its own. */
   get isOnLan(): boolean {
     const endpoint = this.#direct?.route ?? this.#heard
-    return endpoint !== undefined && this.#isAnnounced(endpoint) && isPrivate(endpoint.host)
+    return endpoint !== undefined && this.#isAnnounced(endpoint) && isPrivateEndpoint(endpoint)
   }
 
   /** Where the next frame goes. */

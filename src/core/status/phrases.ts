@@ -3,6 +3,7 @@ import { shortId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
 import { membersById } from '../model/member.ts'
 import type { NodeAssignment } from '../model/plan.ts'
+import { assignmentOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import { lockoutOf } from './lockout.ts'
 import type { StatusInput } from './types.ts'
@@ -73,14 +74,12 @@ export function are(count: number): string {
 
 /** Returns a function that names nodes for people: by the name in the plan, else by hostname and short id. */
 export function namesOf(input: Pick<StatusInput, 'plan' | 'view'>): (id: NodeId) => string {
-  const names = new Map(
-    input.view.members.map(({ record }) => [
-      record.nodeId,
-      `${record.facts.hostname} (${shortId(record.nodeId)})`,
-    ]),
-  )
-  for (const one of input.plan?.plan.body.assignments ?? []) names.set(one.nodeId, one.name)
-  return (id) => names.get(id) ?? shortId(id)
+  return (id) => {
+    const assignment = input.plan && assignmentOf(input.plan.plan.body, id)
+    if (assignment !== undefined) return assignment.name
+    const member = membersById(input.view).get(id)
+    return member === undefined ? shortId(id) : `${member.record.facts.hostname} (${shortId(id)})`
+  }
 }
 
 /** Members that count: all except those that are unreachable and no longer in the plan. */

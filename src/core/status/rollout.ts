@@ -255,17 +255,22 @@ export function clockText(minute: number): string {
   return `${two(Math.floor(minute / 60))}:${two(minute % 60)}`
 }
 
+function hasRollout({ plan }: StatusInput): boolean {
+  return hasTarget(rolloutOf(plan?.plan.body ?? {}))
+}
+
 /** Whether the nodes run the rollout's target. False if the operator has to decide. */
 export function rolledOut(input: StatusInput): ConditionDraft {
-  const { state, reason, message, hint } = rolloutSummary(input)
+  const { state, reason, message, hint } = hasRollout(input) ? rolloutSummary(input) : nothing
   const isDone = state === 'none' || (state === 'done' && reason === 'Done')
   return draft('RolledOut', isDone ? 'true' : state === 'halted' ? 'false' : 'unknown', reason, message, hint)
 }
 
 /** What a rollout waits for, on every machine; empty if nothing more happens. */
 export function rolloutWaits(input: StatusInput): readonly WaitingDraft[] {
+  if (!hasRollout(input)) return []
   const { state, message, machines } = rolloutSummary(input)
-  if (state === 'none' || state === 'done') return []
+  if (state === 'done') return []
   const counted = machines.filter(({ progress }) => progress !== 'foreign' && progress !== 'left-out')
   const have = counted.filter(({ progress }) => progress === 'done').length
   return [waitFor('roll-out', message, { have, need: counted.length })]

@@ -70,6 +70,15 @@ it('a lost server, its replacement and its return are in order on every node, wh
   }
 })
 
+it('the plans have changes that came after the last list of events', async () => {
+  const site = new ObservedCluster({ count: 3 })
+  site.run(1_000)
+  await site.events(0)
+  site.run(30_000)
+  const { items } = site.observer(0).plans()
+  expect(items.flatMap(({ changes }) => changes.map(({ code }) => code))).toContain('Bootstrapped')
+})
+
 it('after a power cut of all, what came before stays before, although every clock was reset', async () => {
   const site = ObservedCluster.active({ count: 3 })
   for (const index of [0, 1, 2]) site.cluster.kill(index)

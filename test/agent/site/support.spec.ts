@@ -101,3 +101,11 @@ it('shows the events and saves the bundle on this computer, each through one SSH
   expect(gunzipSync(readFileSync(path)).toString().split(files.log)).toHaveLength(7)
   expect(site.sshCalls).toBe(2)
 })
+
+it('a text that was shown before loses a secret that has become known', () => {
+  let secrets: readonly string[] = []
+  const scrubber = new Scrubber(() => secrets)
+  expect(scrubber.text('refused: swordfish')).toBe('refused: swordfish')
+  secrets = ['swordfish']
+  expect(scrubber.text('refused: swordfish')).toBe('refused: (hidden)')
+})
