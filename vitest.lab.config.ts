@@ -57,6 +57,7 @@ const long = [
   'observing',
   'secrets',
   'connect',
+  'spare-links',
 ].map((name) => `test/lab/${name}.lab.ts`)
 
 /** What takes longest begins first, so that nothing long is left over at the end. */

@@ -8,6 +8,7 @@ import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { type HostObservation, judgeGoal, type LabGoal, observeHosts } from '../../src/lab/observe.ts'
 import { processesWhere } from '../../src/lab/processes.ts'
 import { hostOf, labHome } from '../../src/lab/state.ts'
+import { linkCounts } from '../../test/lab/support/links.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import { lastStart, uptime } from './clock.ts'
 import { residentMegabytes } from './cluster.ts'
@@ -75,7 +76,7 @@ export async function measureLargeSite(
     await reach(lab, 'active')
     add('active on all, from the last start', 's', [uptime() - start])
     add('processor time of each until then', 's', pidsOf(lab).map(processorSeconds))
-    add('links of each at that time', 'links', await linksOf(lab))
+    add('links of each at that time', 'links', await linkCounts(lab))
     await sleep(idleSeconds * 1_000)
     const before = {
       bytes: await controlBytes(lab),
@@ -92,7 +93,7 @@ export async function measureLargeSite(
       bytes.map((sum, at) => ((sum - before.bytes[at]!) * 8) / elapsed / 1_000),
     )
     add('processor use of each in that minute', '% of a core', pidsOf(lab).map(share))
-    add('links of each after that', 'links', await linksOf(lab))
+    add('links of each after that', 'links', await linkCounts(lab))
     add('resident memory of each after that', 'MB', pidsOf(lab).map(residentMegabytes))
     await reach(lab, 'active')
     return figures
@@ -159,18 +160,6 @@ async function reach(lab: Lab, goal: LabGoal): Promise<HostObservation[]> {
       throw new Error(`not ${goal}: ${failure}\n${lacking.join('\n')}`)
     await sleep(lookIntervalMs)
   }
-}
-
-/** TCP connections of the agent's port, as each host's kernel counts them. */
-function linksOf(lab: Lab): Promise<number[]> {
-  const command = ['ss', '-Htn', 'state', 'established', '( sport = :4710 or dport = :4710 )']
-  return Promise.all(
-    lab.hosts.map(async ({ name }) => {
-      const { code, stdout, stderr } = await lab.exec(name, command)
-      if (code !== 0) throw new Error(`${name}: ss: ${stderr}`)
-      return stdout.split('\n').filter(Boolean).length
-    }),
-  )
 }
 
 function pidsOf({ state }: Lab): (number | undefined)[] {
