@@ -150,6 +150,8 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
   const when = isOnlyBanned
     ? ''
     : ` once a server has been unreachable for ${spanText(body.spec.timers.deadAfterMs)}`
+  // The etcd member of a server that is not ready may still run.
+  const risk = spare < 0 ? 'may have no quorum' : 'loses quorum if one more server fails'
   const [first] = away
   const isOnlyUnready = away.every(({ nodeId }) => isHere(nodeId))
   const whyUnready =
@@ -158,7 +160,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     'EtcdRedundant',
     'false',
     'NoSpare',
-    `etcd loses quorum if one more server fails: ${left} of ${servers.length} servers are healthy; down: ${listed(away.map(({ name }) => name))}.`,
+    `etcd ${risk}: ${left} of ${servers.length} servers are healthy; down: ${listed(away.map(({ name }) => name))}.`,
     isOnlyUnready
       ? whyUnready
       : !canDecide(input) || lockoutOf(input) !== undefined

@@ -160,6 +160,12 @@ describe('a server that is missing', () => {
     expect(condition(inputOf(site, { view }), 'EtcdRedundant')?.status).toBe('true')
   })
 
+  it('does not claim a quorum while most servers are not ready', () => {
+    const site = running(3)
+    for (const id of site.servers().slice(1)) site.set(id, { phase: 'k3s-starting' })
+    expect(condition(inputOf(site), 'EtcdRedundant')?.message).toMatch(/^etcd may have no quorum: 1 of 3 /)
+  })
+
   it('leaves the word to the majority that is missing with it', () => {
     const site = running(9)
     for (const id of site
