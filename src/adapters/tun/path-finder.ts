@@ -206,14 +206,18 @@ export class PathFinder {
   #stepAll(now: Instant): Instant {
     let dueAt = Infinity
     let isHeldBack = false
+    const due: PeerRoute[] = []
+    for (const peer of this.#peers.values()) {
+      if (now >= peer.dueAt) due.push(peer)
+      else dueAt = Math.min(dueAt, peer.dueAt)
+    }
     // Who has waited longest comes first.
-    for (const peer of [...this.#peers.values()].toSorted((a, b) => a.dueAt - b.dueAt)) {
-      const isDue = now >= peer.dueAt
-      if (isDue && peer.path.isIdleSearch(now)) {
+    for (const peer of due.toSorted((a, b) => a.dueAt - b.dueAt)) {
+      if (peer.path.isIdleSearch(now)) {
         isHeldBack ||= !this.#searches.take(2 + this.#context.relays.length, now)
         if (isHeldBack) continue
       }
-      if (isDue) this.#step(peer, now)
+      this.#step(peer, now)
       dueAt = Math.min(dueAt, peer.dueAt)
     }
     return isHeldBack ? Math.min(dueAt, now + heldBackMs) : dueAt

@@ -75,7 +75,7 @@ export class SiteObserver {
 
   /** How often a stream should be updated. The work for each line grows with the site. */
   get intervalMs(): number {
-    return Math.min(9_000, Math.max(500, 60 * this.#init.view().membership.members.length))
+    return Math.min(9_000, Math.max(500, 90 * this.#init.view().membership.members.length))
   }
 
   /** Asks the nodes that are due, and waits a few seconds at most. Never rejects. */
