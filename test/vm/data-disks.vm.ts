@@ -99,7 +99,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
         arguments: { driver: 'scsi-hd', bus: 'media.0', drive: 'large', id: 'large' },
       },
     ])
-    await shows(/muster: phase: k3s-ready/)
+    await shows(/the control plane is ready/)
     expect(await run(`cat ${volumes}/text`)).toBe(`${planted}\n`)
   })
 
