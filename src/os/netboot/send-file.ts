@@ -2,7 +2,8 @@ import { open } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import type { BootFile } from './boot-image.ts'
 
-const bufferBytes = 1_024 * 1_024
+/** Node writes a small part, which waits until the socket has room. The kernel then sends a large one directly. */
+const partBytes = { copied: 64 * 1_024, direct: 8 * 1_024 * 1_024 }
 
 /** Responds with a file. Rejects if it cannot be read, or if the client hangs up. */
 export async function respondWith(response: ServerResponse, file: BootFile, type: string): Promise<void> {
@@ -12,7 +13,9 @@ export async function respondWith(response: ServerResponse, file: BootFile, type
   if (Buffer.isBuffer(file)) await write(response, file)
   else {
     await using source = await open(file.path)
-    const buffer = Buffer.allocUnsafe(bufferBytes)
+    const buffer = Buffer.allocUnsafe(partBytes.copied)
+    // Other systems copy everything.
+    const linux = await import('../wiring/sendfile.ts').catch(() => undefined)
     for (let at = 0; at < bytes;) {
       const { bytesRead } = await source.read(
         buffer,
@@ -23,6 +26,13 @@ export async function respondWith(response: ServerResponse, file: BootFile, type
       if (bytesRead === 0) throw new Error(`${file.path} is truncated`)
       await write(response, buffer.subarray(0, bytesRead))
       at += bytesRead
+      if (linux && response.socket)
+        at += linux.sendWithoutCopy(
+          response.socket,
+          source.fd,
+          file.offset + at,
+          Math.min(partBytes.direct, bytes - at),
+        )
     }
   }
   response.end()

@@ -1,0 +1,1 @@
+export { sendWithoutCopy } from '../../adapters/sendfile.ts'
