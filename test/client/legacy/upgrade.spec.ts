@@ -155,9 +155,17 @@ interface Ran {
 async function upgrade(
   change: Partial<LegacyUpgrade['change']> = {},
   abort = AbortSignal.timeout(30_000),
+  onLine = (_line: string): void => undefined,
 ): Promise<Ran> {
   let said = ''
-  const session = unsignedSession(agent.socket, (line) => (said += line), abort)
+  const session = unsignedSession(
+    agent.socket,
+    (line) => {
+      said += line
+      onLine(line)
+    },
+    abort,
+  )
   writeFileSync(join(home, 'names'), names.join('\n'))
   const pace = { workers: 1, isShare: false, window: null, check: '' }
   const code = await upgradeLegacySite(
@@ -256,8 +264,9 @@ it('begins only when the machine that was upgraded by hand is well', async () =>
 it('waits while another server is not ready, and when the machine itself says that it is needed', async () => {
   mark('m3', 'unwell')
   mark('m2', 'needed')
-  setTimeout(() => rmSync(join(home, 'm3/unwell')), 1_500)
-  const { code, said } = await upgrade()
+  const { code, said } = await upgrade({}, undefined, (line) => {
+    if (line.includes('m3 is not ready')) rmSync(join(home, 'm3/unwell'), { force: true })
+  })
   expect(code).toBe(0)
   expect(said).toContain('m2 is next to reboot, but must wait: m3 is not ready, and etcd would lose quorum.')
   expect(said).toContain('m2 is next to reboot, but must wait: m3 is missing.')
