@@ -24,9 +24,8 @@ Inspect the cluster:
 Change the cluster:
   upgrade       Roll out a new image to every node, or upgrade this machine
   rollout       Show, pause, resume or abort a rollout
-  spec          Show or change the cluster-wide settings
+  spec, start   Change cluster-wide settings; bootstrap without missing nodes
   leave, remove Drain this node and remove it; remove a dead node
-  start         Bootstrap the cluster without nodes that are missing
   backup        Save a backup of the cluster to a file; list or verify backups
   restore       Restore the cluster from a backup file
   recover, heal Recover from a lost majority; reunite two clusters
@@ -44,6 +43,7 @@ Set up a site:
   config        Create, validate, show or roll out the configuration
   token, key    Create, show or rotate the network token; manage operator keys
   image         Build or inspect the OS image and its ISO; make Secure Boot keys
+  netboot       Install machines over the network, from an ISO or from a node
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 
 Manage this machine:

@@ -21,7 +21,7 @@ it('the top-level help lists the first word of every visible command exactly onc
 
 it('commands that only muster calls are hidden, but work', async () => {
   expect((await muster(['machine', '--help'])).stdout).toMatch(
-    /Commands:\n {2}machine status .*\n {2}machine seal .*\n\n/,
+    /Commands:\n( {2}machine (status|seal|disks|forget-disk) .*\n){4}\n/,
   )
   for (const words of [['console'], ['machine', 'apply'], ['machine', 'write-release']]) {
     expect(findCommand(commands, words)?.command.hidden).toBe(true)

@@ -88,7 +88,9 @@ describe('systemd units', () => {
         // The units of this computer are loaded too, and are not ours to fix.
         .filter((line) => [own, 'muster', 'cycle', ...units].some((word) => line.includes(word)))
         // These programs exist only where muster is installed.
-        .filter((line) => !/(usr\/bin\/muster|run\/muster\/busybox) is not executable/.test(line))
+        .filter(
+          (line) => !/(usr\/bin\/muster|lib\/muster\/wifi|run\/muster\/busybox) is not executable/.test(line),
+        )
       expect(complaints).toEqual([])
     },
   )

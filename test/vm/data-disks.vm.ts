@@ -15,7 +15,7 @@ import { isGood, shell, steppedLab } from './support/stepped-lab.ts'
 
 const volumes = '/var/lib/rancher/k3s/storage'
 const planted = 'text in a volume of a pod'
-const install = `  disk: { kind: virtio }
+const install = `  disk: { min_size: 4GB }
   data_disks:
     - { name: volumes, mount: ${volumes}, disk: { min_size: 200MB } }
     - { name: archive, mount: /srv/archive, disk: { serial: 'small*' }, optional: true }
@@ -134,7 +134,7 @@ describe.skipIf(isSkipped)(`an encrypted machine${skipNote}`, () => {
   it('installs on the selected disk, and encrypts its data disk with the same recovery key', async () => {
     makeDisks(lab)
     const log = await (await powerOn(lab, 'large'))(/"volumes": \S+ is mounted|cannot be mounted/, 600)
-    expect(log).toContain('install.disk (kind: virtio) matches /dev/vda')
+    expect(log).toContain('install.disk (min_size: 4GB) matches /dev/vda')
     const copy = await run(`echo ${planted} >${volumes}/text; mount -o remount,ro ${volumes}
 tr -d '\\n' </config/keys/recovery | cryptsetup open --readonly --key-file - $(losetup -rf --show /dev/sda1) copy
 debugfs -c -R 'cat /text' /dev/mapper/copy; sync`)

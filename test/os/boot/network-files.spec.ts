@@ -44,7 +44,11 @@ describe('the names of the files', () => {
     const sorted = [...names.map((name) => `${name}.network`), defaultNetworkName, leaveAloneName].toSorted()
     expect([sorted[0], sorted.at(-1)]).toEqual([leaveAloneName, defaultNetworkName])
     const inImage = rootfsFiles().filter(({ path }) => path.startsWith('/usr/lib/systemd/network/'))
-    expect(inImage.map(({ path }) => path.split('/').at(-1))).toEqual([leaveAloneName, defaultNetworkName])
+    expect(inImage.map(({ path }) => path.split('/').at(-1))).toEqual([
+      leaveAloneName,
+      '~muster-wifi.network',
+      defaultNetworkName,
+    ])
   })
 })
 

@@ -44,7 +44,9 @@ describe('the units of the image', () => {
     expect(launcher).toContain(`NODE_COMPILE_CACHE=${systemPaths.compiled} `)
     expect(files.filter(({ mode }) => mode === 0o755).map(({ path }) => path)).toEqual([
       `${systemPaths.earlyPrograms}/systemctl`,
+      '/usr/lib/muster/wifi',
     ])
+    expect(lines('muster-data-disks.service', 'ConditionPathExists')).toEqual([systemPaths.dataDisksAwaited])
   })
 
   it('run the same health check the first time and later', () => {

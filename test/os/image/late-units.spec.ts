@@ -55,7 +55,9 @@ it.skipIf(!hasAnalyzer)('wait without a cycle (needs systemd-analyze)', () => {
   const root = mkdtempSync(join(tmpdir(), 'muster-late-'))
   try {
     const web = unit('web.service', '[Unit]\nWants=muster-early.service\n[Service]\nExecStart=true\n')
-    const own = rootfsFiles().map(({ path, text }) => unit(path.slice(lib.length + 2), text))
+    const own = rootfsFiles()
+      .filter(({ path }) => path.startsWith(`/${lib}/`))
+      .map(({ path, text }) => unit(path.slice(lib.length + 2), text))
     for (const { path, content } of [...own, web, ...lateUnits(unitsAmong([web, enabled('web.service')]))]) {
       mkdirSync(dirname(join(root, path)), { recursive: true })
       writeFileSync(join(root, path), content ?? '')
