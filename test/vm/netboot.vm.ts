@@ -32,7 +32,7 @@ muster ${command} --key /run/operator.key`,
     await lab.cut(machine)
     expect(statSync(lab.paths(machine).disk).blocks).toBeLessThanOrEqual(8)
   }
-  const installsAndJoins = async (machine: string, netboot: 'PXE' | 'HTTP') => {
+  const expectJoin = async (machine: string, netboot: 'PXE' | 'HTTP') => {
     const installing = await powerOn(machine, netboot)
     const log = await installing(/muster install: (done|.*ERR_)|this boot has failed/, 400)
     expect(log).toContain('muster install: done')
@@ -59,7 +59,7 @@ muster ${command} --key /run/operator.key`,
 
   it('installs a machine by PXE, which joins', async () => {
     expect(await signed('m1', 'netboot open --machines 1 --for 2h')).toContain('Waiting for 1 machine')
-    await installsAndJoins('m2', 'PXE')
+    await expectJoin('m2', 'PXE')
     const status = await shell(lab, 'm1', 'muster netboot status; muster events')
     expect(status).toContain('all its machines were served')
     expect(status).toContain(`booted the machine ${machineMac(2)}`)
@@ -69,7 +69,7 @@ muster ${command} --key /run/operator.key`,
 
   it('lets that machine install another by HTTP, which joins', async () => {
     await signed('m2', `netboot open --mac ${machineMac(3)} --for 2h`)
-    await installsAndJoins('m3', 'HTTP')
+    await expectJoin('m3', 'HTTP')
     await lab.cut('m2')
   })
 
