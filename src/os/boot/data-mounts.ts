@@ -1,6 +1,7 @@
 import { basename } from 'node:path'
+import { cryptTable } from '../model/crypt-table.ts'
 import type { DataDiskRecord } from '../model/data-disks.ts'
-import { luksHeaderBytes, persistentNames, systemPaths, volumeSectorBytes } from '../model/layout.ts'
+import { luksHeaderBytes, persistentNames, systemPaths } from '../model/layout.ts'
 import type { Machine } from './machine.ts'
 import { refuseLink } from './mounts.ts'
 import { exists, makeDirectory, namesIn, readIfThere, under } from './rooted-files.ts'
@@ -41,7 +42,8 @@ export async function openDataDisk(
   // udev reads a new table as soon as the disk is closed, and the partition is gone for that moment.
   await run(['udevadm', 'settle', '--timeout=20']).catch(() => undefined)
   if (!exists('', `/dev/${partition}`)) await tool(machine, ['blockdev', '--rereadpt', disk])
-  const device = record.key === undefined ? `/dev/${partition}` : await unlock(machine, partition, record)
+  const device =
+    record.key === undefined ? `/dev/${partition}` : await unlock(machine, partition, record.uuid, record.key)
   return { partition, device }
 }
 
@@ -66,13 +68,12 @@ export async function mountDataDisk(machine: Machine, device: string, mount: str
 }
 
 /** Anyone who has the disk can rewrite its LUKS2 header, so cipher and offset are fixed here, as in the initrd. */
-async function unlock(machine: Machine, partition: string, { uuid, key }: DataDiskRecord): Promise<string> {
+async function unlock(machine: Machine, partition: string, uuid: string, key: string): Promise<string> {
   const name = `muster-data-${uuid}`
   const device = `/dev/mapper/${name}`
   if (exists('', device)) return device
-  const offset = luksHeaderBytes / 512
-  const sectors = Number(readIfThere('', `/sys/class/block/${partition}/size`)) - offset
-  const input = `0 ${sectors} crypt aes-xts-plain64 ${key} 0 /dev/${partition} ${offset} 2 sector_size:${volumeSectorBytes} allow_discards\n`
+  const bytes = Number(readIfThere('', `/sys/class/block/${partition}/size`)) * 512 - luksHeaderBytes
+  const input = cryptTable(`/dev/${partition}`, { offset: luksHeaderBytes, bytes }, key)
   await tool(machine, ['dmsetup', 'create', name], { input })
   return device
 }

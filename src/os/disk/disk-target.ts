@@ -3,6 +3,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { open, readFile, realpath, stat } from 'node:fs/promises'
 import { basename } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
+import { cryptTable } from '../model/crypt-table.ts'
 import { volumeSectorBytes } from '../model/layout.ts'
 import type { DiskMode, DiskRegion, DiskTarget, NewFileSystem } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
@@ -167,12 +168,10 @@ class FileDiskTarget implements DiskTarget {
     if (isClaimed) this.#claim = await claimDevice(this.path)
   }
 
-  /** Runs a command with the device that encrypts a region as its last argument. The initrd has the same table. */
-  async #onVolume({ offset, bytes }: DiskRegion, key: Uint8Array, command: readonly string[]): Promise<void> {
+  /** Runs a command with the device that encrypts a region as its last argument. */
+  async #onVolume(region: DiskRegion, key: Uint8Array, command: readonly string[]): Promise<void> {
     const name = `muster-install-${process.pid}`
-    const cipher = `aes-xts-plain64 ${Buffer.from(key).toString('hex')} 0`
-    const options = `2 sector_size:${volumeSectorBytes} allow_discards`
-    const table = `0 ${bytes / 512} crypt ${cipher} ${this.path} ${offset / 512} ${options}\n`
+    const table = cryptTable(this.path, region, Buffer.from(key).toString('hex'))
     await this.#tool(['dmsetup', 'create', name], table)
     try {
       await this.#tool([...command, `/dev/mapper/${name}`])
