@@ -1,3 +1,4 @@
+import { allArchitectures } from '../../system/architectures.ts'
 import type { Architecture } from '../model/manifest.ts'
 
 // Proxy DHCP (PXE 2.1, and UEFI 2.10, chapter 24): tells firmware what to boot, and leaves addresses to the network's own
@@ -56,9 +57,7 @@ export function readBootRequest(packet: Buffer): BootRequest | undefined {
   return {
     type,
     protocol,
-    architecture: (['x86_64', 'aarch64'] as const).find((each) =>
-      clientTypes[each][protocol].includes(client),
-    ),
+    architecture: allArchitectures.find((each) => clientTypes[each][protocol].includes(client)),
     mac: packet.toString('hex', field.mac, field.mac + 6).replaceAll(/..(?!$)/g, '$&:'),
     header: packet.subarray(0, field.serverName),
     uuid: uuid?.length === 17 ? uuid : undefined,
