@@ -13,7 +13,8 @@ const joinDelay = '1h'
 
 /**
  * The site's file for a machine that a node installs: with the current token, an unattended install of the image that it
- * has booted, and a new voucher unless that is empty. A file that has all that is returned as it is.
+ * has booted, a new voucher unless that is empty, and a long bootstrap delay if the cluster exists. A file that has all
+ * that is returned as it is.
  */
 export function configForNewMachine(text: string, { token, voucher, isJoining }: NewMachine): string {
   // With this schema every value is text, and is written back as it was: 0644 stays 0644.

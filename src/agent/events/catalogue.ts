@@ -273,7 +273,7 @@ export const eventCatalogue = {
     scope: 'node',
     level: 'info',
     isLogged: true,
-    meaning: 'The node no longer boots new machines.',
+    meaning: 'The node has closed its network boot window.',
   },
   ClockSet: {
     scope: 'node',

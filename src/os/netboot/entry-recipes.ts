@@ -4,7 +4,7 @@ import { sectionContent } from '../model/pe.ts'
 
 // An upgraded machine has only `installed.efi` and the root of its image, but needs the other boot entries to install new
 // machines. It cannot sign them. So `installed.efi` says how to put them together, byte for byte, from its own kernel and
-// initrd and from files of the root. That costs about 100 kB instead of two more kernels.
+// initrd and from files of the root. That spares an upgrade two more kernels.
 
 /** The section of `installed.efi` with the recipes: deflated JSON, by file name. */
 export const recipesSection = '.recipes'
