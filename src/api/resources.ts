@@ -520,6 +520,8 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   } | null
   /** Serial of the last request that took in another side; 0 if there was none. */
   readonly healSerial: number
+  /** How long this agent has been running. At first, it has reached no other node. */
+  readonly uptimeMs: number
   /** Whether requests are pending that a new epoch would drop. */
   readonly hasPendingChanges: boolean
   /** The other clusters and epochs that connected peers follow. */

@@ -65,7 +65,7 @@ function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> 
       level: 3,
     },
     ...{ operators: [key.publicKey], banned: [], spec: defaultSpec, encryptsSecrets: true, rekeyedIn: 0 },
-    ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items },
+    ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items, uptimeMs: 3_600_000 },
     voters: items.flatMap(({ role, nodeId }) => (role === 'control-plane' ? nodeId : [])),
     ...more,
   }
@@ -238,6 +238,26 @@ describe('muster recover', () => {
       /Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z.*If a was off/,
     )
     expect(session.requests).toEqual([])
+  })
+
+  it.each([
+    ['follows a restore that is running', undefined, 'waiting for a'],
+    ['does not give up nodes that are alive', ['b', 'c'], 'b, c can be reached'],
+  ])('lets an agent that has just started find its peers, and so %s', async (_, lost, outcome) => {
+    const epoch = lost === undefined ? { ...begun, request } : { history: clusterId }
+    const siteWith = (peers: Partial<RecoveryNode>) =>
+      siteOf([node('a', { history: epoch.history }), node('b', peers), node('c', peers)], {
+        ...epoch,
+        uptimeMs: 400,
+      })
+    const session = new Reporter(siteWith(off), false)
+    session.sleep = async () => void (session.site = siteWith({}))
+    await expect(recover(session, { ...(lost && { lost }), timeoutMs: 0 })).rejects.toThrow(outcome)
+  })
+
+  it('goes on when such an agent finds nobody', async () => {
+    const session = new Reporter(siteOf(majorityLost, { uptimeMs: 29_900 }), false)
+    await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
   })
 
   it('leaves etcd alone if only the voters are lost', async () => {

@@ -45,6 +45,7 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
             backup: request.source.kind === 'backup' ? request.source.id : '',
           },
     healSerial: chain.headers.flatMap((link) => healRequestOf(link.header) ?? []).at(-1)?.serial ?? 0,
+    uptimeMs: Math.round(now - view.startedAt),
     hasPendingChanges: view.statements.some(({ statement }) =>
       ['spec', 'access', 'rollout', 'remove'].includes(statement.kind),
     ),

@@ -7,6 +7,9 @@ import { requireOperator, type Session } from '../session.ts'
 
 // What the node reports of a site after a disaster, and what follows from it.
 
+/** An agent has found the nodes that are running this long after its start. */
+const discoveryMs = 30_000
+
 /** ERR_RECOVERY_REFUSED. */
 export function refused(detail: string, hint: string): MusterError {
   return new MusterError('ERR_RECOVERY_REFUSED', { detail, hint })
@@ -24,7 +27,18 @@ export async function readSite(session: Session): Promise<RecoveryResource> {
   const site = await session.call('GET /v1/recovery')
   requireOperator(site)
   await (await session.key()).open(site.operators)
-  return site
+  return untilPeersAreFound(session, site)
+}
+
+/** To an agent that has just started, every other node looks lost. */
+async function untilPeersAreFound(session: Session, site: RecoveryResource): Promise<RecoveryResource> {
+  const unreached = (each: RecoveryResource): readonly RecoveryNode[] =>
+    absentNodes(each).filter(({ nodeId, isReachable }) => !isReachable && !each.banned.includes(nodeId))
+  if (site.uptimeMs >= discoveryMs || unreached(site).length === 0) return site
+  const message = `the agent has just started: looking for ${namesOf(unreached(site))}`
+  session.emit({ type: 'recovering', message })
+  const read = (): Promise<RecoveryResource> => session.call('GET /v1/recovery')
+  return session.poll(read, (each) => unreached(each).length === 0, discoveryMs - site.uptimeMs)
 }
 
 /** Whether a node takes part in this cluster and epoch now. */
