@@ -7,6 +7,7 @@ import { listed } from '../core/status/phrases.ts'
 import { MusterError } from '../errors/index.ts'
 import { architectureNamed } from '../system/architectures.ts'
 import { imageIdPrefix, isImageSet } from '../system/image-set-id.ts'
+import { imageSetLevel } from './site-architectures.ts'
 
 /** What must be known about an image before it is rolled out. */
 export interface ImageSummary {
@@ -16,9 +17,6 @@ export interface ImageSummary {
   readonly rootBytes: number
   readonly release: Pick<Release, 'id' | 'version' | 'k3sVersion'>
 }
-
-/** The first protocol level whose nodes understand image sets. */
-const imageSetLevel = 3
 
 /**
  * Refuses an image that some node cannot run, before anything is signed or uploaded. Excluded nodes do not

@@ -2,7 +2,10 @@ import type { NodeId } from '../core/model/ids.ts'
 import { isRunning, type Release } from '../core/model/rollout.ts'
 import { architectureNamed } from '../system/architectures.ts'
 import { imageIdPrefix } from '../system/image-set-id.ts'
-import type { RolloutItem } from './resources.ts'
+import type { RolloutItem, RolloutResource } from './resources.ts'
+
+/** The first protocol level whose nodes understand image sets. */
+export const imageSetLevel = 3
 
 /** Whether a rollout needs an image set. The responding node always counts, because it stages the image for the others. */
 export function isMixed(items: readonly RolloutItem[], without: readonly NodeId[]): boolean {
@@ -10,6 +13,12 @@ export function isMixed(items: readonly RolloutItem[], without: readonly NodeId[
     ({ self, nodeId, progress }) => self || (!without.includes(nodeId) && progress !== 'foreign'),
   )
   return new Set(involved.flatMap(({ arch }) => architectureNamed(arch) ?? [])).size > 1
+}
+
+/** Also true if a node has been offline since this agent started, because its architecture is then unknown. */
+export function mayBeMixed({ items, level }: RolloutResource, without: readonly NodeId[]): boolean {
+  const hasUnknown = items.some(({ nodeId, arch }) => arch === '' && !without.includes(nodeId))
+  return isMixed(items, without) || (hasUnknown && level >= imageSetLevel)
 }
 
 /** Whether a node runs a release, or its own image of an image set. */

@@ -80,6 +80,14 @@ it('does not order an image again that has failed', async () => {
   expect(site.orders).toMatchObject([{ image: null, config: { k3sVersion: '' } }])
 })
 
+it('does not wait for an image that a node of another architecture cannot run', async () => {
+  site.change({ image: release, state: 'done', items: [machine('h1'), machine('h2', { arch: 'arm64' })] })
+  expect((await apply(textOf(', log_level: debug'), '--no-wait')).stderr).toContain(
+    'image 0.3.0 is for only one of the two architectures, and is dropped',
+  )
+  expect(site.orders).toMatchObject([{ image: null }])
+})
+
 it('stays for machines that come later when a roll-out is ended that everybody has', async () => {
   const config = { ...release, k3sVersion: '' }
   // Machines without an image do not say what they run.

@@ -302,6 +302,22 @@ describe('with an image for each architecture', () => {
     expect(site.orders).toMatchObject([{ image: { id: imageId } }])
   })
 
+  it('keeps both while a node has not said which it needs', async () => {
+    const [first, more, second] = [image.manifest.imageId, arm64(), image.manifest.imageId]
+    mix({ arch: '', progress: 'off', system: null })
+    site.change({ level: 3 })
+    expect(await upgrade(...more, '--no-wait')).toMatchObject({ code: 0 })
+    expect(site.orders).toMatchObject([
+      { image: { id: expect.stringContaining(first.slice(0, 24) + second.slice(0, 24)) } },
+    ])
+  })
+
+  it('sends nothing to an excluded node that cannot stage the image', async () => {
+    site.change({ items: [machine('h1', { arch: 'arm64' }), machine('h2')] })
+    expect((await upgrade('--without', 'h1')).stderr).toContain('run the command on a node that can run it')
+    expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
+  })
+
   it.each<[string, () => string[], Partial<RolloutItem>]>([
     ['ERR_SITE_ARCHITECTURE', () => [], {}],
     ['ERR_IMAGE_SET', () => arm64('0.4.0'), {}],

@@ -2,6 +2,7 @@ import { checkImage } from '../../api/check-image.ts'
 import { apiVersion, type RegistryImageResource, type RolloutResource } from '../../api/resources.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
+import { usage } from '../input.ts'
 import type { Session } from '../session.ts'
 import type {
   ImagePreviewOptions,
@@ -15,7 +16,7 @@ import { readClusterRollout, type StartSettings, startSettings } from './request
 import { rollOut } from './start.ts'
 import { uploadReleases } from './upload.ts'
 import { type LocalImage, openLocalImages } from './local-images.ts'
-import { isMixed } from '../../api/site-architectures.ts'
+import { isMixed, mayBeMixed } from '../../api/site-architectures.ts'
 import { architectureNamed } from '../../system/architectures.ts'
 import { imageSetSuffix } from '../../system/image-set-id.ts'
 
@@ -84,17 +85,22 @@ async function withCheckedImage<T>(
   const site = {
     keys,
     architecture,
-    isMixed: isMixed(current.items, settings.without),
+    needsSet: mayBeMixed(current, settings.without),
     signal: session.signal,
   }
   const reference = onlyOf(source)
+  const suffix = isMixed(current.items, settings.without) ? imageSetSuffix : ''
   // Nodes with an older muster get an image in a registry through this computer.
   const mayPull = isInRegistry(reference) && current.level > 1
   const image =
-    (mayPull ? await lookUpImage(session, `${reference}${site.isMixed ? imageSetSuffix : ''}`) : undefined) ??
+    (mayPull ? await lookUpImage(session, `${reference}${suffix}`) : undefined) ??
     (await openLocalImages([source].flat(), site))
   try {
     checkImage(image, current, settings.without)
+    if (image.architecture !== 'all' && image.architecture !== architecture)
+      throw usage(
+        `this node cannot pass on an image for ${image.architecture}: run the command on a node that can run it`,
+      )
     return await use(image, settings)
   } finally {
     if ('close' in image) await image.close()

@@ -18,14 +18,14 @@ interface Site {
   readonly keys: readonly string[]
   /** Of the node that gets the upload. */
   readonly architecture: Architecture
-  readonly isMixed: boolean
+  readonly needsSet: boolean
   readonly signal: AbortSignal
 }
 
 /** Opens images of different architectures, and returns what the site needs. Throws ERR_IMAGE_SET, and as `openSiteImage`. */
 export async function openLocalImages(
   sources: readonly string[],
-  { keys, architecture, isMixed, signal }: Site,
+  { keys, architecture, needsSet, signal }: Site,
 ): Promise<LocalImage> {
   const images: Partial<Record<Architecture, SiteImage>> = {}
   const opened: SiteImage[] = []
@@ -41,7 +41,7 @@ export async function openLocalImages(
     }
     const { x86_64, aarch64 } = images
     const chosen =
-      isMixed && x86_64 && aarch64 ? joinSiteImages(x86_64, aarch64) : (images[architecture] ?? opened[0])
+      needsSet && x86_64 && aarch64 ? joinSiteImages(x86_64, aarch64) : (images[architecture] ?? opened[0])
     if (chosen === undefined) throw new MusterError('ERR_USAGE', { detail: 'no image was specified' })
     return { ...chosen, release: chosen.offer.release, close }
   } catch (error) {

@@ -8,7 +8,8 @@ import { hasCode, type Session } from '../session.ts'
 import type { RolloutOptions, RolloutResult } from '../types.ts'
 import { awaitApplied, followRollout, readRollout, type SubmittedRollout } from './follow.ts'
 import { type StartSettings, submitRollout } from './requests.ts'
-import { runsRelease } from '../../api/site-architectures.ts'
+import { isImageSet } from '../../system/image-set-id.ts'
+import { isMixed, runsRelease } from '../../api/site-architectures.ts'
 
 type Kind = 'image' | 'config'
 
@@ -65,13 +66,14 @@ async function start(
     throw new MusterError('ERR_ROLLOUT_REPLACED', { detail })
   }
   const other = kind === 'image' ? 'config' : 'image'
-  const kept = hasFailed(other, current) ? null : current[other]
-  if (kept === null && current[other] !== null) {
-    const failed = targetText({ image: null, config: null, [other]: current[other] })
-    session.warn('failed-release-dropped', `${failed} failed, and is dropped from the rollout`)
+  const fault = faultOf(other, current, settings)
+  const kept = fault === undefined ? current[other] : null
+  if (fault !== undefined) {
+    const what = targetText({ image: null, config: null, [other]: current[other] })
+    session.warn('failed-release-dropped', `${what} ${fault}, and is dropped from the rollout`)
   }
   // The channel still has the image that failed, and must not bring it again.
-  const dropped = kind === 'config' && kept === null ? current.image : null
+  const dropped = kind === 'config' && fault === 'failed' ? current.image : null
   const after = dropped?.version ?? channel?.after ?? ''
   const change = { ...settings, channel: channel && { ...channel, after }, [other]: kept, [kind]: release }
   const submitted = await submitRollout(session, await session.key(), current, change)
@@ -84,11 +86,14 @@ function ignoreBusy(error: unknown): void {
   if (!hasCode(error, 'ERR_IMAGES_BUSY')) throw error
 }
 
-/** Whether a node has rolled back from the current release. A new request must not spread that to the others. */
-function hasFailed(kind: Kind, current: RolloutResource): boolean {
-  const release = current[kind]
-  return (
-    release !== null &&
-    current.items.some((item) => item.progress === 'refused' && !runsRelease(item, kind, release))
-  )
+/** Why a new request must not carry the current release along: it would spread a failure, or never finish. */
+function faultOf(
+  kind: Kind,
+  { items, [kind]: release }: RolloutResource,
+  { without }: StartSettings,
+): 'failed' | 'is for only one of the two architectures' | undefined {
+  if (release === null) return undefined
+  if (items.some((item) => item.progress === 'refused' && !runsRelease(item, kind, release))) return 'failed'
+  const isPartial = kind === 'image' && !isImageSet(release.id) && isMixed(items, without)
+  return isPartial ? 'is for only one of the two architectures' : undefined
 }
