@@ -784,6 +784,12 @@ const catalogue = {
     hint: 'Attach muster install media whose configuration sets `install.auto: true`, or use `--force` if you will reinstall later or in another way. Nothing was changed.',
     exitCode: 1,
   },
+  ERR_RESET_CARD: {
+    message:
+      "Install media cannot reinstall a Raspberry Pi: the board's firmware is on the card that would be erased.",
+    hint: 'Use `--level factory`, or add `--force` and write the card again afterwards. Nothing was changed.',
+    exitCode: 1,
+  },
   ERR_SITE_SIGNATURE: {
     message: 'The nodes would reject the image at {source}: {detail}.',
     hint: 'Nodes trust only the keys in the image that they run. Build with the same signing key: `.cache/image/signing.key` in the checkout, or `--key FILE`. No rollout was started.',
@@ -806,7 +812,7 @@ const catalogue = {
   },
   ERR_SITE_MIXED: {
     message: 'muster on {names} is too old for a rollout with two architectures.',
-    hint: 'Upgrade these nodes first, with their own image and `--without` for the nodes of the other architecture. No rollout was started.',
+    hint: 'Upgrade these nodes first: run the command on one of them, with their own image and `--without` for the nodes of the other architecture. No rollout was started.',
     exitCode: 1,
   },
   ERR_SITE_NEWER: {

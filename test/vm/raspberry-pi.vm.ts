@@ -67,6 +67,15 @@ describe.skipIf(isSkipped)(`a card image${skipNote}`, () => {
     expect(await pi.boot(/ verified/, 'pi3')).toMatch(/Failed to rename.*muster-b of \S+ verified/s)
     expect(entries()).toContain('muster_1.2.1+2-1.efi')
   })
+
+  it('falls back from a good image whose kernel the card has damaged since', async () => {
+    stage('arm-panics', Buffer.from('no kernel'))
+    pi.mtools('mren', partitionNames.esp, '::/EFI/Linux/muster_1.2.1+3.efi', '::/EFI/Linux/muster_1.2.1.efi')
+    const input = 'muster_boots=xxx\nmuster_entries=muster_1.0.0.efi muster_1.2.1.efi\n'
+    execFileSync('dd', [`of=${pi.card}`, 'seek=1024', 'conv=sync,notrunc', 'status=none'], { input })
+    expect(await pi.boot(/did not boot/)).toContain('muster_1.2.1.efi did not boot')
+    expect(await pi.boot(/did not boot| verified/)).toMatch(/muster-a of \S+ verified/)
+  })
 })
 
 /** Writes slot b and a boot entry, as an upgrade does. */

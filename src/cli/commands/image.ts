@@ -270,6 +270,8 @@ function boardOf({ flags }: Invocation): BuildOptions['board'] {
   const unusable = { arch: 'amd64', kernel: 'cloud', debian: '12' }
   const found = Object.entries(unusable).find(([name, value]) => flags.text(name) === value)
   if (found !== undefined) throw usage(`a Raspberry Pi cannot boot an image with --${found.join(' ')}`)
+  if (flags.isSet('secure-boot'))
+    throw usage('a Raspberry Pi cannot boot with Secure Boot: omit --secure-boot')
   return 'rpi4'
 }
 

@@ -134,7 +134,8 @@ function withoutBroken({ sources, notes, leftOut }: Found, diagnostics: readonly
   return { sources: [], config: undefined, diagnostics, notes, leftOut: dropped }
 }
 
-function imageSources(root: string): readonly GatheredSource[] {
+/** The files that were built into the image. */
+export function imageSources(root: string): readonly GatheredSource[] {
   return directorySources(root, '/usr/lib/muster/config.d', imageConfigPrefix)
 }
 

@@ -6,13 +6,16 @@ import { exists, namesIn, readIfThere } from './rooted-files.ts'
 
 // udev starts muster-wifi@.service for each wireless card. It runs wpa_supplicant if this configuration exists.
 
+/** Only an image that was built with `--wifi` has it. */
+export const wpaSupplicant = '/usr/sbin/wpa_supplicant'
+
 const configPath = '/run/muster/wifi.conf'
 /** The service keeps the state of each card there, in a file with its name. */
 const stateDirectory = '/run/muster/wifi'
 
 export function planWifi(wifi: MachineConfig['wifi'], has: (path: string) => boolean): readonly Action[] {
   if (wifi === undefined) return []
-  if (!has('/usr/sbin/wpa_supplicant'))
+  if (!has(wpaSupplicant))
     return [problem('wifi', 'this image has no Wi-Fi: build it with `muster image build --wifi`')]
   const { ssid, password, country, hidden } = wifi
   const lines = [

@@ -193,8 +193,11 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const parts = { directory: work, loader, live, imageId: verity.imageId, enrolment: keys?.enrolment }
     await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
     const result = { iso, image, manifest, isoBytes: statSync(iso).size, stages }
-    if (firmware === undefined) return result
-    const card = join(options.output, `muster-${options.board}.img`)
+    const card = join(options.output, 'muster-rpi4.img')
+    if (firmware === undefined) {
+      if (existsSync(card)) say(`warning: ${card} is from an earlier build: add --board rpi4 to renew it`)
+      return result
+    }
     await stage('card', () =>
       writeCard(card, { image, manifest, firmware, config: options.config, epochSeconds }),
     )

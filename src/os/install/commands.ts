@@ -5,6 +5,7 @@ import type { InstallerComponents } from '../ports.ts'
 import { createInstaller } from '../wiring/installer.ts'
 import type { AgentConfig, Diagnostic } from '../../config/index.ts'
 import { readConfig } from '../../config/index.ts'
+import { card } from '../model/card.ts'
 import type { DiskChoice } from '../model/disk-choice.ts'
 import { systemPaths } from '../model/layout.ts'
 import type { LoaderChoice } from '../model/loader-settings.ts'
@@ -372,7 +373,7 @@ export interface ResetRequest {
 
 /**
  * Checks that a reset is possible, before a machine leaves its cluster for it. Throws ERR_NOT_INSTALLED, and
- * ERR_RESET_NO_MEDIUM if no install media would install the machine again.
+ * ERR_RESET_NO_MEDIUM or ERR_RESET_CARD if no install media would install the machine again.
  */
 export async function checkReset(
   { root, level, force }: Omit<ResetRequest, 'left'>,
@@ -384,7 +385,9 @@ export async function checkReset(
       detail: 'a reset must be requested from the installed system',
     })
   }
-  if (level === 'reinstall' && !force) await requireMedia(installer)
+  if (level !== 'reinstall' || force) return
+  if (await exists(join(root, systemPaths.esp, card.bootScript))) throw new MusterError('ERR_RESET_CARD')
+  await requireMedia(installer)
 }
 
 /**

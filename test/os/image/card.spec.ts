@@ -83,6 +83,8 @@ describe.skipIf(lacks('mkfs.vfat', 'mcopy', 'mke2fs'))(
     it.each([
       ['ERR_CARD', undefined, 4],
       ['ERR_CONFIG_INVALID', '#cloud-config\nmuster: { token: wrong }\n', 4],
+      ['has no token', '#cloud-config\nhostname: pi\n', 4],
+      ['built without --wifi', `${site}wifi: { ssid: shop, password: long-enough, country: DE }\n`, 4],
       ['ERR_ENCRYPTION', `${site}install: { encrypt: tpm }\n`, 4],
       ['ERR_DISK_TOO_SMALL', site, 2],
     ])('is not written to after %s', async (code, config, gibibytes) => {
@@ -94,11 +96,14 @@ describe.skipIf(lacks('mkfs.vfat', 'mcopy', 'mke2fs'))(
   },
 )
 
-it.each(['--arch=amd64', '--kernel=cloud', '--debian=12'])('no card is built with %s', async (flag) => {
-  expect((await muster(['image', 'build', '--board', 'rpi4', flag])).stderr).toContain(
-    'a Raspberry Pi cannot boot',
-  )
-})
+it.each(['--arch=amd64', '--kernel=cloud', '--debian=12', '--secure-boot=keys'])(
+  'no card is built with %s',
+  async (flag) => {
+    expect((await muster(['image', 'build', '--board', 'rpi4', flag])).stderr).toContain(
+      'a Raspberry Pi cannot boot',
+    )
+  },
+)
 
 describe.skipIf(lacks('busybox'))('counting in the initrd (needs busybox)', () => {
   const script = new URL('../../../src/os/image/initrd/count.sh', import.meta.url).pathname

@@ -438,6 +438,15 @@ describe('a running machine', () => {
       expect(existsSync(join(root, 'config/reset.json'))).toBe(true)
     })
 
+    it('reinstall is refused on a card, whose firmware no disc has', async () => {
+      mkdirSync(join(root, 'efi'), { recursive: true })
+      writeFileSync(join(root, 'efi/boot.scr'), '')
+      const discs = withDiscs([{ manifest: manifestOf(own), config: auto }])
+      await expect(checkReset({ root, level: 'reinstall', force: false }, discs)).rejects.toMatchObject({
+        code: 'ERR_RESET_CARD',
+      })
+    })
+
     it('reinstall erases both tables', async () => {
       const disk = new MemoryDiskTarget({ sizeBytes: diskBytes })
       await disk.write(512, Buffer.from('EFI PART'))
