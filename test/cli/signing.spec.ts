@@ -152,6 +152,12 @@ it('a request builds on a pending one only if this key signed that', async () =>
   }
 })
 
+it('a setting with a question mark is shown, because no request can be bound to it', async () => {
+  says = { level: 3, pace: { ...pace, check: 'ls /not-typed?' } }
+  const shown = expect.stringContaining('ls /not-typed?')
+  expect(await run('upgrade resume', '\n')).toMatchObject({ code: 1, signed: [], shown })
+})
+
 it('a node that reports the defaults, or the highest serial, gets no signature unseen', async () => {
   for (const words of ['spec set controlPlane=5', 'admission open']) {
     says = { level: 2, spec: defaultSpec, operators: [own], admission: 'approve' }

@@ -41,3 +41,16 @@ it('says so if no other node answers, unless the operator has chosen that one', 
   await expect(siteOf(['h1'], new Set(['h1'])).refresh()).rejects.toThrow('is banned')
   expect(await siteOf(['h1'], new Set(['h1']), 'h1').refresh()).toBe('h1')
 })
+
+it('believes only the node that the operator has chosen, whichever other one answers', async () => {
+  const client = {
+    present: ['other'],
+    found: ['an address from the DHT'],
+    relays: [],
+    sessionAt: async () => ({ node: 'other', hasPlan: true }),
+    sessionWith: () => Promise.reject(new Error('it is off')),
+  }
+  const site = new RemoteSite(client as unknown as OperatorClient, { peers: [], pinned: 'h2' })
+  await expect(site.refresh()).rejects.toThrow('not the expected one')
+  expect(await siteOf(['other', 'h2'], new Set(), 'h2').refresh()).toBe('h2')
+})

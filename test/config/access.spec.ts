@@ -61,6 +61,16 @@ it.each([
   )
 })
 
+it.each([
+  ['{}', 'open'],
+  ['{voucher: a}', 'voucher'],
+  ['{voucher: a, admission: approve}', 'approve'],
+])('`muster: %s` means admission %s, and maps no port', (block, admission) => {
+  const { config } = readConfig([{ path: 'a.yaml', text: `muster: ${block}` }])
+  expect(config?.admission).toBe(admission)
+  expect(config?.listen.portMapping).toBeFalsy()
+})
+
 it('tells who else can read a file with a token, and how to change that', () => {
   const directory = mkdtempSync(join(tmpdir(), 'muster-readers-'))
   const path = join(directory, 'open/site.yaml')

@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { EtcdGateway } from '../../../src/adapters/k3s/etcd-gateway.ts'
 import { createK3s } from '../../../src/adapters/k3s/k3s.ts'
 import { rebuildPodNetwork } from '../../../src/components/pod-network.ts'
 import { kubeletShutdown } from '../../../src/core/k3s/shutdown.ts'
@@ -39,6 +40,33 @@ it.each([true, false])('the kubelet delays a shutdown where it may: %s', async (
   const path = join(root, 'var/lib/rancher/k3s/agent/etc/kubelet.conf.d', kubeletShutdown.path)
   expect(existsSync(path) && readFileSync(path, 'utf8')).toBe(delaysShutdown && kubeletShutdown.text)
   rmSync(root, { recursive: true })
+})
+
+it("a server hands etcd's lead over before a planned restart of k3s", async () => {
+  const root = mkdtempSync(join(tmpdir(), 'muster-restart-'))
+  const calls: string[] = []
+  const note = async (name: string): Promise<void> => void calls.push(name)
+  const handOver = vi.spyOn(EtcdGateway.prototype, 'handOver').mockImplementation(() => note('hand over'))
+  onTestFinished(() => {
+    handOver.mockRestore()
+    rmSync(root, { recursive: true })
+  })
+  const exec = () => Promise.resolve({ exitCode: 0, stdout: '', stderr: '' })
+  const services = { ...servicesWith(), stop: (name: string) => note(`stop ${name}`) }
+  const driver = createK3s(
+    { services, exec, wallClock: () => new Date() },
+    { binary: '/bin/sh', root, nodePassword: '' },
+  )
+  await driver.run({
+    kind: 'start',
+    role: 'server',
+    files: [],
+    allow: 'all',
+    barred: [],
+    restart: true,
+    direct: [],
+  })
+  expect(calls.slice(-2)).toEqual(['hand over', 'stop k3s'])
 })
 
 it('a k3s that runs is ended, and its supervisor starts it again; otherwise nothing happens', async () => {

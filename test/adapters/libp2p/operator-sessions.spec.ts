@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { multiaddr } from '@multiformats/multiaddr'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createCrypto } from '../../../src/adapters/crypto.ts'
 import { identityFromSeed } from '../../../src/adapters/crypto/identity.ts'
 import { startBareHost } from '../../../src/adapters/libp2p/bare-host.ts'
@@ -24,7 +24,11 @@ import type { NodeGlance } from '../../../src/core/node.ts'
 import { secretNamed } from '../../../src/testing/network-suite.ts'
 import { keysOf } from './keys.ts'
 
-const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined }
+const logger = {
+  debug: () => undefined,
+  info: vi.fn<(fields: object, text: string) => void>(),
+  warn: () => undefined,
+}
 const log = libp2pLogger(logger).forComponent('test')
 const handshakes = [keysOf(secretNamed('one'))]
 const networkId = 'ab'.repeat(32)
@@ -109,6 +113,23 @@ describe('a node', () => {
     ]
     for (const prove of wrong)
       await expect((await startClient(prove)).sessionAt(endpoint)).rejects.toThrow(KeyRefused)
+  })
+
+  it('logs the key that connects, and its end within a second of its removal', async () => {
+    const { endpoint, setOperators } = await startNode()
+    const key = newOperatorKey()
+    const client = await startClient(proveWith(key))
+    setOperators([key.publicKey])
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    await client.sessionAt(endpoint)
+    setOperators([])
+    await vi.advanceTimersByTimeAsync(1_000)
+    const who = `operator key ${key.publicKey.slice(0, 12)}`
+    expect(logger.info.mock.calls.flatMap(([, text]) => (text.startsWith(who) ? [text] : []))).toEqual([
+      `${who} connected from 127.0.0.1`,
+      `${who} disconnected`,
+    ])
   })
 
   it('opens nothing for the token alone', async () => {

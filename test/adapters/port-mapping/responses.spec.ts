@@ -1,7 +1,9 @@
 // Proves with examples and properties that what a router sends is read safely, and leads nowhere but to that router.
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { gatewayIn } from '../../../src/adapters/port-mapping/gateway.ts'
+import { askGateway, gatewayIn } from '../../../src/adapters/port-mapping/gateway.ts'
 import { isResponse } from '../../../src/adapters/port-mapping/nat-pmp.ts'
 import { isUnreachable } from '../../../src/adapters/port-mapping/probe.ts'
 import { locationIn, servicesIn } from '../../../src/adapters/port-mapping/upnp.ts'
@@ -61,6 +63,18 @@ it('follows no address but that of the gateway', () => {
         ),
     ),
   )
+})
+
+it('takes no response from another address than that of the gateway', async () => {
+  const loopback = { address: '127.0.0.2', localAddress: '127.0.0.1' }
+  await using router = createSocket('udp4').bind(0, loopback.address)
+  await using neighbour = createSocket('udp4').bind(0, '127.0.0.3')
+  await Promise.all([once(router, 'listening'), once(neighbour, 'listening')])
+  router.once('message', (_, { port, address }) =>
+    neighbour.send('neighbour', port, address, () => router.send('router', port, address)),
+  )
+  const target = [router.address().port, loopback.address, Buffer.of(0)] as const
+  expect(await askGateway(loopback, [target], String, new AbortController().signal)).toBe('router')
 })
 
 it('knows a router behind another NAT by its address', () => {

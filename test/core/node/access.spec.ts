@@ -235,6 +235,20 @@ describe('a cluster that everybody with the token may join', () => {
     expect(cluster.hosts[other!]!.banned).toEqual([nodeId])
   })
 
+  it('says first that a ban would cost etcd its quorum, although enough voters are left', () => {
+    const cluster = open()
+    const [kept = '', ...subjects] = planOf(cluster)!.body.assignments.flatMap(({ nodeId, role }) =>
+      role === 'control-plane' ? [nodeId] : [],
+    )
+    const ban = (isForced: boolean): unknown =>
+      order(cluster, indexOf(cluster, kept), { kind: 'ban', subjects }, { isForced })
+    expect(ban(false)).toMatchObject({
+      accepted: false,
+      message: expect.stringContaining('etcd has 1 of 3 servers'),
+    })
+    expect(ban(true)).toMatchObject({ accepted: true })
+  })
+
   it('says first that a ban would cost the majority', () => {
     const cluster = open()
     const { voters } = planOf(cluster)!.header

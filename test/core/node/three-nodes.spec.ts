@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { presentAccess } from '../../../src/agent/api/present-access.ts'
 import { isUpToDate } from '../../../src/agent/nodes/reconciler.ts'
+import { accessText } from '../../../src/cli/commands/access-text.ts'
 import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
 import { announce } from '../../../src/core/model/level.ts'
 import { settingsDigest, settingsIn } from '../../../src/core/model/settings.ts'
@@ -42,6 +43,17 @@ const idsOf = (...hosts: readonly number[]) => hosts.map(virtualId).toSorted()
 const accessIn = (cluster: VirtualCluster) => accessOf(planOf(cluster)!.body)
 const digestIn = (cluster: VirtualCluster) =>
   settingsDigest(settingsIn(planOf(cluster)!.body, 'access'), operator)
+
+/** Requests a change of the access settings that this host reports, as the commands do. */
+function changeAccess(cluster: VirtualCluster, on: number, change: object, more = {}): unknown {
+  const reported = presentAccess(cluster.view(on), { operatorKey } as never)
+  const wish = { ...accessSettingsOf(reported), serial: reported.serial + 1, ...change }
+  return order(cluster, on, { kind: 'access', ...wish }, more)
+}
+
+function rotate(cluster: VirtualCluster, on: number, secret: string): unknown {
+  return changeAccess(cluster, on, { secret: operator.digest('muster/secret/1', { secret }) }, { secret })
+}
 
 describe('a ban', () => {
   it.each([
@@ -105,6 +117,20 @@ describe('a ban', () => {
     expect(cluster.hosts[0]!.up).not.toContain(virtualId(1))
   })
 
+  it('ends for an address that a node of the cluster gets, and never for the key', () => {
+    const cluster = three()
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    cluster.run(10_000)
+    expect(cluster.view(0).door.blocked).toEqual({ '10.77.0.2': idsOf(1) })
+    const endpoints = ['/ip4/10.77.0.2/tcp/7946']
+    cluster.tell(2, { kind: 'machine-changed', endpoints, localNetworks: ['10.77.0.0/24'], linkUp: true })
+    cluster.run(10_000)
+    expect(cluster.view(0).door.blocked).toEqual({})
+    expect(order(cluster, 0, { kind: 'admit', subject: virtualId(1), serial: 2_000 })).toMatchObject({
+      reason: 'Banned',
+    })
+  })
+
   it('blocks its addresses on a server that joins after every record of the node is gone', () => {
     const cluster = three(undefined, 4)
     order(cluster, 0, { kind: 'ban', subjects: idsOf(1), addresses: { [virtualId(1)]: ['10.77.0.2'] } })
@@ -131,6 +157,21 @@ describe('a ban', () => {
     restart(cluster, 0, 2)
     expect(cluster.view(0).door.blocked).toEqual({ '192.0.2.66': idsOf(1) })
   })
+})
+
+it('neither a new token nor a ban restarts k3s on the nodes that stay', () => {
+  const cluster = three(() => ({ secrets: ['11'.repeat(32)] }))
+  cluster.run(60_000)
+  const steps = new Set<string>()
+  cluster.afterEffect = ({ index }, effect) => {
+    if (index !== 1 && effect.kind === 'k3s') steps.add(effect.step.kind)
+  }
+  rotate(cluster, 0, '22'.repeat(32))
+  cluster.run(30_000)
+  expect([cluster.hosts[2]!.secrets, [...steps]]).toEqual([['22'.repeat(32)], []])
+  order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+  cluster.run(120_000)
+  expect([...steps].toSorted()).toEqual(['configure', 'remove-member'])
 })
 
 describe('a request about access', () => {
@@ -168,6 +209,47 @@ describe('a request about access', () => {
     cluster.kill(0)
     for (const host of [1, 2]) cluster.start(host)
     expect(cluster.run(60_000, () => accessOf(planOf(cluster, 1)!.body).secret === secret)).toBe(true)
+  })
+
+  it('is refused while a node runs muster 0.1.0', () => {
+    const cluster = three((index) => (index === 2 ? { facts: factsOf(index, {}, '0.1.0') } : {}))
+    const refused = { accepted: false, reason: 'OlderMachines' }
+    expect(changeAccess(cluster, 0, { admission: 'approve' })).toMatchObject(refused)
+    expect(order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })).toMatchObject(refused)
+  })
+
+  it('is shown while it waits, and is not merged with one from beyond a partition', () => {
+    const cluster = three()
+    const shown = (host: number) =>
+      accessText(presentAccess(cluster.view(host), { operatorKey } as never), {})
+    cluster.cut((a, b) => (a === 0) !== (b === 0))
+    cluster.run(5_000)
+    const operators = ['ee'.repeat(32), operatorKey]
+    changeAccess(cluster, 0, { admission: 'approve' })
+    changeAccess(cluster, 1, { operators })
+    cluster.run(15_000)
+    expect(shown(0)).toMatch(/^Admission: open[^]*Pending until the next plan: admission approve/)
+    cluster.cut(() => false)
+    cluster.run(60_000)
+    expect(accessIn(cluster)).toMatchObject({ admission: 'open', operators })
+    expect(shown(0)).not.toContain('Pending')
+  })
+
+  it('for a new token can be repeated if no node that is left has its secret', () => {
+    const [first, lost, third] = ['11'.repeat(32), '22'.repeat(32), '33'.repeat(32)]
+    const cluster = three(() => ({ secrets: [first] }))
+    cluster.kill(2)
+    const { networkId, epoch, clusterId } = planOf(cluster)!.header
+    const secret = operator.digest('muster/secret/1', { secret: lost })
+    const settings = { ...accessSettingsOf(accessIn(cluster)), secret }
+    const statement = { kind: 'access', serial: 1, ...settings, networkId, epoch, clusterId } as const
+    const signed = { statement, signer: operatorKey, signature: operator.sign('muster/order/1', statement) }
+    for (const host of [0, 1]) cluster.inject(virtualId(2), host, { kind: 'statement', signed })
+    cluster.run(30_000)
+    expect(presentAccess(cluster.view(0), { operatorKey } as never).secret).toBe(secret)
+    rotate(cluster, 0, third)
+    cluster.run(30_000)
+    for (const host of [0, 1]) expect(cluster.hosts[host]!.secrets?.[0]).toBe(third)
   })
 
   it('keeps the one that is pending, and the removed key signs nothing afterwards', () => {
@@ -217,6 +299,39 @@ describe('a machine whose voucher cannot admit it', () => {
     expect(cluster.view(0).membership.members).toHaveLength(3)
     order(cluster, 0, { kind: 'admit', subject: virtualId(3), serial: 2_000 })
     expect(cluster.run(60_000, () => isActiveOn(cluster, 3))).toBe(true)
+  })
+
+  it('stays pending if it starts together with one that takes the last use', () => {
+    const pass = voucherFor(4)
+    const cluster = three((index) => ({ admission: 'voucher', pass: pass(index) }), 5)
+    for (const host of [3, 4]) cluster.start(host)
+    cluster.run(60_000)
+    expect(members(cluster)).toHaveLength(4)
+    const surplus = members(cluster).includes(3) ? 4 : 3
+    expect(cluster.view(0).door.guests).toMatchObject([{ nodeId: virtualId(surplus), fault: 'voucher-full' }])
+    // It may have the plan from when its voucher had a use left, and gets no later one.
+    const held = planOf(cluster, surplus)
+    changeAccess(cluster, 0, { operators: ['ee'.repeat(32), operatorKey] })
+    cluster.run(40_000)
+    expect(accessIn(cluster).serial).toBe(1)
+    expect(planOf(cluster, surplus)?.header).toEqual(held?.header)
+  })
+
+  it('needs a newer voucher after it has left, although its own has uses left', () => {
+    let pass = voucherFor(9)
+    const cluster = three((index) => ({ admission: 'voucher', pass: pass(index) }), 4)
+    const leave = (cancel: boolean): void => {
+      cluster.tell(3, { kind: 'request', requestId: 2, request: { kind: 'leave', cancel } })
+      cluster.run(60_000)
+    }
+    cluster.start(3)
+    expect(cluster.run(60_000, () => members(cluster, 3).includes(3))).toBe(true)
+    leave(false)
+    leave(true)
+    expect(cluster.view(0).door.guests).toMatchObject([{ fault: 'used-before' }])
+    pass = voucherFor(1, 2_000)
+    restart(cluster, 3)
+    expect(cluster.run(60_000, () => members(cluster).includes(3))).toBe(true)
   })
 
   it('stays outside where the clocks are slow, if the plan has a pass from after the end of the voucher', () => {
