@@ -29,7 +29,9 @@ async function hostOn(day: number) {
     logger: { debug: () => undefined, info: () => undefined, warn: () => undefined },
     unixMs: () => day * 86_400_000,
   })
-  return promise.finally(() => search.stop())
+  await promise
+  await search.stop()
+  return promise
 }
 
 it("has another identity each day, never the node's, listens nowhere and serves no records", async () => {
