@@ -2,6 +2,7 @@ import type { Logger } from '../../components/index.ts'
 import { parseAddress } from '../../core/addresses/ip.ts'
 import { contains, parsePrefix } from '../../core/addresses/prefix.ts'
 import type { K3sObservation } from '../../core/k3s/types.ts'
+import { accessOf } from '../../core/model/access.ts'
 import { majorityOf } from '../../core/model/majority.ts'
 import type { MembershipView } from '../../core/model/member.ts'
 import { isWitness, membersById } from '../../core/model/member.ts'
@@ -17,7 +18,7 @@ const backoffFactor = 50
 
 /** What is out of date about a Node object. */
 export type NodeFault =
-  /** Its node has left, was removed, or was reinstalled and has a new address. */
+  /** Its node has left, was removed or banned, or was reinstalled and has a new address. */
   | 'gone'
   /** Its node was demoted from server to worker. */
   | 'server-marks'
@@ -61,7 +62,9 @@ export function faultsOf(node: KubeNode, { plan, view, etcd }: ReconcileInput): 
   )
   // k3s removes the etcd member of a server whose Node is deleted.
   const isInEtcd = etcd === undefined || etcd.some(({ address }) => node.addresses.includes(address))
-  if (owner === undefined) return node.kubelet === 'silent' && !isInEtcd ? ['gone'] : []
+  // Without a spare, a banned server stays in the plan.
+  if (owner === undefined || accessOf(body).banned.includes(owner.nodeId))
+    return node.kubelet === 'silent' && !isInEtcd ? ['gone'] : []
   const member = membersById(view).get(owner.nodeId)
   const isReady = member?.record.phase === 'k3s-ready' || member?.record.phase === 'k3s-outdated'
   const runsItsRole =

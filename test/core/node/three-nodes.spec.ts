@@ -2,7 +2,7 @@
 // clock, no spare, one request after another.
 import { describe, expect, it } from 'vitest'
 import { presentAccess } from '../../../src/agent/api/present-access.ts'
-import { isUpToDate } from '../../../src/agent/nodes/reconciler.ts'
+import { faultsOf, isUpToDate } from '../../../src/agent/nodes/reconciler.ts'
 import { accessText } from '../../../src/cli/commands/access-text.ts'
 import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
 import { announce } from '../../../src/core/model/level.ts'
@@ -98,6 +98,21 @@ describe('a ban', () => {
     expect(cluster.run(180_000, () => `${members(cluster)}` === '0,2,3')).toBe(true)
     const roles = () => planOf(cluster)!.body.assignments.map(({ role }) => role)
     expect(cluster.run(120_000, () => !roles().includes('worker'))).toBe(true)
+  })
+
+  it("has the server's Node deleted although no machine replaces it", () => {
+    const cluster = three(undefined, 4)
+    const { name, address4 } = planOf(cluster)!.body.assignments.find(
+      ({ nodeId }) => nodeId === virtualId(1),
+    )!
+    const faults = () => {
+      const { membership: view, k3sObservation } = cluster.view(0)
+      const node = { name, addresses: [address4], kubelet: 'silent' }
+      return faultsOf(node as never, { plan: planOf(cluster)!, view, etcd: k3sObservation?.members })
+    }
+    expect(faults()).toEqual([])
+    order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
+    expect(cluster.run(120_000, () => faults().includes('gone'))).toBe(true)
   })
 
   it('blocks addresses until the operator unblocks them, also on a node that was off then', () => {
