@@ -117,6 +117,25 @@ describe('three servers without a spare', () => {
     }
   })
 
+  scenario(
+    'its Node and its pods are deleted, although no machine replaces it',
+    async (lab) => {
+      await eventually(
+        lab,
+        () => 'h3 still has its Node or a pod',
+        180,
+        async () => {
+          const nodes = (await listOf(lab, '/api/v1/nodes')).map(({ metadata }) => metadata.name)
+          const hosts = (await listOf(lab, '/api/v1/namespaces/default/pods')).map(
+            ({ spec }) => spec?.nodeName ?? '',
+          )
+          return [nodes, hosts].every((names) => `${names.toSorted()}` === 'h1,h2') ? true : undefined
+        },
+      )
+    },
+    { real },
+  )
+
   scenario('it is the firewall that closes these routes', async (lab) => {
     await lab.exec('h2', ['nft', 'flush chain inet muster k3s_routes; flush chain inet muster k3s_forward'])
     const { address4 } = (await statuses(lab)).get('h2')!.assignment!
