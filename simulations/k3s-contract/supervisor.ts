@@ -53,6 +53,8 @@ function createPort(init: SupervisorInit, cert: string | undefined, key: string 
       ca: read(`${init.tls}/client-ca.crt`),
       requestCert: true,
       rejectUnauthorized: false,
+      // k3s keeps an idle connection open between two polls. Node would close it after 5 s.
+      keepAliveTimeout: 90_000,
     },
     (request, response) => {
       void answer(init, request)

@@ -1,6 +1,7 @@
-import { realpathSync, statSync } from 'node:fs'
-import { chmod, mkdir, open, readFile, readdir, rename, rm, stat } from 'node:fs/promises'
+import { readFile, realpathSync, statSync } from 'node:fs'
+import { chmod, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { promisify } from 'node:util'
 
 // File helpers: reads treat a missing path as empty, and writes survive a power loss.
 
@@ -18,9 +19,12 @@ export async function exists(path: string): Promise<boolean> {
   return (await unlessMissing(stat(path))) !== undefined
 }
 
+/** The agent polls many small files, and this is cheaper than the file handles of `node:fs/promises`. */
+const readWhole = promisify(readFile)
+
 /** The text of a file, or undefined where there is none. */
 export async function readIfThere(path: string): Promise<string | undefined> {
-  return unlessMissing(readFile(path, 'utf8'))
+  return unlessMissing(readWhole(path, 'utf8'))
 }
 
 /** Sorted names in a directory; none where it does not exist. */

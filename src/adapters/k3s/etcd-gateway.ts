@@ -111,7 +111,8 @@ export class EtcdGateway {
     const credentials = await this.#credentials()
     if (credentials === undefined) return undefined
     const url = `${this.#base}${path}`
-    return askLocal({ url, method: 'POST', body: JSON.stringify(body), ...credentials })
+    const isPoll = ['/kv/range', '/cluster/member/list', '/maintenance/status'].includes(path)
+    return askLocal({ url, method: 'POST', isPoll, body: JSON.stringify(body), ...credentials })
   }
 
   async #credentials(): Promise<Credentials | undefined> {

@@ -358,7 +358,7 @@ class K3sDriver implements Distribution {
   }
 
   async #ping(address: string): Promise<boolean> {
-    const answer = await askLocal({ url: `${address}/ping` })
+    const answer = await askLocal({ url: `${address}/ping`, isPoll: address === this.#api.supervisor })
     return answer?.status === 200 && answer.body.trim() === 'pong'
   }
 

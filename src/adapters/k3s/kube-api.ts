@@ -73,8 +73,10 @@ export class KubeApi {
     const [ca, cert, key] = await Promise.all(paths.map(readIfThere))
     if (ca === undefined || cert === undefined || key === undefined) return undefined
     const { path, method = 'GET', body } = request
+    const address = await this.addressFor(as)
     const answer = await askLocal({
-      url: `${await this.addressFor(as)}${path}`,
+      url: `${address}${path}`,
+      isPoll: method === 'GET' && address === this.supervisor,
       method,
       ca,
       cert,

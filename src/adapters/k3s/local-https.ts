@@ -1,6 +1,7 @@
 import { request as httpRequest } from 'node:http'
-import { request as httpsRequest } from 'node:https'
+import { Agent, request as httpsRequest } from 'node:https'
 import type { RequestOptions } from 'node:https'
+import type { Duplex } from 'node:stream'
 import { createSecureContext, type SecureContext } from 'node:tls'
 
 /** What a local endpoint answered. */
@@ -24,6 +25,8 @@ export interface HttpsRequest {
   readonly isAnyName?: true
   /** The header of this name. */
   readonly authorization?: string
+  /** It changes nothing and goes straight to this machine's own k3s or etcd, so it may use an open connection. */
+  readonly isPoll?: boolean
 }
 
 /** On a slow disk or a busy machine, a ready k3s may take seconds to respond: it first does a quorum read from etcd. */
@@ -44,27 +47,47 @@ export async function askLocal(query: HttpsRequest): Promise<HttpsResponse | und
   }
 }
 
-/** The agent asks with the same few certificates every few seconds, and parsing them costs more than the request. */
-const contexts = new Map<string, SecureContext>()
-const contextsMax = 8
+/** Only a handshake checks the certificates, so a connection is not used for long. */
+const connectionMs = { idle: 15_000, life: 60_000 }
 
-function contextOf({ cert, key, ca }: HttpsRequest): SecureContext {
-  const id = JSON.stringify([cert, key, ca])
-  const context = contexts.get(id) ?? createSecureContext({ cert, key, ca })
-  if (!contexts.has(id) && contexts.size >= contextsMax) contexts.clear()
-  contexts.set(id, context)
-  return context
+/** The agent polls with the same few certificates. Parsing them, and a handshake, each cost more than the request. */
+class TlsClient extends Agent {
+  readonly context: SecureContext
+  readonly #firstUsedAt = new WeakMap<Duplex, number>()
+
+  constructor({ cert, key, ca }: HttpsRequest) {
+    super({ keepAlive: true, timeout: connectionMs.idle, maxCachedSessions: 0 })
+    this.context = createSecureContext({ cert, key, ca })
+  }
+
+  override keepSocketAlive(socket: Duplex): unknown {
+    const since = this.#firstUsedAt.get(socket) ?? performance.now()
+    this.#firstUsedAt.set(socket, since)
+    return performance.now() - since < connectionMs.life && super.keepSocketAlive(socket)
+  }
+}
+
+const clients = new Map<string, TlsClient>()
+const clientsMax = 8
+
+function clientOf(query: HttpsRequest): TlsClient {
+  const id = JSON.stringify([query.cert, query.key, query.ca, query.isAnyName])
+  const client = clients.get(id) ?? new TlsClient(query)
+  if (!clients.has(id) && clients.size >= clientsMax) clients.clear()
+  clients.set(id, client)
+  return client
 }
 
 /** @throws where the certificates cannot be used */
 function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
   const { url, method = 'GET', body, contentType = 'application/json', ca, authorization } = query
+  const client = url.startsWith('https:') ? clientOf(query) : undefined
   const options: RequestOptions = {
     method,
-    agent: false,
+    agent: (query.isPoll && client) ?? false,
     signal: AbortSignal.timeout(answerTimeoutMs),
     rejectUnauthorized: ca !== undefined,
-    ...(url.startsWith('https:') && { secureContext: contextOf(query) }),
+    ...(client && { secureContext: client.context }),
     ...(query.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
     headers: {
       // Without its length, the body of a DELETE would be taken for another request.
@@ -75,7 +98,7 @@ function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
     },
   }
   return new Promise((resolve) => {
-    const send = url.startsWith('https:') ? httpsRequest : httpRequest
+    const send = client ? httpsRequest : httpRequest
     const sent = send(url, options, (response) => {
       const chunks: Buffer[] = []
       let size = 0
@@ -90,7 +113,11 @@ function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
       })
       response.on('close', () => resolve(undefined))
     })
-    sent.on('error', () => resolve(undefined))
+    sent.on('error', ({ name }) => {
+      // The server may have closed the connection just as it was used again.
+      const wasStale = sent.reusedSocket && name !== 'AbortError'
+      resolve(wasStale ? askLocal({ ...query, isPoll: false }) : undefined)
+    })
     sent.end(body)
   })
 }

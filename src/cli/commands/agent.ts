@@ -48,6 +48,8 @@ Logs every state change to stderr. Normally started by systemd.`,
     setFlagsFromString('--semi-space-growth-factor=1')
     setFlagsFromString('--optimize-for-size')
     setFlagsFromString('--heap-growing-percent=15')
+    // With so small a space, waking other threads costs more than the collection.
+    setFlagsFromString('--no-parallel-scavenge')
     const { runAgent } = await import('../../agent/main.ts')
     const format = flags.text('log-format') ?? (terminal.stderr.isTTY === true ? 'text' : 'json')
     const k3s = flags.text('k3s')
