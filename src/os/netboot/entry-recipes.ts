@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { deflateSync, inflateSync } from 'node:zlib'
 import { sectionContent } from '../model/pe.ts'
 
@@ -30,7 +30,7 @@ export function recipeOf(file: Buffer, shared: readonly SharedPart[]): Recipe {
     parts.push(file.toString('base64', at, found), origin)
     at = found + content.length
   }
-  return { sha256: digestOf(file), parts: [...parts, file.toString('base64', at)] }
+  return { sha256: hash('sha256', file), parts: [...parts, file.toString('base64', at)] }
 }
 
 export function encodeRecipes(recipes: Readonly<Record<string, Recipe>>): Buffer {
@@ -52,9 +52,5 @@ export function rebuildEntry(
       return 'path' in part ? read(part.path) : (sectionContent(installed, part.section) ?? Buffer.alloc(0))
     }),
   )
-  return digestOf(file) === recipe.sha256 ? file : undefined
-}
-
-export function digestOf(file: Uint8Array): string {
-  return createHash('sha256').update(file).digest('hex')
+  return hash('sha256', file) === recipe.sha256 ? file : undefined
 }

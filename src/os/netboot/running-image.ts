@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
@@ -11,7 +12,7 @@ import type { InstallerComponents } from '../ports.ts'
 import { KeptChunks } from '../releases/kept-chunks.ts'
 import { createInstaller } from '../wiring/installer.ts'
 import type { BootFile, BootImage } from './boot-image.ts'
-import { digestOf, rebuildEntry } from './entry-recipes.ts'
+import { rebuildEntry } from './entry-recipes.ts'
 
 /** The image that this machine runs, with the same bytes as on its ISO. Throws ERR_NETBOOT, and what `openInstalled` throws. */
 export async function runningImage(
@@ -42,7 +43,7 @@ export async function runningImage(
     }
     const [entry] = entriesOf(state.entries, imageId)
     const read = entry && Buffer.from(await machine.entries.read(entry.name))
-    const isSigned = read && digestOf(read) === manifest.files[imageFiles.installed].sha256
+    const isSigned = read && hash('sha256', read) === manifest.files[imageFiles.installed].sha256
     const installed = intact(imageFiles.installed, isSigned ? read : undefined)
     const ofRoot = (path: string): Buffer => readFileSync(join(root, systemPaths.image, path))
     const rebuilt = (name: string): Buffer => intact(name, rebuildEntry(name, installed, ofRoot))
