@@ -1,3 +1,4 @@
+import { globSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
@@ -18,6 +19,12 @@ const slow = [
 /** Tests of functions without any state: these files can share a process, which saves its start for each of them. */
 const pure = ['test/core/**/*.spec.ts', 'test/config/**/*.spec.ts']
 
+const all = ['test/**/*.spec.ts', 'simulations/**/*.spec.ts']
+
+/** Only these need Vite's module runner. Node's own is faster, and is what runs the product. */
+const mocking = globSync(all).filter((file) => readFileSync(file, 'utf8').includes('vi.mock('))
+const native = { experimental: { viteModuleRunner: false, nodeLoader: false } }
+
 export default defineConfig({
   test: {
     testTimeout: 180_000 * factor,
@@ -27,16 +34,10 @@ export default defineConfig({
     // One more than there are processors: tests with real processes often wait.
     maxWorkers: availableParallelism() + 1,
     projects: [
-      { extends: true, test: { name: 'unit', include: pure, exclude: slow, isolate: false } },
-      { extends: true, test: { name: 'clusters', include: slow, isolate: false } },
-      {
-        extends: true,
-        test: {
-          name: 'all others',
-          include: ['test/**/*.spec.ts', 'simulations/**/*.spec.ts'],
-          exclude: pure,
-        },
-      },
+      { extends: true, test: { ...native, name: 'unit', include: pure, exclude: slow, isolate: false } },
+      { extends: true, test: { ...native, name: 'clusters', include: slow, isolate: false } },
+      { extends: true, test: { name: 'mocking', include: mocking } },
+      { extends: true, test: { ...native, name: 'all others', include: all, exclude: [...pure, ...mocking] } },
     ],
   },
 })
