@@ -1,7 +1,9 @@
 // Proves the main job end to end with real agents, libp2p, interfaces and etcd: five hosts with one file become one
 // cluster, which grows and survives. The results are read from etcd, Kubernetes and the network, not only from the agents.
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect } from 'vitest'
+import { SessionMemory } from '../../src/adapters/tun/session-memory.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { clustersOf, rolesOf, type Said, silentPairs, statuses, timeFactor, until } from '../support/site.ts'
 import { etcdValue, oneEtcd } from './support/etcd.ts'
@@ -82,10 +84,17 @@ describe('one cluster', () => {
     await nodesReady(lab, back)
   })
 
-  scenario('a power loss of all hosts changes no decision', async (lab) => {
+  scenario('a power loss of all hosts changes no decision, and discards the overlay keys', async (lab) => {
     const before = await witness.look()
+    const overlayKeys = () =>
+      lab.hosts.map(({ root }) =>
+        SessionMemory.open(join(root, 'run/muster/overlay-sessions')).privateKey!.toString('hex'),
+      )
+    const oldKeys = overlayKeys()
     await Promise.all(lab.hosts.map(({ name }) => lab.cutPower(name)))
     expect((await lab.status()).map(({ agent }) => agent)).toEqual(lab.hosts.map(() => 'off'))
+    // A machine has /run in memory, but a lab host without an image has it on disk.
+    for (const { root } of lab.hosts) rmSync(join(root, 'run/muster'), { recursive: true })
     await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
     const returned = await allActive(lab, 'all are back after the power cut')
     expect(rolesOf(returned)).toEqual(rolesOf(before))
@@ -95,6 +104,7 @@ describe('one cluster', () => {
     const generation = before.get('h1')!.plan!.generation
     expect([...settled.values()].map(({ plan }) => plan!.generation)).toEqual(lab.hosts.map(() => generation))
     expect(await silentPairs(lab, settled)).toEqual([])
+    expect(overlayKeys().filter((key) => oldKeys.includes(key))).toEqual([])
     expect(witness.clusters).toHaveLength(1)
     await nodesReady(lab, settled)
   })

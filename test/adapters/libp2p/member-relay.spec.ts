@@ -89,6 +89,17 @@ describe.skipIf(!canNetns)('members as relays (skipped without root and network 
     )
   })
 
+  it('hold a sender to their rate', async () => {
+    const { a, b } = await star({ relayBytesPerSecond: 50_000 })
+    a.tell({ do: 'keep', peers: [{ id: b.id, endpoints: [`/ip4/${hosts[2]}/tcp/1`] }] })
+    await a.event('peer-up', ({ peer }) => peer === b.id)
+    const startedAt = performance.now()
+    a.tell({ do: 'send-bulk', to: b.id, messages: 4, idCount: 1_000 })
+    await b.event('message', () => b.seen('message').length >= 4, 60_000)
+    // Each message has 54 kB. A slow machine only takes longer.
+    expect(performance.now() - startedAt).toBeGreaterThan(3_500)
+  })
+
   it('can be turned off', async () => {
     const { hub, a, b } = await star({ relayBytesPerSecond: 0 })
     const circuit = `${endpoint(hosts[0])}/p2p/${hub.id}/p2p-circuit`
