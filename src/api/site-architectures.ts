@@ -15,7 +15,7 @@ export function isMixed(items: readonly RolloutItem[], without: readonly NodeId[
   return new Set(involved.flatMap(({ arch }) => architectureNamed(arch) ?? [])).size > 1
 }
 
-/** Also true if a node has been offline since this agent started, because its architecture is then unknown. */
+/** As `isMixed`, or an offline node's architecture is unknown and the cluster understands image sets. */
 export function mayBeMixed({ items, level }: RolloutResource, without: readonly NodeId[]): boolean {
   const hasUnknown = items.some(({ nodeId, arch }) => arch === '' && !without.includes(nodeId))
   return isMixed(items, without) || (hasUnknown && level >= imageSetLevel)

@@ -7,7 +7,7 @@ import { requireOperator, type Session } from '../session.ts'
 
 // What the node reports of a site after a disaster, and what follows from it.
 
-/** An agent has found the nodes that are running this long after its start. */
+/** How long an agent gets after its start to find the other nodes. */
 const discoveryMs = 30_000
 
 /** ERR_RECOVERY_REFUSED. */
@@ -15,7 +15,7 @@ export function refused(detail: string, hint: string): MusterError {
   return new MusterError('ERR_RECOVERY_REFUSED', { detail, hint })
 }
 
-/** Reads the site, and checks the key. Throws ERR_NO_OPERATOR, ERR_OPERATOR_KEY, ERR_RECOVERY_REFUSED. */
+/** Reads the site once the agent knows it, and checks the key. Throws ERR_NO_OPERATOR, ERR_OPERATOR_KEY, ERR_RECOVERY_REFUSED. */
 export async function readSite(session: Session): Promise<RecoveryResource> {
   const { plan } = await session.call('GET /v1/status')
   // Older agents have no such route. Without a plan, the route says so.
