@@ -1,5 +1,5 @@
 import { createHash, generateKeyPair, randomBytes } from 'node:crypto'
-import { mkdir, rename, rm } from 'node:fs/promises'
+import { lstat, mkdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { K3sSecrets } from '../../core/k3s/types.ts'
@@ -86,8 +86,6 @@ const secrets =
   /^(agent-token|cred|etc|kine\.sock|muster-(authority\.json|stale-nodes)|node-token|tls(-\d+)?|token)$/
 /** The directory with etcd's data and its snapshots. */
 export const database = 'db'
-/** Names of what k3s applies to its cluster at each start. It belongs to that cluster. */
-export const applied = /^(manifests|static)$/
 
 /** Whether a name in `server` is of something that holds secrets of the cluster. */
 export function isSecret(name: string): boolean {
@@ -100,15 +98,22 @@ export function isMade(name: string): boolean {
 }
 
 /**
- * Moves the site's own files from one `server` directory to another, except those in `left` and those that exist there
+ * Moves the site's own files from one `server` directory to another, except those that exist there
  * already. Such files (manifests, policies that k3s flags refer to) come from a configuration, before k3s first runs.
  */
-export async function moveOwnFiles(from: string, to: string, left?: RegExp): Promise<void> {
+export async function moveOwnFiles(from: string, to: string): Promise<void> {
   for (const name of await namesIn(from)) {
-    if (isMade(name) || left?.test(name) === true || (await exists(join(to, name)))) continue
+    if (isMade(name)) continue
     await mkdir(to, { recursive: true, mode: 0o700 })
-    await rename(join(from, name), join(to, name))
+    await merge(join(from, name), join(to, name))
   }
+}
+
+/** A directory exists on both sides if a move was interrupted, and the next boot wrote the configuration's files again. */
+async function merge(from: string, to: string): Promise<void> {
+  if (!(await exists(to))) return rename(from, to)
+  if (!(await lstat(from)).isDirectory() || !(await lstat(to)).isDirectory()) return
+  for (const name of await namesIn(from)) await merge(join(from, name), join(to, name))
 }
 
 /** The hash by which k3s pins a CA of one certificate: SHA-256 of the file (k3s pkg/clientaccess/token.go). */

@@ -12,7 +12,7 @@ const incidentsKept = 2
 /**
  * Renames the `server` data of k3s to a dated backup beside it, without the keys and passwords of the cluster, and deletes
  * backups that are not needed any more: a site whose servers are often replaced would fill its disks.
- * @param isCopied the cluster has everything in the database, so only the manifests are kept
+ * @param isCopied the cluster has everything in the database, so that is not kept
  */
 export async function moveToBackup(server: string, now: Date, isCopied: boolean): Promise<void> {
   const stamp = now.toISOString().replaceAll(/[-:]|\.\d+/g, '')

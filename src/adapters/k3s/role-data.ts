@@ -2,14 +2,14 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
 import { namesIn, readIfThere } from '../../system/files.ts'
-import { applied, isMade, moveOwnFiles } from './authority.ts'
+import { isMade, moveOwnFiles } from './authority.ts'
 import { moveToBackup } from './backups.ts'
 import type { K3sLayout } from './layout.ts'
 import { nodePasswordPath } from './node-password.ts'
 
 /**
- * Removes what this node's previous role left on disk. Server data becomes a backup. The user's own files stay, except
- * manifests, which belong to the old cluster. All keys, certificates and passwords of the cluster are deleted.
+ * Removes what this node's previous role left on disk. Server data becomes a backup. The user's own files stay, such as
+ * manifests. All keys, certificates and passwords of the cluster are deleted.
  * @param byPlan its etcd member was removed by a plan
  */
 export async function removeRoleData(layout: K3sLayout, byPlan: boolean, now: Date): Promise<void> {
@@ -17,7 +17,7 @@ export async function removeRoleData(layout: K3sLayout, byPlan: boolean, now: Da
   if ((await namesIn(server)).some(isMade)) {
     // Only k3s itself leaves an empty tombstone, so its etcd was in sync until the member was removed.
     const isCopied = byPlan && (await readIfThere(layout.tombstone)) === ''
-    await moveOwnFiles(server, staging, applied)
+    await moveOwnFiles(server, staging)
     await moveToBackup(server, now, isCopied)
   }
   // Also runs after a crash between the two moves.

@@ -72,7 +72,14 @@ function serverWith(...faults: string[]) {
       },
     }),
   })
-  return { restorer, done, sealed, scratch, database: () => readFileSync(databasePath(own.etcd), 'utf8') }
+  return {
+    own,
+    restorer,
+    done,
+    sealed,
+    scratch,
+    database: () => readFileSync(databasePath(own.etcd), 'utf8'),
+  }
 }
 
 it.each([
@@ -88,6 +95,15 @@ it.each([
   expect([database(), sealed]).toEqual(['old data', []])
   expect(await restorer.restore(step)).toEqual(secrets)
   expect([database(), sealed, existsSync(scratch.root)]).toEqual(['data of the backup', ['old data'], false])
+})
+
+it("keeps the user's manifests, also those that a power cut left halfway", async () => {
+  const { own, restorer } = serverWith()
+  put(join(own.staging, 'manifests/by-hand.yaml'), 'kept')
+  put(join(own.server, 'manifests/shop.yaml'), 'kept')
+  await restorer.restore(step)
+  for (const name of ['by-hand.yaml', 'shop.yaml'])
+    expect(readFileSync(join(own.server, 'manifests', name), 'utf8')).toBe('kept')
 })
 
 it('restores once, however often it is told to', async () => {

@@ -112,15 +112,15 @@ it.each(['kubepods', 'pids/kubepods'])(
   },
 )
 
-it('policies that a configuration put beside the data stay for the next role, and nothing of the cluster', async () => {
+it('manifests and policies that a configuration put beside the data stay for the next role, and nothing of the cluster', async () => {
   const data = join(root, 'var/lib/rancher/k3s')
-  for (const name of ['tls', 'tls-1700000000', 'manifests'])
+  for (const name of ['tls', 'tls-1700000000', 'db', 'manifests', 'static'])
     mkdirSync(join(data, 'server', name), { recursive: true })
   writeFileSync(join(data, 'server/audit.yaml'), 'policy')
   // A second time there is nothing to put away: what was kept before stays.
   for (const _ of ['once', 'again'])
     expect(await driver.run({ kind: 'clear', reason: 'x', byPlan: false })).toMatchObject({ kind: 'done' })
-  expect(readdirSync(join(data, 'server'))).toEqual(['audit.yaml'])
+  expect(readdirSync(join(data, 'server'))).toEqual(['audit.yaml', 'manifests', 'static'])
   expect(readdirSync(data).filter((name) => name.startsWith('server.backup'))).toHaveLength(1)
 })
 
