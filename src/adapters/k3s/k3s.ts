@@ -32,6 +32,7 @@ import { FirewallWatch } from './firewall-watch.ts'
 import { ApiFirewall } from './firewall.ts'
 import { KubeApi } from './kube-api.ts'
 import { createKubeNodes } from './kube-nodes.ts'
+import { repairKubeconfig } from './kubeconfig-repair.ts'
 import type { K3sLayout } from './layout.ts'
 import { layoutUnder, units } from './layout.ts'
 import { askLocal } from './local-https.ts'
@@ -123,7 +124,7 @@ class K3sDriver implements Distribution {
   readonly #diagnosis: Diagnosis
   readonly #unpacked: UnpackedVersions
   readonly #version: BinaryVersion
-  /** Whether the backups that were there at the start have no secrets. */
+  /** Whether what an earlier release or a crash left on the disk has been repaired. */
   #hasCleaned = false
 
   constructor(components: K3sComponents, init: K3sInit) {
@@ -291,7 +292,10 @@ class K3sDriver implements Distribution {
   async observe(): Promise<K3sObservation> {
     const layout = this.#layout
     // Retried at the next poll if a disk hangs; nothing depends on it.
-    if (!this.#hasCleaned) this.#hasCleaned = await cleanBackups(layout.server).catch(() => false)
+    if (!this.#hasCleaned)
+      this.#hasCleaned = await repairKubeconfig(layout)
+        .then(() => cleanBackups(layout.server))
+        .catch(() => false)
     const version = await this.version()
     const { state, agent } = await this.#unitState()
     const alive = isAlive(state)

@@ -5,7 +5,7 @@ import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
 
 /** Port of the load balancer that every agent and every witness runs on the loopback address. */
-const agentProxyPort = 6444
+export const agentProxyPort = 6444
 
 /** An answer of the Kubernetes API. `body` is undefined if it is not JSON. */
 export interface KubeAnswer {

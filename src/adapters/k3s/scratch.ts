@@ -11,6 +11,7 @@ import type { K3sLayout } from './layout.ts'
 import { layoutUnder } from './layout.ts'
 
 const isolated = embeddedText(new URL('isolated.sh', import.meta.url))
+const privateFiles = embeddedText(new URL('private-files.sh', import.meta.url))
 
 /** A slow disk needs minutes for a database near etcd's quota. k3s waits forever for an etcd that does not start. */
 const runMsMax = 20 * 60_000
@@ -29,7 +30,7 @@ export interface ScratchInit {
 }
 
 /**
- * A k3s server with a data directory of its own, beside the real one. Whatever happens to it, the real one is untouched.
+ * A k3s server with a data directory of its own, beside the real one. A mount namespace protects the real one's files.
  * It runs as a unit, because the agent's sandbox allows no namespaces.
  */
 export class Scratch {
@@ -151,7 +152,9 @@ export class Scratch {
     return { ...this.#init.environment, K3S_CONFIG_FILE: this.layout.config }
   }
 
-  #start(command: readonly string[], unlessExists?: string): Promise<void> {
+  #start(program: readonly string[], unlessExists?: string): Promise<void> {
+    const roots = [this.#init.own.root || '/', this.layout.root]
+    const command = ['unshare', '--mount', 'sh', '-c', privateFiles, 'sh', ...roots, ...program]
     const description = `Lightweight Kubernetes (${this.#init.name} of a snapshot)`
     const unit = { name: this.#unit, description, command, environment: this.#environment, isPlain: true }
     return this.#init.services.start(unlessExists === undefined ? unit : { ...unit, unlessExists })
