@@ -2,9 +2,8 @@ import { globSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { timeFactor } from './test/support/time-factor.ts'
 
-/** One factor scales every time-out: machines differ 3 to 5 times in speed. */
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
 // The tests start Node thousands of times. With the cache, each start takes half the time.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
@@ -27,8 +26,8 @@ const native = { experimental: { viteModuleRunner: false, nodeLoader: false } }
 
 export default defineConfig({
   test: {
-    testTimeout: 180_000 * factor,
-    hookTimeout: 180_000 * factor,
+    testTimeout: 180_000 * timeFactor,
+    hookTimeout: 180_000 * timeFactor,
     pool: 'forks',
     setupFiles: process.env['MUSTER_TEST_SEED'] === undefined ? [] : ['test/support/fixed-seed.ts'],
     // One more than there are processors: tests with real processes often wait.

@@ -1,9 +1,8 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { timeFactor } from './test/support/time-factor.ts'
 
-/** One factor scales every time-out: machines differ 3 to 5 times in speed. */
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
 // The tests start Node thousands of times. With the cache, each start takes half the time.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
@@ -85,8 +84,8 @@ class LongestFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     // Longer than all waits of one test together: it is the wait that fails which says what was lacking.
-    testTimeout: 1_500_000 * factor,
-    hookTimeout: 1_000_000 * factor,
+    testTimeout: 1_500_000 * timeFactor,
+    hookTimeout: 1_000_000 * timeFactor,
     pool: 'forks',
     sequence: { sequencer: LongestFirst },
     globalSetup: 'test/lab/support/bundle.ts',

@@ -1,6 +1,7 @@
 // Proves that the production steps are safe by an exhaustive search of small clusters, that the search finds known
 // violations, and that its reductions lose nothing.
 import { describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import { decisionMachine } from './paxos/machine.ts'
 import type { Rules } from './paxos/rules.ts'
 import { setUp } from './paxos/setup.ts'
@@ -9,8 +10,6 @@ import { keyOf } from './paxos/state.ts'
 import { scenarios } from './scenarios.ts'
 import { search } from './search.ts'
 import { charterOf, grantTo } from './site.ts'
-
-const scale = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
 describe('the explorer', () => {
   it.each(scenarios.filter((one) => !one.slow))(
@@ -21,7 +20,7 @@ describe('the explorer', () => {
       expect(exhaustive).toBe(expected === 'safe')
       expect(violation?.trace.length).toBe(violation?.depth)
     },
-    300_000 * scale,
+    300_000 * timeFactor,
   )
 
   it('does not call a search exhaustive that met its limit', () => {

@@ -1,6 +1,7 @@
 // Shows what the double does of the API of Kubernetes: nodes, pods, and what a kubelet may.
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import { agentPassword, Host, missingTools, password, Site, until } from './harness.ts'
 import type { Answer } from './http.ts'
 import type { Condition, KubeObject } from './objects.ts'
@@ -8,7 +9,7 @@ import { conditionOf as conditionIn } from './objects.ts'
 
 const can = missingTools === ''
 const why = can ? '' : ` (NOT RUN: ${missingTools} missing)`
-const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 120_000 * timeFactor
 
 const serverFlags = ['--cluster-init', '--token', password, '--agent-token', agentPassword]
 const pods = '/api/v1/namespaces/default/pods'

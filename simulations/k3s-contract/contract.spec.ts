@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import { caHashOf } from './token.ts'
 import { ensureAuthorities } from './certificates.ts'
 import { contract } from './contract.ts'
@@ -11,7 +12,7 @@ import { read } from './process.ts'
 
 const can = missingTools === ''
 const why = can ? '' : ` (NOT RUN: ${missingTools} missing)`
-const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 120_000 * timeFactor
 
 const serverFlags = ['--token', password, '--agent-token', agentPassword]
 

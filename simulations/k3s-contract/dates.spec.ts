@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import { ensureAuthorities } from './certificates.ts'
 import { faketimeEnvironment, hasFaketime } from './faketime.ts'
 import { missingTools, password, Site, until } from './harness.ts'
@@ -10,7 +11,7 @@ import { read, write } from './process.ts'
 import { servingCopy } from './serving.ts'
 
 const can = missingTools === '' && hasFaketime
-const longMs = 60_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 60_000 * timeFactor
 
 function daysUntilStart(certificate: string | undefined): number {
   return (new X509Certificate(certificate ?? '').validFromDate.getTime() - Date.now()) / (24 * 3_600_000)

@@ -4,13 +4,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import type { Member } from './etcd.ts'
 import type { Answer, Question } from './http.ts'
 import { ask } from './http.ts'
 import { read } from './process.ts'
 
 const program = join(import.meta.dirname, 'k3s-contract')
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
 /** The tools that the double needs and that are missing here; empty: it can run. */
 export const missingTools: string = ['etcd', 'openssl', 'setpriv']
@@ -184,7 +184,7 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   context: () => string = () => '',
 ): Promise<void> {
-  const end = performance.now() + 40_000 * factor
+  const end = performance.now() + 40_000 * timeFactor
   for (;;) {
     const holds = await Promise.resolve()
       .then(condition)

@@ -2,14 +2,14 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import type { Host } from './harness.ts'
 import { agentPassword, missingTools, password, Site, until } from './harness.ts'
 import type { KubeObject } from './objects.ts'
 
 const can = missingTools === ''
 const why = can ? '' : ` (NOT RUN: ${missingTools} missing)`
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
-const longMs = 180_000 * factor
+const longMs = 180_000 * timeFactor
 const serverFlags = ['--token', password, '--agent-token', agentPassword]
 
 async function nodeOf(asked: Host, name: string): Promise<KubeObject | undefined> {
@@ -38,7 +38,7 @@ async function threeServers(site: Site, environment = {}): Promise<readonly [Hos
 describe.skipIf(!can)(`the Node of a living server${why}`, { timeout: longMs }, () => {
   it('a server with the lease removes itself, and again if it returns too soon', async () => {
     await using site = new Site()
-    const [a, b] = await threeServers(site, { CATTLE_ELECTION_LEASE_DURATION: `${20 * factor}s` })
+    const [a, b] = await threeServers(site, { CATTLE_ELECTION_LEASE_DURATION: '45s' })
     await until('a holds the lease', async () => (await holderOf(b)) === 'a')
     const held = async (): Promise<boolean> =>
       (await nodeOf(b, 'a'))?.metadata.finalizers?.includes('wrangler.cattle.io/managed-etcd-controller') ===

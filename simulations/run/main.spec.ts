@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { timeFactor } from '../../test/support/time-factor.ts'
 import type { Edit } from '../mutants/mutant.ts'
 import type { Plan } from '../plan/plan.ts'
 import { planSchema } from '../plan/plan.ts'
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url))
-const scale = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
-const timeoutMs = 60_000 * scale
+const timeoutMs = 60_000 * timeFactor
 
 let directory = ''
 beforeAll(() => {

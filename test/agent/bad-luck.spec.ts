@@ -13,8 +13,8 @@ import { tokenPrimitives } from '../../src/components/index.ts'
 import { deriveKeys } from '../../src/core/token/key-schedule.ts'
 import { parseToken } from '../../src/core/token/text.ts'
 import { certifiedCharter } from '../core/consensus/decisions.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const directory = mkdtempSync(join(tmpdir(), 'muster-bad-luck-'))
 const { token } = newNetwork({ name: 'site' })
@@ -41,7 +41,7 @@ async function start(
   await prepare?.(root)
   const words = [main, 'agent', '--root', root, '--config', file, '--services', 'process']
   return new Promise((resolve) => {
-    execFile(process.execPath, words, { timeout: 60_000 * factor }, (error, _, stderr) => {
+    execFile(process.execPath, words, { timeout: 60_000 * timeFactor }, (error, _, stderr) => {
       resolve({ code: typeof error?.code === 'number' ? error.code : error === null ? 0 : -1, stderr, root })
     })
   })
@@ -82,7 +82,7 @@ describe('an agent that cannot start', () => {
       expect(ended.code).toBe(4)
       expect(readdirSync(ended.root)).toEqual([])
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -98,7 +98,7 @@ describe('an agent that cannot start', () => {
       expect(code).toBe(4)
       expect(readdirSync(root)).toEqual([])
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -113,7 +113,7 @@ describe('an agent that cannot start', () => {
       expect(code).toBe(1)
       expect(readdirSync(join(root, 'var/lib'))).toEqual(['muster'])
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -126,7 +126,7 @@ describe('an agent that cannot start', () => {
       expect(stderr).toContain('run/muster')
       expect(code).toBe(1)
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -136,7 +136,7 @@ describe('an agent that cannot start', () => {
       expect(stderr).toContain('(ERR_PROGRAM)')
       expect(code).toBe(1)
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -150,7 +150,7 @@ describe('an agent that cannot start', () => {
       expect(stderr).toContain('(ERR_STATE_FOREIGN)')
       expect(code).toBe(1)
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 
   it(
@@ -165,7 +165,7 @@ describe('an agent that cannot start', () => {
       expect(stderr).toContain('fails verification')
       expect(code).toBe(1)
     },
-    90_000 * factor,
+    90_000 * timeFactor,
   )
 })
 
@@ -204,5 +204,5 @@ it(
     expect(String(await once(uncounted.stderr!, 'data'))).toContain('none.yaml')
     expect(await once(uncounted, 'exit')).toEqual([4, null])
   },
-  90_000 * factor,
+  90_000 * timeFactor,
 )

@@ -11,8 +11,9 @@ import type { RolloutResource, StatusResource } from '../../src/api/resources.ts
 import { contractDouble } from '../../src/lab/programs.ts'
 import { muster, type Ran } from '../cli/fake-agent.ts'
 import { isReady } from '../lab/support/kubernetes.ts'
-import { canNetns, createNetLab, type NetLab, type NetProcess, timeFactor } from '../support/netns.ts'
+import { canNetns, createNetLab, type NetLab, type NetProcess } from '../support/netns.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const [print = [], preview = [], apply = []] = commandsOfPage('docs/changing.md')

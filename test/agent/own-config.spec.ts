@@ -10,7 +10,8 @@ import type { SiteConfigResource } from '../../src/api/resources.ts'
 import { openOwnConfig } from '../../src/agent/own-config.ts'
 import { configRelease } from '../../src/site-config/config-release.ts'
 import { networkOf } from '../../src/site-config/site-config.ts'
-import { canNetns, createNetLab, timeFactor } from '../support/netns.ts'
+import { canNetns, createNetLab } from '../support/netns.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const { token } = newNetwork({ name: 'test' })

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 import { runCommandLine } from '../../src/cli/run.ts'
 import type { SiteFacts } from '../../src/site-view/present.ts'
 import type { FakeAgent } from '../cli/fake-agent.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
 export const patiently = { timeout: 30_000 * timeFactor, interval: 20 }
 

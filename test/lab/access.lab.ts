@@ -2,6 +2,7 @@
 // operator lets machines in, and puts stolen ones out within a minute; a leaked token and a lost operator key are replaced.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect } from 'vitest'
 import { callAgent } from '../../src/api/call.ts'
 import { newNetwork } from '../../src/client/operator.ts'
@@ -10,7 +11,7 @@ import { address4Of } from '../../src/lab/addresses.ts'
 import { labCloudConfig, withTokenAlone } from '../../src/lab/cloud-config.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { clustersOf, type Said, statuses, timeFactor, until } from '../support/site.ts'
+import { clustersOf, type Said, statuses, until } from '../support/site.ts'
 import {
   configure,
   leaderOf,
@@ -25,9 +26,7 @@ import { eventually, hostsOf, isReady, nodesReady } from './support/kubernetes.t
 import { oneLab } from './support/scenarios.ts'
 
 const { token, operatorKey } = newNetwork({ name: 'access' })
-const timers = Object.entries({ promote_after: 5, dead_after: 20, boot_grace: 10 })
-  .map(([name, seconds]) => `${name}: ${Math.round(seconds * timeFactor)}s`)
-  .join(', ')
+const timers = 'promote_after: 5s, dead_after: 60s, boot_grace: 10s'
 const site = { token, controlPlane: 3, mdns: true, peers: [] }
 const config = `${labCloudConfig({ ...site, expect: 5, admission: 'approve' })}  timers: {${timers}}\n`
 const founders = ['h1', 'h2', 'h3', 'h4', 'h5']
@@ -73,7 +72,7 @@ describe('a site whose operator lets machines in', () => {
       await lab.wipe('h6')
       await until(lab, 'it says why it waits', 60, (said) => isOutside(said, 'h6'))
       // Whoever may come in would have a place by then.
-      await pause(10)
+      await sleep(10_000)
       expect(await pictureOf(lab, server)).toBe(before)
       expect((await statuses(lab)).get('h6')).toMatchObject({ plan: null, assignment: null })
       expect((await lab.exec('h6', ['muster', 'kubeconfig'])).code).toBe(3)
@@ -201,8 +200,4 @@ function whole(lab: Lab, what: string, hosts: readonly string[]): Promise<Said> 
       hostsOf(members, 'control-plane').length === 3
     )
   })
-}
-
-function pause(seconds: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, seconds * 1_000 * timeFactor))
 }

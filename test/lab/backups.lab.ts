@@ -13,7 +13,8 @@ import {
 } from '../../src/components/backup-reading.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { timeFactor, until, withLab } from '../support/site.ts'
+import { until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { eventually, hostsOf, isReady, kube } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 

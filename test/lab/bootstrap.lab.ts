@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { StatusResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { parsePartition } from '../../src/lab/network-faults.ts'
-import { type Said, clustersOf, statuses, timeFactor, until, withLab } from '../support/site.ts'
+import { type Said, clustersOf, statuses, until, withLab } from '../support/site.ts'
 import { labConfig } from './support/config.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
@@ -33,7 +33,7 @@ it.skipIf(isSkipped)(
 it.skipIf(isSkipped)(
   `six machines that know each other refuse to found one for three, and all say why${skipNote}`,
   async () => {
-    const delaySeconds = Math.round(15 * timeFactor)
+    const delaySeconds = 30
     const config = labConfig(`{expect: 3, delay: ${delaySeconds}s}`)
     await withLab({ name: 'crowd', nodes: 6, k3s: '', config }, async (lab) => {
       const startedAt = performance.now()

@@ -11,7 +11,8 @@ import { writeLabImage } from '../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
 import type { Finished } from '../../src/lab/run.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
-import { type Said, timeFactor, until } from '../support/site.ts'
+import { type Said, until } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isReady } from './support/kubernetes.ts'
 import { rolloutUntil } from './support/rollout.ts'
 import { oneLab } from './support/scenarios.ts'
@@ -65,7 +66,7 @@ describe('a site whose machines run an image', () => {
   writeLabImage(image, { version: '1', faults: {} })
   afterAll(() => rmSync(image, { recursive: true, force: true }))
   // After a power cut, etcd elects a leader and k3s starts within this time, beside other labs.
-  const healthSeconds = 25 * timeFactor
+  const healthSeconds = 60
   const scenario = oneLab({ name: 'changing-images', nodes: 3, image, healthSeconds })
   const textsOf = ({ hosts }: Lab): readonly string[] =>
     hosts.map(({ root }) => readFileSync(join(root, 'config/cloud-config/20_medium.yaml'), 'utf8'))

@@ -13,7 +13,8 @@ import { Board } from '../../src/dashboard/board.ts'
 import { servePage } from '../../src/dashboard/server.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { accessibilityViolations, chromiumPath, launchBrowser } from '../support/browser.ts'
-import { bundle, timeFactor, withLab } from '../support/site.ts'
+import { bundle, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 describe.skipIf(isSkipped || chromiumPath === undefined)(`the page, in Chromium${skipNote}`, () => {

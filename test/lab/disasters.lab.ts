@@ -9,7 +9,8 @@ import type { BackupList } from '../../src/api/resources.ts'
 import { newNetwork, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { pings, realK3s, type Said, timeFactor, until } from '../support/site.ts'
+import { pings, realK3s, type Said, until } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import {
   commandsOf,
   deadAfterMs,

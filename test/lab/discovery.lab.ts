@@ -7,7 +7,8 @@ import { callAgent } from '../../src/api/call.ts'
 import type { PeerList, StatusResource } from '../../src/api/resources.ts'
 import { address4Of, hostDevice, macOf } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { silentPairs, timeFactor, until, withLab } from '../support/site.ts'
+import { silentPairs, until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const multicastRules = `table inet no_multicast {

@@ -1,6 +1,7 @@
 // Proves with real agents that a cluster with IPv4 and IPv6 for its pods forms on a link that has IPv6 only.
 import { describe, expect } from 'vitest'
-import { clustersOf, realK3s, silentPairs, statuses, timeFactor } from '../support/site.ts'
+import { clustersOf, realK3s, silentPairs, statuses } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { labConfig } from './support/config.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { nodesReady } from './support/kubernetes.ts'

@@ -7,7 +7,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { parseOperatorKey } from '../../src/adapters/crypto/operator-key.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { timeFactor, until, withLab } from '../support/site.ts'
+import { until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { apiAnswers } from './support/api-address.ts'
 import { letIn } from './support/far-machine.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
@@ -68,7 +69,7 @@ it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${no
       'status',
       '-w',
     ]
-    const watched = await laptop.run('timeout', '--signal=INT', `${5 * timeFactor}`, ...watch)
+    const watched = await laptop.run('timeout', '--signal=INT', '15', ...watch)
     expect(watched.stdout).toContain('Phase:')
     const left = async (): Promise<string> =>
       (await lab.exec('h1', ['sh', '-c', 'ps -eo user,args | grep -E "^admin|[m]uster relay"'])).stdout

@@ -6,20 +6,18 @@ import { expect, it } from 'vitest'
 import { callAgent } from '../../src/api/call.ts'
 import type { PlanResource, StatusResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { type Said, clustersOf, statuses, timeFactor, until, whatTheySay, withLab } from '../support/site.ts'
+import { type Said, clustersOf, statuses, until, whatTheySay, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { labConfig } from './support/config.ts'
 import { oneEtcd, readEtcd } from './support/etcd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { Witness } from './support/witness.ts'
 
 /** The protocol's times, short enough for a test: a stalled initialiser and a dead server are given up soon. */
-const timers = (): string =>
-  ['init_timeout: 15s', 'boot_grace: 10s', 'dead_after: 20s', 'promote_after: 5s']
-    .map((timer) => timer.replace(/\d+/, (seconds) => `${Math.round(Number(seconds) * timeFactor)}`))
-    .join(', ')
+const timers = 'init_timeout: 30s, boot_grace: 10s, dead_after: 20s, promote_after: 5s'
 
 it.skipIf(isSkipped)(`another team takes over from a dead initialiser${skipNote}`, async () => {
-  const config = labConfig('{expect: 5}', `  timers: {${timers()}}\n`)
+  const config = labConfig('{expect: 5}', `  timers: {${timers}}\n`)
   await withLab({ name: 'initialiser', nodes: 5, config }, async (lab) => {
     const witness = new Witness(lab, { rolesMayChange: true })
     await dieWhileInitialising(lab, witness)

@@ -8,7 +8,6 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
-import { timeFactor } from '../support/site.ts'
 import { skipNote } from '../support/skip-note.ts'
 import { version } from '../../src/version.ts'
 
@@ -122,7 +121,7 @@ systemctl start muster
 muster status
 (umask 077; muster relay key --config site.yaml > /etc/muster/relay.keys)
 systemctl enable --now muster-relay
-! muster connect --config site.yaml --key muster-operator.key --relay 192.0.2.1 --timeout ${10 * timeFactor}s
+! muster connect --config site.yaml --key muster-operator.key --relay 192.0.2.1 --timeout 20s
 echo TZ=UTC >> /etc/default/muster
 dpkg --install /shared/muster_*.deb
 ${state}

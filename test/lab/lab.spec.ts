@@ -27,8 +27,8 @@ import type { LabState } from '../../src/lab/state.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { missingTools } from '../../src/lab/tools.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 const dummy = fileURLToPath(new URL('fixtures/dummy-agent.ts', import.meta.url))
 const isRoot = process.getuid?.() === 0
 const obstacle = await namespaceBlocker(!isRoot)
@@ -75,7 +75,7 @@ describe('a lab', () => {
         'h1: waiting for machines 1/3 (missing h9)',
       )
       for (const host of hosts) writeFileSync(join(host.root, 'etc/active'), '')
-      expect((await lab.await('active', { timeoutMs: 20_000 * factor })).reached).toBe(true)
+      expect((await lab.await('active', { timeoutMs: 20_000 * timeFactor })).reached).toBe(true)
 
       const inits = [lab.state.init, ...hosts.map((host) => host.init)]
       const namespaces = inits.map(({ pid }) => heldNamespaceOf(pid))
@@ -176,7 +176,7 @@ describe('a lab', () => {
     const words = ['lab', 'exec', 'h1', '--name', lab.name, '--', 'sleep', '1001']
     const command = spawn(process.execPath, [main, ...words], { stdio: 'ignore' })
     const sleepers = async (): Promise<number> => (await lab.exec('h1', ['pgrep', '-f', '^sleep 1001'])).code
-    const giveUpAt = performance.now() + 20_000 * factor
+    const giveUpAt = performance.now() + 20_000 * timeFactor
     while ((await sleepers()) !== 0 && performance.now() < giveUpAt) await sleep(50)
     const ended = once(command, 'exit')
     command.kill('SIGTERM')
@@ -200,7 +200,7 @@ describe('a lab', () => {
     const { directory, init } = JSON.parse(String(line)) as LabState
     expect(isAlive(init)).toBe(true)
     test.kill('SIGKILL')
-    const giveUpAt = performance.now() + 20_000 * factor
+    const giveUpAt = performance.now() + 20_000 * timeFactor
     while ((isAlive(init) || existsSync(directory)) && performance.now() < giveUpAt) await sleep(50)
     expect([isAlive(init), existsSync(directory)]).toEqual([false, false])
   })
@@ -252,7 +252,7 @@ describe('a lab', () => {
   }
 
   async function waitForAgents(lab: Lab): Promise<void> {
-    const giveUpAt = performance.now() + 20_000 * factor
+    const giveUpAt = performance.now() + 20_000 * timeFactor
     while ((await lab.status()).some((host) => host.status === undefined)) {
       if (performance.now() > giveUpAt) throw new Error(`agents do not answer: ${lab.log('h1')}`)
     }
@@ -266,7 +266,7 @@ async function pings(lab: Lab, from: string, address: string): Promise<boolean> 
 
 /** Whether an answer comes at all: a neighbour that was lost is asked for anew only after a while. */
 async function reaches(lab: Lab, from: string, address: string): Promise<boolean> {
-  const giveUpAt = performance.now() + 20_000 * factor
+  const giveUpAt = performance.now() + 20_000 * timeFactor
   while (performance.now() < giveUpAt) if (await pings(lab, from, address)) return true
   return false
 }

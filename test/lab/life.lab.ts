@@ -12,7 +12,8 @@ import { voucherFor } from '../../src/client/admission.ts'
 import { KeyFile, newNetwork } from '../../src/client/operator.ts'
 import { labCloudConfig } from '../../src/lab/cloud-config.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { timeFactor, withLab } from '../support/site.ts'
+import { withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { settled } from './life/checks.ts'
 import { play, restartAll } from './life/commands.ts'
 import { lifeScript, randomOf } from './life/script.ts'
@@ -24,7 +25,7 @@ const nodes = numberOf('MUSTER_TEST_NODES', 3)
 /** By default: config apply, token rotate, a ban without a spare, a power cut of all, a recovery, and two new machines. */
 const seed = numberOf('MUSTER_TEST_SEED', 2_952)
 const script = lifeScript(nodes, seed, numberOf('MUSTER_TEST_EXTRA_STEPS', 2))
-const promoteAfterMs = Math.round(5 * timeFactor) * 1_000
+const promoteAfterMs = 10_000
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-life-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -49,7 +50,7 @@ async function newSite(): Promise<{ readonly file: string; readonly token: strin
   const wishes = { token, expect: nodes, controlPlane: script.servers, mdns: true, peers: [] }
   const lines = [
     'log_level: info',
-    `timers: {promote_after: ${promoteAfterMs / 1_000}s, dead_after: ${Math.round(20 * timeFactor)}s, boot_grace: ${Math.round(10 * timeFactor)}s}`,
+    `timers: {promote_after: ${promoteAfterMs / 1_000}s, dead_after: 60s, boot_grace: 20s}`,
     ...(script.isApiClosed ? ['k3s: {api_from: [members]}'] : []),
   ]
   const start = labCloudConfig(script.admission === 'open' ? wishes : { ...wishes, voucher })

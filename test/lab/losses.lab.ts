@@ -4,7 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect } from 'vitest'
 import type { Lab } from '../../src/lab/lab.ts'
-import { clustersOf, realK3s, type Said, timeFactor, until } from '../support/site.ts'
+import { clustersOf, realK3s, type Said, until } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { labConfig } from './support/config.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { eventually, hostsOf, isReady, kube, nodesReady } from './support/kubernetes.ts'
@@ -12,14 +13,10 @@ import { oneLab } from './support/scenarios.ts'
 import { Witness } from './support/witness.ts'
 
 /** The protocol's times: short enough for a test, but a real k3s needs longer to join. */
-const timers = Object.entries({
-  init_timeout: realK3s === undefined ? 30 : 180,
-  boot_grace: 10,
-  dead_after: 20,
-  promote_after: 5,
-})
-  .map(([name, seconds]) => `${name}: ${Math.round(seconds * timeFactor)}s`)
-  .join(', ')
+const timers =
+  realK3s === undefined
+    ? `init_timeout: ${30 * timeFactor}s, boot_grace: 10s, dead_after: 20s, promote_after: 5s`
+    : `init_timeout: ${180 * timeFactor}s, boot_grace: 30s, dead_after: 60s, promote_after: 15s`
 
 describe('a control plane that loses servers', () => {
   const config = labConfig('{expect: 5}', `  timers: {${timers}}\n`)

@@ -1,6 +1,6 @@
 // Proves that the observer of roll-outs finds what they must not do.
 import { expect, it } from 'vitest'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import type { Seen } from './fixtures/api-observer.ts'
 import { judgeLooks, type Look } from './support/observer.ts'
 

@@ -9,7 +9,8 @@ import { address4Of, address6Of, gateway, hostDevice } from '../../src/lab/addre
 import type { Lab } from '../../src/lab/lab.ts'
 import { runInside } from '../../src/lab/namespaces.ts'
 import type { Knock } from '../support/knock.ts'
-import { realK3s, statuses, timeFactor } from '../support/site.ts'
+import { realK3s, statuses } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { eventually, kube, listOf, nodesReady } from './support/kubernetes.ts'
 import { podsReachEachOther, startWeb } from './support/pods.ts'
 import { oneLab } from './support/scenarios.ts'
@@ -159,7 +160,7 @@ function add(knocks: Knocks, address: string, port: number): Knocks {
 }
 
 function knocking(knocks: Knocks): readonly string[] {
-  return [process.execPath, knock, String(1_500 * timeFactor), JSON.stringify(knocks)]
+  return [process.execPath, knock, '3000', JSON.stringify(knocks)]
 }
 
 function onLan(lab: Lab, script: string): Promise<string> {

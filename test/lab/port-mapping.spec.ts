@@ -8,7 +8,7 @@ import type { Mapped } from '../../src/adapters/port-mapping/index.ts'
 import type { Background } from '../../src/lab/background.ts'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { mappingsOf, startMiniupnpd, startStun } from './support/miniupnpd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 

@@ -7,7 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Background } from '../../src/lab/background.ts'
-import { timeFactor, withLab } from '../support/site.ts'
+import { withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const fixture = (name: string): string[] => [

@@ -15,7 +15,8 @@ import { keyPaths, luksCopyBytes, partitionNames, systemPaths } from '../../src/
 import { readToken } from '../../src/os/secure/luks-header.ts'
 import { newRecoveryKey } from '../../src/os/secure/recovery-key.ts'
 import { createInstaller } from '../../src/os/wiring/installer.ts'
-import { timeFactor, until, withLab } from '../support/site.ts'
+import { until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { hostsOf, isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { RolloutResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import type { LabOptions } from '../../src/lab/up.ts'
-import { type Said, timeFactor, until, withLab } from '../support/site.ts'
+import { type Said, until, withLab } from '../support/site.ts'
 import { hostsOf, isReady, kube } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { Observer } from './support/observer.ts'
@@ -48,7 +48,7 @@ const refusedBy = ({ items }: RolloutResource): readonly string[] =>
   items.filter(({ progress }) => progress === 'refused').map(({ name }) => name)
 
 it.skipIf(isSkipped)(`stops at each machine on which the image is bad${skipNote}`, async () => {
-  await withSite({ name: 'bad', nodes: 5, healthSeconds: 20 * timeFactor }, async (lab, said) => {
+  await withSite({ name: 'bad', nodes: 5, healthSeconds: 45 }, async (lab, said) => {
     const [worker = ''] = hostsOf(said, 'worker')
     const image = imageIn(join(images, 'bad'), '2', {
       faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'panic' },

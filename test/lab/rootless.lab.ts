@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { run } from '../../src/lab/run.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const script = fileURLToPath(new URL('fixtures/rootless-cluster.ts', import.meta.url))

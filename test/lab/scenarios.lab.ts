@@ -6,7 +6,7 @@ import { scenarioLab } from '../../simulations/scenarios/lab.ts'
 import { run } from '../../src/lab/run.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const command = fileURLToPath(new URL('../../simulations/scenarios/main.ts', import.meta.url))
@@ -14,7 +14,7 @@ const command = fileURLToPath(new URL('../../simulations/scenarios/main.ts', imp
 it.skipIf(isSkipped).each([
   // What asks most of the network: nobody founds while one of three is cut off.
   ['partition.yaml', 'in the simulator', ['--seeds', '5']],
-  ['partition.yaml', 'with real agents', ['--lab', '--stretch', String(timeFactor)]],
+  ['partition.yaml', 'with real agents', ['--lab', '--stretch', '2']],
   // Every other event that a lab can carry out. With real agents, departures.lab.ts and main-job.lab.ts play them.
   ['changes-and-outages.yaml', 'in the simulator', ['--seeds', '5']],
 ])(`%s holds %s${skipNote}`, async (name, _, flags) => {

@@ -19,7 +19,8 @@ import { parseVoucher, type SecretVoucher } from '../../src/core/token/voucher.t
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { hostOf } from '../../src/lab/state.ts'
-import { bundle, timeFactor, until, withLab } from '../support/site.ts'
+import { bundle, until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 

@@ -10,7 +10,8 @@ import { writeLabImage } from '../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { type Finished, run } from '../../src/lab/run.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
-import { bundle, timeFactor, until, withLab } from '../support/site.ts'
+import { bundle, until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 /**

@@ -2,7 +2,8 @@
 // witness, and that a witness becomes a full server when it loses the role.
 import { describe, expect } from 'vitest'
 import type { Lab } from '../../src/lab/lab.ts'
-import { type Said, statuses, timeFactor, until } from '../support/site.ts'
+import { type Said, statuses, until } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { labConfig } from './support/config.ts'
 import { configure } from './support/door.ts'
 import { etcdStatus, oneEtcd, transferLeadership } from './support/etcd.ts'

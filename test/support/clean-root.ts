@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url'
 import { type Finished, run } from '../../src/lab/run.ts'
 import { debianSources } from '../../src/os/image/apt-sources.ts'
 import { removeTree } from '../../src/os/image/remove-tree.ts'
-import { timeFactor } from './site.ts'
+import { timeFactor } from './time-factor.ts'
 
 /** Its `nodejs` is Node 20. */
 const release = 'trixie'

@@ -16,7 +16,8 @@ const answered = Object.entries(JSON.parse(knocks) as Record<string, Knock>).map
         else if (error.code === 'EHOSTUNREACH' || error.code === 'ENETUNREACH') resolve([])
         else reject(error)
       })
-      setTimeout(() => resolve([]), Number(silenceMs))
+      // A process that was delayed reads the answers first.
+      setTimeout(() => setImmediate(resolve, []), Number(silenceMs))
     }),
 )
 process.stdout.write(JSON.stringify((await Promise.all(answered)).flat()), () => process.exit())

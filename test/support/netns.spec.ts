@@ -2,7 +2,8 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, expect, it, vi } from 'vitest'
-import { canNetns, createNetLab, timeFactor } from './netns.ts'
+import { canNetns, createNetLab } from './netns.ts'
+import { timeFactor } from './time-factor.ts'
 
 describe.skipIf(!canNetns)('network namespaces (skipped without root and ip)', () => {
   it('joins hosts, cuts and rejoins them, and cleans up', async () => {

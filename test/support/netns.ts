@@ -6,9 +6,7 @@ import { once } from 'node:events'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { reapNamespaces } from './reaper.ts'
-
-/** Factor for all time-outs of the tests, because machines differ 3 to 5 times in speed. */
-export const timeFactor: number = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+import { timeFactor } from './time-factor.ts'
 
 /** Whether tests can create network namespaces here. If not, a test must be skipped visibly. */
 export const canNetns: boolean = probe()

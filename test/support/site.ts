@@ -7,12 +7,10 @@ import { labHome } from '../../src/lab/state.ts'
 import type { LabOptions } from '../../src/lab/up.ts'
 import { labDefaults } from '../../src/lab/up.ts'
 import { reapAfterThisProcess } from './reaper.ts'
+import { timeFactor } from './time-factor.ts'
 
 /** What each host reports, by host name. */
 export type Said = ReadonlyMap<string, StatusResource>
-
-/** Factor for all time-outs, because machines differ 3 to 5 times in speed. */
-export const timeFactor: number = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
 
 /**
  * The bundle that the labs' agents run, as on a real machine. It starts faster than the source, and it is in this tree

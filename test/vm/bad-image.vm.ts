@@ -2,7 +2,7 @@
 // one by itself, says why, and never accepts the bad one again. (life.vm.ts tests an image whose first program exits.)
 import { expect, it } from 'vitest'
 import type { HealthBaseline } from '../../src/os/model/records.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { type VariantName, versionOf } from './support/images.ts'
 import { mustExec, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'

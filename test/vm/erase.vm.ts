@@ -3,7 +3,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { hasPower } from '../../src/lab/vm/state.ts'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { mustExec, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { prepareDisk } from './support/prepared-disk.ts'

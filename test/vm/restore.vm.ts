@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { timeFactor } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isoOf } from './support/images.ts'
 import { mustExec, reached, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'

@@ -6,7 +6,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { findOtherDevice } from '../../../src/adapters/api-address/conflict.ts'
 import { filterOtherGroups, removeVrrpFilter } from '../../../src/adapters/api-address/vrrp-filter.ts'
 import type { RunProgram } from '../../../src/core/ports.ts'
-import { canNetns, createNetLab, type NetLab, timeFactor } from '../../support/netns.ts'
+import { canNetns, createNetLab, type NetLab } from '../../support/netns.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 vi.mock('node:os', async (original) => ({ ...(await original<typeof os>()), networkInterfaces: vi.fn() }))
 

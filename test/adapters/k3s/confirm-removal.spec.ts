@@ -14,9 +14,10 @@ import {
   until,
 } from '../../../simulations/k3s-contract/harness.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const can = missingTools === ''
-const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 120_000 * timeFactor
 
 it.skipIf(!can)(
   `a tombstone follows what a majority of etcd says${can ? '' : ` (NOT RUN: ${missingTools} missing)`}`,

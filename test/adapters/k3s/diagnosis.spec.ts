@@ -15,9 +15,10 @@ import { defaultSpec } from '../../../src/core/model/spec.ts'
 import type { Distribution, RunProgram } from '../../../src/core/ports.ts'
 import { missingTools } from '../../../simulations/k3s-contract/harness.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const can = missingTools === ''
-const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 120_000 * timeFactor
 const binary = join(import.meta.dirname, '../../../simulations/k3s-contract/k3s-contract')
 const network = `127.${60 + (Math.floor(process.pid / 250) % 25)}.${process.pid % 250}`
 const server = `${network}.1`

@@ -16,9 +16,10 @@ import {
 import { ask } from '../../../simulations/k3s-contract/http.ts'
 import { read } from '../../../simulations/k3s-contract/process.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const can = missingTools === ''
-const longMs = 120_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 120_000 * timeFactor
 
 function post(host: Host, path: string, body: object): ReturnType<typeof ask> {
   const file = (name: string): string => read(join(host.data, 'server/tls/etcd', name)) ?? ''

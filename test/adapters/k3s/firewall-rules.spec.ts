@@ -6,7 +6,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { rulesFor, setAccess } from '../../../src/adapters/k3s/firewall.ts'
 import type { AccessRule, ClusterNetworks } from '../../../src/core/k3s/types.ts'
 import type { Knock } from '../../support/knock.ts'
-import { canNetns, createNetLab, type NetHost, type NetLab, timeFactor } from '../../support/netns.ts'
+import { canNetns, createNetLab, type NetHost, type NetLab } from '../../support/netns.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const networks: ClusterNetworks = {
   overlay: ['10.144.0.0/16', 'fd44::/64'],
@@ -62,7 +63,7 @@ function on(host: NetHost, argv: readonly string[], input = ''): string {
 
 function reachedFrom(host: NetHost, knocks: Record<string, Knock> = all): readonly string[] {
   const program = fileURLToPath(new URL('../../support/knock.ts', import.meta.url))
-  return JSON.parse(on(host, [process.execPath, program, String(400 * timeFactor), JSON.stringify(knocks)]))
+  return JSON.parse(on(host, [process.execPath, program, '1200', JSON.stringify(knocks)]))
 }
 
 describe.skipIf(!canNetns)(`routes into the cluster${canNetns ? '' : ' (NOT RUN: needs root)'}`, () => {
@@ -123,7 +124,7 @@ describe.skipIf(!canNetns)(`routes into the cluster${canNetns ? '' : ' (NOT RUN:
       process.stdin.on('data', () => {
         heard = 0
         for (const socket of sockets) socket.write('x')
-        setTimeout(() => console.log(JSON.stringify({ heard })), ${400 * timeFactor})
+        setTimeout(() => console.log(JSON.stringify({ heard })), 1200)
       })`
     const talker = client.spawn(process.execPath, ['-e', talk])
     const echoes = (): Promise<unknown> => {

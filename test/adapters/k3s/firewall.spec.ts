@@ -17,7 +17,7 @@ import {
 import { accessKeyOf } from '../../../src/core/k3s/files.ts'
 import type { AccessRule, ApiAccess } from '../../../src/core/k3s/types.ts'
 import type { RunProgram, ServiceManager } from '../../../src/core/ports.ts'
-import { timeFactor } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const ruleOf = (allow: ApiAccess, ...barred: readonly string[]): AccessRule => ({ allow, barred })
 
@@ -41,15 +41,15 @@ const exec: RunProgram = async (argv, options = {}) => {
   return { exitCode: result.status ?? 1, stdout: result.stdout, stderr: result.stderr }
 }
 
-/** Who has heard nothing for so long was not let in. */
-const silenceMs = 700 * timeFactor
+/** No answer for this long means a dropped packet. `setImmediate` lets a delayed process read an answer first. */
+const silenceMs = 500
 
 /** Whether somebody at `from` reaches a port of the guarded machine: refused counts, silence does not. */
 function reaches(from: string, port: number, host = '10.9.0.1'): boolean {
   const script = `
     const socket = require('net').connect({ host: '${host}', port: ${port}, localAddress: '${from}' })
     socket.on('error', (error) => { console.log(error.code); process.exit() })
-    setTimeout(() => { console.log('silence'); process.exit() }, ${silenceMs})`
+    setTimeout(() => setImmediate(() => { console.log('silence'); process.exit() }), ${silenceMs})`
   const { stdout } = run('ip', 'netns', 'exec', outside, process.execPath, '-e', script)
   if (stdout.includes('ECONNREFUSED')) return true
   if (stdout.trim() !== 'silence') throw new Error(`unexpected: ${stdout}`)
@@ -62,7 +62,7 @@ function reachesUdp(address: string, port: number): boolean {
     const socket = require('dgram').createSocket('udp4')
     socket.on('error', (error) => { console.log(error.code); process.exit() })
     socket.connect(${port}, '${address}', () => socket.send('x'))
-    setTimeout(() => { console.log('silence'); process.exit() }, ${silenceMs})`
+    setTimeout(() => setImmediate(() => { console.log('silence'); process.exit() }), ${silenceMs})`
   const { stdout } = run('ip', 'netns', 'exec', outside, process.execPath, '-e', script)
   if (stdout.includes('ECONNREFUSED')) return true
   if (stdout.trim() !== 'silence') throw new Error(`unexpected: ${stdout}`)

@@ -22,10 +22,10 @@ import type { Distribution, RunProgram } from '../../../src/core/ports.ts'
 import { missingTools } from '../../../simulations/k3s-contract/harness.ts'
 import { planOf, statementOf } from '../../core/k3s/support.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const can = missingTools === ''
-const factor = Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
-const longMs = 120_000 * factor
+const longMs = 120_000 * timeFactor
 const binary = join(import.meta.dirname, '../../../simulations/k3s-contract/k3s-contract')
 const ids: readonly NodeId[] = ['n1', 'n2', 'n3', 'n4']
 const network = `127.${30 + (Math.floor(process.pid / 250) % 25)}.${process.pid % 250}`
@@ -169,7 +169,7 @@ class Cluster {
 
   /** Lets every node take turns until the condition holds. */
   async until(what: string, condition: () => boolean): Promise<void> {
-    const end = performance.now() + 60_000 * factor
+    const end = performance.now() + 60_000 * timeFactor
     while (!condition()) {
       if (performance.now() > end) {
         const notes = this.nodes.map(

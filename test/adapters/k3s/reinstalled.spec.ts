@@ -15,9 +15,10 @@ import {
   until,
 } from '../../../simulations/k3s-contract/harness.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const can = missingTools === ''
-const longMs = 180_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+const longMs = 180_000 * timeFactor
 
 /** What the agent of this host sees of Kubernetes. */
 function nodesOf(host: Host): KubeNodes {

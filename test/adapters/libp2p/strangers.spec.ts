@@ -2,8 +2,9 @@
 import { fileURLToPath } from 'node:url'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { canNetns, createNetLab, timeFactor } from '../../support/netns.ts'
+import { canNetns, createNetLab } from '../../support/netns.ts'
 import type { NetLab, NetProcess } from '../../support/netns.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { only, startHost } from './host.ts'
 
 const program = fileURLToPath(new URL('stranger-child.ts', import.meta.url))

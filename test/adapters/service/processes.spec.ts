@@ -10,6 +10,7 @@ import { isAlive, markOf } from '../../../src/adapters/service/process-table.ts'
 import type { ProcessServices } from '../../../src/adapters/service/processes.ts'
 import { processServices } from '../../../src/adapters/service/processes.ts'
 import type { ServiceUnit } from '../../../src/core/ports.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 let directory = ''
 const supervisors: ProcessServices[] = []
@@ -28,7 +29,7 @@ function unit(script: string, change: Partial<ServiceUnit> = {}): ServiceUnit {
 const forever = 'setInterval(() => {}, 1000)'
 
 async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + 20_000 * Number(process.env['MUSTER_TEST_TIME_FACTOR'] ?? '1')
+  const end = performance.now() + 20_000 * timeFactor
   while (!(await condition())) {
     if (performance.now() > end) throw new Error(`never: ${what}`)
     await delay(50)

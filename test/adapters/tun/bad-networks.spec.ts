@@ -3,7 +3,8 @@
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { NetLab, NetProcess } from '../../support/netns.ts'
-import { canNetns, createNetLab, timeFactor } from '../../support/netns.ts'
+import { canNetns, createNetLab } from '../../support/netns.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { eventually, field, OverlayNode } from './overlay-node.ts'
 import type { Weather } from './relay.ts'
 

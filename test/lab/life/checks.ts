@@ -13,7 +13,7 @@ import type {
 import type { EventList } from '../../../src/api/site-resources.ts'
 import { address4Of, address6Of } from '../../../src/lab/addresses.ts'
 import { installedConfigOf } from '../../../src/lab/machine/disk.ts'
-import { type Said, statuses, timeFactor } from '../../support/site.ts'
+import { type Said, statuses } from '../../support/site.ts'
 import { readEtcd } from '../support/etcd.ts'
 import { eventually, hostsOf, isReady } from '../support/kubernetes.ts'
 import { versionOn } from '../support/rollout.ts'
@@ -247,13 +247,7 @@ for (const target of targets) {
 const [apiPort, etcdPorts, kubeletPort] = [6_443, [2_379, 2_380], 10_250]
 
 async function reached({ lab }: Site, host: string, targets: readonly string[]): Promise<readonly string[]> {
-  const { code, stdout, stderr } = await lab.exec(host, [
-    process.execPath,
-    '-e',
-    probe,
-    `${1_000 * timeFactor}`,
-    ...targets,
-  ])
+  const { code, stdout, stderr } = await lab.exec(host, [process.execPath, '-e', probe, '2000', ...targets])
   if (code !== 0) throw new Error(`the probe failed on ${host}: ${stderr}`)
   return stdout.split('\n').filter((line) => line !== '')
 }

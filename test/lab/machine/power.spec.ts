@@ -11,7 +11,7 @@ import { type LabFault, writeLabImage } from '../../../src/lab/machine/lab-image
 import { labHome } from '../../../src/lab/state.ts'
 import { runUpgrade } from '../../../src/os/install/commands.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
-import { timeFactor } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { isSkipped, skipNote } from '../support/obstacle.ts'
 
 const dummy = fileURLToPath(new URL('../fixtures/dummy-machine.ts', import.meta.url))

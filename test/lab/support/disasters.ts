@@ -5,23 +5,20 @@ import type { Lab } from '../../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import type { Finished } from '../../../src/lab/run.ts'
 import { commandsOfPage } from '../../support/page-commands.ts'
-import { realK3s, type Said, timeFactor, until } from '../../support/site.ts'
+import { realK3s, type Said, until } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { eventually, hostsOf, isReady, kube, nodesReady } from './kubernetes.ts'
 import { placePod, podsReachEachOther, podsRun, startWeb } from './pods.ts'
 
 const secrets = '/api/v1/namespaces/default/secrets'
 
-export const deadAfterMs: number = 10_000 * timeFactor
+export const deadAfterMs: number = 30_000
 
-/** Short enough for a test. A real k3s needs longer to join. */
-export const shortTimers: string = `  timers: {${Object.entries({
-  init_timeout: realK3s === undefined ? 60 : 180,
-  boot_grace: 5,
-  dead_after: 10,
-  promote_after: 2,
-})
-  .map(([name, seconds]) => `${name}: ${Math.round(seconds * timeFactor)}s`)
-  .join(', ')}}\n`
+/** A real k3s needs longer to join. */
+const initSeconds = (realK3s === undefined ? 60 : 180) * timeFactor
+
+/** Short enough for a test. */
+export const shortTimers: string = `  timers: {init_timeout: ${initSeconds}s, boot_grace: 10s, dead_after: ${deadAfterMs / 1_000}s, promote_after: 5s}\n`
 
 /** Runs muster on a host, in a directory that has the operator key. */
 export function muster(lab: Lab, host: string, words: readonly string[]): Promise<Finished> {

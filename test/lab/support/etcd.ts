@@ -2,7 +2,8 @@ import { fileURLToPath } from 'node:url'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { isAlive } from '../../../src/lab/processes.ts'
 import type { Finished } from '../../../src/lab/run.ts'
-import { type Said, timeFactor } from '../../support/site.ts'
+import { type Said } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 /** The program that asks: runs on the host. */
 export const etcdProbe: string = fileURLToPath(new URL('../fixtures/etcd-probe.ts', import.meta.url))

@@ -1,7 +1,8 @@
 import { fileURLToPath } from 'node:url'
 import type { StatusResource } from '../../../src/api/resources.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { type Said, statuses, timeFactor } from '../../support/site.ts'
+import { type Said, statuses } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const probe = fileURLToPath(new URL('../fixtures/kube-request.ts', import.meta.url))
 

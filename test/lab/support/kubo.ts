@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { hostDevice } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { timeFactor } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 /** Whether Kubo is installed. conda-forge has it: `micromamba create -p DIR -c conda-forge kubo`. */
 export const hasKubo: boolean = spawnSync('sh', ['-c', 'command -v ipfs']).status === 0

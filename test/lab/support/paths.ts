@@ -3,7 +3,8 @@ import { expect } from 'vitest'
 import { callAgent } from '../../../src/api/call.ts'
 import type { NetcheckResource, PeerList } from '../../../src/api/resources.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { type Said, timeFactor, until } from '../../support/site.ts'
+import { type Said, until } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { eventually } from './kubernetes.ts'
 
 const echoes = [process.execPath, fileURLToPath(new URL('../fixtures/tcp-echoes.ts', import.meta.url))]

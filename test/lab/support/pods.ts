@@ -1,6 +1,7 @@
 import { expect } from 'vitest'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { realK3s, type Said, timeFactor } from '../../support/site.ts'
+import { realK3s, type Said } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { eventually, hostsOf, type KubeObject, kube, listOf } from './kubernetes.ts'
 
 const pods = '/api/v1/namespaces/default/pods'

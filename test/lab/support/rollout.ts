@@ -6,7 +6,8 @@ import type { Lab } from '../../../src/lab/lab.ts'
 import { type LabFault, writeLabImage } from '../../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import type { Finished } from '../../../src/lab/run.ts'
-import { whatTheySay, statuses, timeFactor } from '../../support/site.ts'
+import { whatTheySay, statuses } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 /** Makes an image in a directory. Returns its path. */
 export function imageIn(

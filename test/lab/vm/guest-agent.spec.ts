@@ -4,7 +4,6 @@ import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { expect, it, onTestFinished } from 'vitest'
 import { guestExec } from '../../../src/lab/vm/guest-agent.ts'
-import { timeFactor } from '../../support/site.ts'
 
 /** An agent that answers nothing until a client has sent two requests. Then it answers both, or only the second. */
 async function agentThat(first: 'loses' | 'delays'): Promise<string> {
@@ -27,6 +26,6 @@ async function agentThat(first: 'loses' | 'delays'): Promise<string> {
 }
 
 it.each(['loses', 'delays'] as const)('runs a command although the port %s a request', async (first) => {
-  const silenceMs = 4_000 * timeFactor
+  const silenceMs = 4_000
   expect(await guestExec(await agentThat(first), 'm1', ['true'], { silenceMs })).toMatchObject({ code: 7 })
 })

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { FrameReader, frameHeaderBytes, withLength } from '../../../src/lab/vm/frames.ts'
 import { VmSwitch } from '../../../src/lab/vm/switch.ts'
-import { timeFactor } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 const broadcast = 'ffffffffffff'
 const macOf = (index: number): string => `02780000000${index}`

@@ -7,7 +7,8 @@ import { createVmLab, type VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { etcdProbe, type EtcdSite } from '../../lab/support/etcd.ts'
 import { hasPower, vmHome } from '../../../src/lab/vm/state.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
-import { type Said, timeFactor } from '../../support/site.ts'
+import { type Said } from '../../support/site.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 /** How many times longer an emulated machine may take than one with KVM. */
 const emulationFactor = { kvm: 1, tcg: 5 } as const

@@ -18,9 +18,9 @@ import { deviceTrees } from '../../../src/os/image/card/raspberry-pi.ts'
 import { defaultRecipe } from '../../../src/os/image/packages.ts'
 import { openRoot } from '../../../src/os/image/root/open-root.ts'
 import { provideBase } from '../../../src/os/image/stages/base.ts'
-import { timeFactor } from '../../support/site.ts'
 import { acceleratorArguments } from '../../../src/lab/vm/qemu.ts'
 import { debianSources } from '../../../src/os/image/apt-sources.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 
 interface Partition {
   readonly name: string
