@@ -86,7 +86,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     'Longhorn in memory',
     one(
       manifest,
-      'apiVersion: helm.cattle.io/v1\nkind: HelmChart\nspec:\n  chart: longhorn\n  valuesContent: |\n    defaultDataPath: /data',
+      'apiVersion: helm.cattle.io/v1\nkind: HelmChart\nspec:\n  chart: longhorn\n  failurePolicy: abort\n  valuesContent: |\n    defaultDataPath: /data',
     ),
     /^warning: \/data is in memory/,
   ],
@@ -441,4 +441,14 @@ it.skipIf(!existsSync('/usr/sbin/sshd'))('agrees with sshd on which lines it ref
     })
     expect(reported(one(sshd, line)).length > 0, line).toBe(/line 1: (?!Deprecated)/.test(stderr))
   }
+})
+
+it('warns of a HelmChart that would be reinstalled after a failed upgrade, unless it says so', () => {
+  const chart = (rest: string): object =>
+    one(manifest, `apiVersion: helm.cattle.io/v1\nkind: HelmChart\nspec:\n  chart: shop${rest}`)
+  expect(reported(chart(''))).toEqual([
+    expect.stringMatching(/^warning: .*volume.*failurePolicy: abort.*@ spec:/),
+  ])
+  for (const policy of ['abort', 'reinstall'])
+    expect(reported(chart(`\n  failurePolicy: ${policy}`))).toEqual([])
 })

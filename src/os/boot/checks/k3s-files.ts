@@ -109,9 +109,25 @@ function checkManifest(file: SiteFile): readonly RuleViolation[] {
     ...documents.flatMap(({ value, lineOf }) => {
       const missing = ['apiVersion', 'kind'].find((key) => !isRecord(value) || typeof value[key] !== 'string')
       return missing === undefined
-        ? []
+        ? checkHelmChart(file, value, lineOf('spec'))
         : [errorIn(file, lineOf(), `this object has no \`${missing}\`: ${consequence}`)]
     }),
+  ]
+}
+
+function checkHelmChart(file: SiteFile, object: unknown, line: number): readonly RuleViolation[] {
+  const { apiVersion, kind, spec } = isRecord(object) ? object : {}
+  if (apiVersion !== 'helm.cattle.io/v1' || kind !== 'HelmChart') return []
+  if (isRecord(spec) && Boolean(spec['failurePolicy'])) return []
+  const message =
+    'if an upgrade of this chart fails, k3s uninstalls it, which deletes its volume claims and their data'
+  return [
+    warningIn(
+      file,
+      line,
+      message,
+      'Add `failurePolicy: abort` to `spec`, or `failurePolicy: reinstall` if the chart has no data.',
+    ),
   ]
 }
 
