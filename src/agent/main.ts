@@ -31,6 +31,7 @@ import { createTimekeeping } from './clock/index.ts'
 import { startEncryption } from './encryption/index.ts'
 import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
+import { startManifestGuard } from './manifests/index.ts'
 import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
 import { startBootProcess } from '../components/netboot.ts'
@@ -190,7 +191,16 @@ async function run(
       time: realTime,
     })
     ownBackups = backups
-    const demotions = new Demotions({ distribution: time.k3s.distribution(), nodes: kubeNodes, view, now })
+    const manifests = startManifestGuard(
+      { root: options.root, config, site: own.site, view, logger },
+      ended.signal,
+    )
+    const demotions = new Demotions({
+      distribution: manifests.guarding(time.k3s.distribution()),
+      nodes: kubeNodes,
+      view,
+      now,
+    })
     const installations =
       components.installations ??
       configOnlyInstallations({
@@ -277,6 +287,7 @@ async function run(
         site: observing.site,
         encryption,
         netboot,
+        manifests,
         recording: observing,
         time: time.k3s,
         siteConfig: own.site,

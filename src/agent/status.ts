@@ -28,6 +28,7 @@ export interface StatusSurroundings {
   readonly backedUp?: ConditionDraft | undefined
   /** Undefined: this is not the muster OS. */
   readonly diskEncrypted?: ConditionDraft | undefined
+  readonly manifestsCurrent?: ConditionDraft | undefined
   /** The conditions of the clock and the certificates. */
   readonly time?: readonly ConditionDraft[] | undefined
 }
@@ -60,6 +61,7 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
       ...(apiAddress === undefined ? [] : [apiAddress]),
       ...(backedUp === undefined ? [] : [backedUp]),
       ...(diskEncrypted === undefined ? [] : [diskEncrypted]),
+      ...[surroundings.manifestsCurrent].filter((one) => one !== undefined),
     ],
     view.now,
   )

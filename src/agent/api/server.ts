@@ -22,6 +22,7 @@ import type { NodeController } from '../nodes/controller.ts'
 import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import type { Encryption } from '../encryption/index.ts'
+import type { ManifestGuard } from '../manifests/guard.ts'
 import type { Netboot } from '../netboot.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
 import type { Components, NetworkInspection } from '../../components/index.ts'
@@ -86,6 +87,7 @@ export interface ApiComponents {
   readonly backups: BackupService
   readonly site: SiteService
   readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
+  readonly manifests?: Pick<ManifestGuard, 'condition'>
   readonly netboot: Pick<Netboot, 'status' | 'open' | 'close'>
   readonly recording?: Pick<Observing, 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
@@ -164,6 +166,7 @@ export class ApiServer {
         publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
         backedUp: this.#components.backups.condition,
+        manifestsCurrent: this.#components.manifests?.condition,
         diskEncrypted: this.#components.encryption?.condition(),
         time: this.#components.time?.conditions,
       },

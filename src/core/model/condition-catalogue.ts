@@ -1318,4 +1318,30 @@ export const conditionCatalogue = {
       },
     ],
   },
+  ManifestsCurrent: {
+    meaning:
+      'Whether this server lets k3s apply all its [manifests](first-application.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['Current'], cause: 'No manifest is withheld.' },
+      {
+        status: 'false',
+        reasons: ['ConfigOutdated'],
+        cause: "The server does not run the site's current configuration yet, or has rolled it back.",
+        action: 'Wait for the rollout. `muster rollout status` says what blocks it.',
+      },
+      {
+        status: 'false',
+        reasons: ['DiffersFromCluster'],
+        cause:
+          'The cluster has another version of a manifest, for example after a restore or an aborted rollout.',
+        action:
+          'Roll out the right version with `muster config apply`, or update or delete the `.withheld` file.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Unverified'],
+        cause: 'The Kubernetes API is not responding, so the manifests cannot be compared.',
+      },
+    ],
+  },
 } as const

@@ -17,6 +17,8 @@ export interface Candidate {
   readonly rank: string
   /** As a server it runs no API. */
   readonly isWitness?: boolean
+  /** It does not run the site's current configuration. */
+  readonly isOutdated?: boolean
 }
 
 /** Why this machine cannot be a k3s server, or undefined if it can. */

@@ -21,7 +21,8 @@ import {
 } from './evidence.ts'
 import { planRequested } from './epoch.ts'
 import type { Candidate } from './fitness.ts'
-import type { PlanAction } from './notes.ts'
+import type { PlanAction, Wait } from './notes.ts'
+import { awaitingConfig, isOutdated } from './outdated.ts'
 import { nextRoles } from './roles.ts'
 import { nextRoster } from './roster.ts'
 import { serversWithLease } from './rollout.ts'
@@ -158,7 +159,7 @@ function controlPlane(context: PlanningContext, draft: Draft): Draft {
   const isUrgent = context.deaths.size + context.losses.size > 0 || changeOf(plan.header) !== null
   if (!isUrgent && serversWithLease(draft.rollout.turns, draft.assignments).length > 0) return draft
   // Computed on demand: a settled control plane needs no spares.
-  let spares: readonly Candidate[] | undefined
+  let spares: Spares | undefined
   const lists = memberLists(context.statements, plan.header, plan.body)
   const leaving = new Set(listReaders(context.statements, plan.header).filter(context.left))
   // A node that is leaving, but still runs and whose k3s works.
@@ -188,12 +189,9 @@ function controlPlane(context: PlanningContext, draft: Draft): Draft {
     isPresent: context.present,
     hasHalted: context.halted,
     candidateOf,
-    spares: () =>
-      (spares ??= [context.canServe, context.canWitness]
-        .flatMap((isAble) => sparesOf(context, draft.assignments, isAble))
-        .map(candidateOf)),
+    spares: () => (spares ??= promotable(context, draft)).candidates,
   })
-  if (!('openChange' in step)) return { ...draft, waits: [...draft.waits, ...step] }
+  if (!('openChange' in step)) return { ...draft, waits: [...draft.waits, ...step, ...(spares?.waits ?? [])] }
   return {
     ...draft,
     header: { ...draft.header, openChange: step.openChange },
@@ -201,6 +199,29 @@ function controlPlane(context: PlanningContext, draft: Draft): Draft {
     evidence: [...draft.evidence, ...step.evidence],
     done: [...draft.done, ...step.done],
   }
+}
+
+interface Spares {
+  readonly candidates: readonly Candidate[]
+  readonly waits: readonly Wait[]
+}
+
+/** The spares, without those that get the current configuration first. */
+function promotable(context: PlanningContext, { assignments, rollout, voters, spec }: Draft): Spares {
+  const { plan, view, now, clock } = context
+  const workers = sparesOf(context, assignments, context.canServe)
+  const awaiting = awaitingConfig(workers, {
+    ...{ assignments, rollout, view, now, clock },
+    header: { ...plan.header, voters },
+    deadAfterMs: spec.timers.deadAfterMs,
+    isChanging: changeOf(plan.header) !== null,
+  })
+  const members = membersById(view)
+  const candidates = [...workers, ...sparesOf(context, assignments, context.canWitness)]
+    .filter((id) => !awaiting.includes(id))
+    .map((id) => ({ ...context.candidateOf(id), isOutdated: isOutdated(members.get(id), rollout) }))
+  const names = assignments.filter(({ nodeId }) => awaiting.includes(nodeId)).map(({ name }) => name)
+  return { candidates, waits: names.length === 0 ? [] : [{ code: 'config-first', names }] }
 }
 
 /** Workers that can become servers: those whose k3s is ready, or all of them if there are none. */

@@ -427,6 +427,13 @@ function sparesFor(
   )
 }
 
+/** The best spare: if possible, one that runs an API, and then one with the current configuration. */
+function pickSpare(spares: readonly Candidate[], zones: readonly string[]): Candidate | undefined {
+  const full = preferFull(spares)
+  const current = full.filter(({ isOutdated }) => isOutdated !== true)
+  return pickSpread(current.length > 0 ? current : full, 1, zones)[0]
+}
+
 /** Whether this spare has failed to join the control plane before. */
 function hasFailed({ assignments }: RolesInput, { id }: Candidate): boolean {
   return assignments.some(({ nodeId, reason }) => nodeId === id && isCause(reason, 'could-not-join'))
@@ -448,7 +455,7 @@ function addServer(
   if (servers.length >= target || servers.some(({ nodeId }) => input.hasHalted(nodeId))) return undefined
   const zones = servers.map((server) => input.candidateOf(server.nodeId).zone)
   const untried = spares.filter((one) => !hasFailed(input, one))
-  const [spare] = pickSpread(preferFull(untried.length > 0 ? untried : spares), 1, zones)
+  const spare = pickSpare(untried.length > 0 ? untried : spares, zones)
   if (spare === undefined) return undefined
   const cause: Cause = { code: 'one-more-server', have: servers.length, need: target }
   const name = input.assignments.find(({ nodeId }) => nodeId === spare.id)?.name ?? shortId(spare.id)

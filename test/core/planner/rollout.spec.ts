@@ -287,3 +287,51 @@ describe('the judge', () => {
     expect(judged(site, give(...site.workers))).toBe('TurnOfVoters')
   })
 })
+
+describe('a worker with an outdated configuration', () => {
+  /** A server dies outside the maintenance window. All nodes have the configuration, except for one worker. */
+  function afterDeath({ count = 4, index = 0, change = {}, state = 'ready', detail = '', ofDead = 'done' }) {
+    const site = new UpgradedSite(count)
+    const from = (Math.floor(site.clock / 60) + 600) % 1_440
+    const pace = { ...settings.pace, window: { from, until: (from + 60) % 1_440 } }
+    site.orderRollout({ image: null, config: image, pace, ...change })
+    const [worker, dead] = [site.workers[index]!, site.servers().find((id) => id !== site.view().self)!]
+    for (const id of nodes(count)) site.show(id, 'done')
+    site.show(worker, state as ReleaseState, detail)
+    site.show(dead, ofDead as ReleaseState)
+    site.kill(dead)
+    site.settle()
+    return { site, worker, dead }
+  }
+
+  it.each([{}, { state: 'getting', detail: '40 %' }])(
+    'is promoted once it has the current one: %j',
+    (options) => {
+      const { site, worker } = afterDeath(options)
+      expect(site.servers()).not.toContain(worker)
+      expect(site.next()).toMatchObject({
+        waits: expect.arrayContaining([expect.objectContaining({ code: 'config-first' })]),
+      })
+      site.show(worker, 'done')
+      site.settle()
+      expect(site.servers()).toContain(worker)
+    },
+  )
+
+  it.each([0, 1])('is passed over for one that is up to date: %i', (index) => {
+    const { site, worker, dead } = afterDeath({ count: 5, index })
+    expect(site.servers().filter((id) => id !== worker && id !== dead)).toHaveLength(3)
+  })
+
+  it.each([
+    { change: { isPaused: true } },
+    { change: { image, config: null } },
+    { state: 'refused' },
+    { state: 'unable' },
+    { state: 'getting', detail: 'no peer has it' },
+    { ofDead: 'ready' },
+  ])('is promoted if the rollout would not bring it one: %j', (options) => {
+    const { site, worker } = afterDeath(options)
+    expect(site.servers()).toContain(worker)
+  })
+})
