@@ -6,11 +6,13 @@ import type { Leaf } from './certificates.ts'
 import type { Answer } from './http.ts'
 import { ask } from './http.ts'
 import { runKubelet } from './kubelet.ts'
-import type { Options } from './options.ts'
+import type { Options, Settings } from './options.ts'
 import { secretOf } from './options.ts'
 import { nodePassword, passwordPath } from './passwords.ts'
-import { Fatal, interruptible, log, loopback, read, write } from './process.ts'
+import { Fatal, interruptible, log, loopback, read, runsPods, write } from './process.ts'
 import { basicAuth, checkCa, parseToken } from './token.ts'
+import { Components } from './upstream/components.ts'
+import { runNode } from './upstream/node.ts'
 
 /** How often the agent looks which servers there are. K3s watches them. */
 const serversMs = 10_000
@@ -29,6 +31,7 @@ export async function runAgent(options: Options, signal: AbortSignal): Promise<v
   const headers = {
     authorization: basicAuth(token),
     'k3s-node-name': nodeName,
+    'k3s-node-ip': options.all('node-ip').join(),
     'k3s-node-password': nodePassword(),
   }
   const supervisor = async (path: string, ca?: string): Promise<string> => {
@@ -36,17 +39,17 @@ export async function runAgent(options: Options, signal: AbortSignal): Promise<v
     if (answer.status === 200) return answer.body
     throw new Error(explain(answer))
   }
-  /** Fetches what the kubelet needs. Returns the network of the pods. */
-  const configure = async (): Promise<string> => {
+  /** Fetches what the kubelet needs. */
+  const configure = async (): Promise<Settings> => {
     const ca = await supervisor('/cacerts')
     checkCa(token, ca)
     write(join(directory, 'server-ca.crt'), ca, 0o644)
+    if (runsPods) write(join(directory, 'client-ca.crt'), await supervisor('/v1-k3s/client-ca.crt', ca), 0o644)
     for (const name of agentCertificates) {
       writeLeaf(join(directory, name), JSON.parse(await supervisor(`/v1-k3s/${name}.crt`, ca)) as Leaf)
     }
     balancer.learn(JSON.parse(await supervisor('/v1-k3s/apiservers', ca)) as readonly string[])
-    const config = JSON.parse(await supervisor('/v1-k3s/config', ca)) as Record<string, string>
-    return config['flannel-backend'] ?? ''
+    return JSON.parse(await supervisor('/v1-k3s/config', ca)) as Settings
   }
   const follow = async (): Promise<void> => {
     while (!signal.aborted) {
@@ -56,19 +59,23 @@ export async function runAgent(options: Options, signal: AbortSignal): Promise<v
       balancer.learn(JSON.parse(servers) as readonly string[])
     }
   }
+  const failed = Promise.withResolvers<never>()
+  const components = new Components(data, failed.reject)
   try {
-    const flannelBackend = await untilConfigured(configure, signal)
-    if (flannelBackend === undefined) return
-    await Promise.race([follow(), runKubelet({ nodeName, options, directory, api, flannelBackend }, signal)])
+    const settings = await untilConfigured(configure, signal)
+    if (settings === undefined) return
+    const node = { nodeName, data, options, settings, components, api }
+    await Promise.race([failed.promise, follow(), (runsPods ? runNode : runKubelet)(node, signal)])
   } finally {
+    await components.stop()
     proxy.close()
   }
 }
 
 async function untilConfigured(
-  configure: () => Promise<string>,
+  configure: () => Promise<Settings>,
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<Settings | undefined> {
   while (!signal.aborted) {
     try {
       return await configure()

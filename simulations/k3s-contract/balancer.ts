@@ -15,6 +15,8 @@ export class Balancer {
   readonly #path: string
   readonly #default: string
   #addresses: readonly string[]
+  /** The server of each open connection. */
+  readonly #open = new Map<Socket, string>()
 
   constructor(path: string, server: string) {
     this.#path = path
@@ -37,7 +39,7 @@ export class Balancer {
   }
 
   listen(): Server {
-    const proxy = createServer((client) => {
+    const proxy = createServer({ noDelay: true }, (client) => {
       client.on('error', () => client.destroy())
       void this.#reach().then((upstream) => {
         if (upstream === undefined) {
@@ -53,7 +55,7 @@ export class Balancer {
     return proxy.listen({ host: loopback, port: balancerPort })
   }
 
-  /** Connects to the first server that accepts. One that does not goes to the end of the list. */
+  /** Connects to the first server that accepts. One that does not goes to the end of the list, and loses its connections. */
   async #reach(): Promise<Socket | undefined> {
     for (const address of this.#addresses) {
       const { hostname, port } = new URL(`https://${address}`)
@@ -61,8 +63,10 @@ export class Balancer {
       const late = setTimeout(() => socket.destroy(new Error('timed out')), scaled(connectMs, connectMs))
       try {
         await once(socket, 'connect')
-        return socket
+        this.#open.set(socket, address)
+        return socket.setNoDelay().on('close', () => this.#open.delete(socket))
       } catch {
+        for (const [other, server] of this.#open) if (server === address) other.destroy()
         this.#addresses = [...this.#addresses.filter((each) => each !== address), address]
       } finally {
         clearTimeout(late)

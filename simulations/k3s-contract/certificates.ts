@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Fatal, openssl, read, write } from './process.ts'
+import { Fatal, openssl, read, runsPods, write } from './process.ts'
 import { withDates } from './validity.ts'
 
 /** Every file that a joining server receives, relative to `server/tls`. */
@@ -70,15 +70,26 @@ export function writeLeaf(path: string, { key, certificate }: Leaf): void {
   write(`${path}.crt`, certificate, 0o644)
 }
 
-/** The certificates with which an agent asks the API, and their subjects (k3s pkg/server/handlers). */
+/** Does on each node what k3s' cloud controller and its volume provisioner do with accounts of their own. */
+export const addonUser = 'k3s-contract:addons'
+
+/** The certificates of an agent, and their subjects (k3s pkg/server/handlers). */
 const agentSubjects = {
   'client-kubelet': (node: string) => `/O=system:nodes/CN=system:node:${node}`,
   'client-k3s-controller': () => '/CN=system:k3s-controller',
+  'client-kube-proxy': () => '/CN=system:kube-proxy',
+  'client-addons': () => `/CN=${addonUser}`,
+  'serving-kubelet': (node: string) => `/CN=${node}`,
 } as const
-export const agentCertificates = Object.keys(agentSubjects) as (keyof typeof agentSubjects)[]
+type AgentCertificate = keyof typeof agentSubjects
+export const agentCertificates: readonly AgentCertificate[] = runsPods
+  ? (Object.keys(agentSubjects) as AgentCertificate[])
+  : ['client-kubelet', 'client-k3s-controller']
 
-export function signForAgent(tls: string, name: keyof typeof agentSubjects, node: string): Leaf {
-  return sign(tls, 'client-ca', agentSubjects[name](node))
+export function signForAgent(tls: string, name: AgentCertificate, node: string, addresses: readonly string[]): Leaf {
+  const subject = agentSubjects[name](node)
+  if (name !== 'serving-kubelet') return sign(tls, 'client-ca', subject)
+  return sign(tls, 'server-ca', subject, [node, 'localhost', '127.0.0.1', ...addresses])
 }
 
 /** The content of `/v1-k3s/server-bootstrap`. */

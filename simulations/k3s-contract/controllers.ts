@@ -6,7 +6,7 @@ import { NodeMonitor } from './node-monitor.ts'
 import type { Objects } from './objects.ts'
 import { carePasswords } from './passwords.ts'
 import { movePods } from './pods.ts'
-import { log, pollInterval, scaled, sleep } from './process.ts'
+import { every, log, pollInterval, runsPods, scaled } from './process.ts'
 
 export interface ControllersInit {
   readonly objects: Objects
@@ -25,7 +25,7 @@ const learnersMs = 15_000
 export async function runControllers(init: ControllersInit, signal: AbortSignal): Promise<void> {
   const { objects, etcd, nodeName, nodeIp, clusterCidr, hasApi } = init
   const monitor = new NodeMonitor(objects, clusterCidr)
-  const manager = new Lease(objects, 'kube-controller-manager', nodeName, 15_000)
+  const manager = new Lease(objects, runsPods ? 'k3s' : 'kube-controller-manager', nodeName, 15_000)
   const members = new Lease(objects, 'k3s-etcd', nodeName, 45_000)
   const learners = new Learners(etcd)
   const promotions = every(scaled(learnersMs, 250), signal, async () => {
@@ -37,8 +37,9 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
       return
     }
     const nodes = await objects.list('nodes')
-    await monitor.look(nodes)
     await carePasswords(objects, nodes)
+    if (runsPods) return
+    await monitor.look(nodes)
     await movePods(objects, nodes)
   })
   const removals = every(pollInterval(retryMs, 400), signal, async () => {
@@ -51,13 +52,4 @@ export async function runControllers(init: ControllersInit, signal: AbortSignal)
     if (hasApi && (await members.hold())) await followDeletions(objects, etcd, await objects.list('nodes'))
   })
   await Promise.all([promotions, management, removals])
-}
-
-async function every(intervalMs: number, signal: AbortSignal, action: () => Promise<void>): Promise<void> {
-  while (!signal.aborted) {
-    await action().catch((error: unknown) => {
-      if (!signal.aborted) log('warning', error instanceof Error ? error.message : String(error))
-    })
-    await sleep(intervalMs, signal)
-  }
 }

@@ -4,7 +4,7 @@ import type { Answer } from './http.ts'
 import { ask } from './http.ts'
 import type { Condition, KubeObject } from './objects.ts'
 import { conditionOf, stamp, withConditions } from './objects.ts'
-import type { Options } from './options.ts'
+import type { Options, Settings } from './options.ts'
 import { interruptible, log, loopback, read, scaled, Shutdown } from './process.ts'
 import { versionText } from './version.ts'
 
@@ -21,12 +21,10 @@ const failsAfterMs = 2_000
 export interface KubeletInit {
   readonly nodeName: string
   readonly options: Options
-  /** Where its certificate is: `<data-dir>/agent`. */
-  readonly directory: string
+  readonly data: string
   /** The API server, or the load balancer of the agent. */
   readonly api: string
-  /** `none` leaves the network of the pods to the user. */
-  readonly flannelBackend: string
+  readonly settings: Settings
 }
 
 /**
@@ -98,7 +96,7 @@ class Kubelet {
 
   /** Says that this node is ready, unless the user has to bring a network for its pods. */
   report(): Promise<void> {
-    return this.#reportAs(this.#init.flannelBackend !== 'none')
+    return this.#reportAs(this.#init.settings['flannel-backend'] !== 'none')
   }
 
   /** Whether its state is unknown, since it was silent for long. It sees that within 10 s, and then reports at once. */
@@ -154,8 +152,8 @@ class Kubelet {
   }
 
   #ask(method: string, path: string, body?: object): Promise<Answer> {
-    const { api, directory } = this.#init
-    const file = (name: string): string => read(join(directory, name)) ?? ''
+    const { api, data } = this.#init
+    const file = (name: string): string => read(join(data, 'agent', name)) ?? ''
     return ask(`${api}${path}`, {
       method,
       ca: file('server-ca.crt'),

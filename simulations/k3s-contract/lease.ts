@@ -67,7 +67,8 @@ export class Lease {
     return {
       holderIdentity: this.#holder,
       leaseDurationSeconds: this.#durationMs / 1_000,
-      renewTime: new Date().toISOString(),
+      // The API server insists on microseconds.
+      renewTime: new Date().toISOString().replace('Z', '000Z'),
     }
   }
 }

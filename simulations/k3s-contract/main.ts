@@ -1,12 +1,16 @@
 import { readOptions } from './options.ts'
-import { Fatal, log, Shutdown } from './process.ts'
-import { versionText } from './version.ts'
+import { Fatal, kubernetes, log, runsPods, Shutdown } from './process.ts'
+import { podsVersionText, versionText } from './version.ts'
 
 async function main(argv: readonly string[]): Promise<number> {
   const [command, ...rest] = argv
   if (command === '--version' || command === '-v') {
-    process.stdout.write(`${versionText}\n`)
+    process.stdout.write(`${runsPods ? podsVersionText : versionText}\n`)
     return 0
+  }
+  if (runsPods && (command === 'kubectl' || command === 'ctr')) {
+    const tool = command === 'ctr' ? (await import('./upstream/containerd.ts')).ctr : [`${kubernetes}/kubectl`]
+    process.execve?.('/usr/bin/env', ['env', ...tool, ...rest], process.env)
   }
   if (['token rotate', 'certificate rotate-ca'].includes(argv.slice(0, 2).join(' '))) {
     await (await import('./rotate.ts')).rotate(argv)

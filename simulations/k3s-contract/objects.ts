@@ -125,8 +125,11 @@ export class ApiError extends Error {
   }
 }
 
+/** The objects of the API, wherever they are kept. */
+export type Objects = Pick<StoredObjects, keyof StoredObjects>
+
 /** The objects of the API, as JSON in etcd, with the rules that the API server has for all of them. */
-export class Objects {
+export class StoredObjects {
   readonly #store: Store
 
   constructor(store: Store) {
@@ -211,6 +214,10 @@ export function placeOf(resource: Resource, { metadata }: KubeObject): Place {
 /** A time as the API writes it. */
 export function stamp(inSeconds = 0): string {
   return new Date(Date.now() + inSeconds * 1_000).toISOString().replace(/\.\d+Z$/, 'Z')
+}
+
+export function addressesOf(node: KubeObject, type: string): readonly string[] {
+  return (node.status?.addresses ?? []).flatMap((each) => (each.type === type ? each.address : []))
 }
 
 export function conditionOf(object: KubeObject, type: string): Condition | undefined {

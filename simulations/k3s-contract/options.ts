@@ -7,7 +7,7 @@ import { Fatal, log, pause, read } from './process.ts'
 const shared = [
   'config', 'data-dir', 'debug', 'flannel-iface', 'node-external-ip', 'node-ip', 'node-label', 'node-name',
   'node-taint', 'kubelet-arg', 'kube-proxy-arg', 'resolv-conf', 'selinux', 'server', 'snapshotter', 'token',
-  'token-file', 'with-node-id', 'private-registry', 'lb-server-port', 'v', 'prefer-bundled-bin',
+  'token-file', 'with-node-id', 'private-registry', 'lb-server-port', 'v', 'prefer-bundled-bin', 'pause-image',
 ] // prettier-ignore
 
 /** Flags of the server alone (k3s pkg/cli/cmds/server.go). */
@@ -21,7 +21,7 @@ const serverOnly = [
   'https-listen-port', 'kube-apiserver-arg', 'kube-controller-manager-arg', 'kube-scheduler-arg',
   'secrets-encryption', 'service-cidr', 'service-node-port-range', 'supervisor-metrics', 'tls-san',
   'cluster-reset-restore-path', 'disable-agent', 'disable-controller-manager', 'disable-scheduler', 'etcd-s3',
-  'tls-san-security', 'write-kubeconfig', 'write-kubeconfig-mode',
+  'tls-san-security', 'write-kubeconfig', 'write-kubeconfig-mode', 'default-local-storage-path',
 ] // prettier-ignore
 
 /** The environment variable of each flag that has one. */
@@ -49,6 +49,11 @@ const critical: Readonly<Record<string, string>> = {
   'secrets-encryption': 'false',
 }
 
+/** What a server tells its agents. */
+export type Settings = Readonly<
+  Record<'cluster-cidr' | 'service-cidr' | 'cluster-dns' | 'cluster-domain' | 'flannel-backend' | 'disable-kube-proxy' | 'default-local-storage-path', string>
+>
+
 /** The flags of one run, after files, environment and command line. */
 export class Options {
   readonly command: 'server' | 'agent'
@@ -59,8 +64,13 @@ export class Options {
     this.#values = values
   }
 
+  /** The values of a flag, each as it was written. */
+  given(name: string): readonly string[] {
+    return this.#values.get(name) ?? []
+  }
+
   all(name: string): readonly string[] {
-    return (this.#values.get(name) ?? []).flatMap((value) => value.split(',')).filter(Boolean)
+    return this.given(name).flatMap((value) => value.split(',')).filter(Boolean)
   }
 
   /** The last value of a flag. */
@@ -75,6 +85,16 @@ export class Options {
   /** What a component of Kubernetes says to an empty argument (k3s pkg/util/args.go); empty: nothing is wrong. */
   refusalOf(name: `${string}-arg`): string {
     return (this.#values.get(name) ?? []).includes('') ? 'bad flag syntax: --=true' : ''
+  }
+
+  /** The content of `/v1-k3s/config`. */
+  shared(): Settings {
+    const storage = join(this.one('data-dir', '/var/lib/rancher/k3s'), 'storage')
+    return {
+      ...this.critical(),
+      'disable-kube-proxy': String(this.on('disable-kube-proxy')),
+      'default-local-storage-path': this.one('default-local-storage-path', storage),
+    } as Settings
   }
 
   /** Values that a joining server compares with the cluster's. */

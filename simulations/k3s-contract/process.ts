@@ -37,6 +37,39 @@ export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
 /** With the node's own address instead of 127.0.0.1, several nodes can share one network stack in a test. */
 export const loopback: string = process.env['K3S_CONTRACT_LOOPBACK'] ?? '127.0.0.1'
 
+/** The directory of Kubernetes' own programs. With one, the double runs them in place of its imitations (upstream/). */
+export const kubernetes: string = process.env['K3S_CONTRACT_KUBERNETES'] ?? ''
+export const runsPods: boolean = kubernetes !== ''
+
+/** Repeats an action until `signal` aborts, and logs its failures. */
+export async function every(intervalMs: number, signal: AbortSignal, action: () => Promise<void>): Promise<void> {
+  // A signal of its own: Node warns of more than ten listeners on one.
+  const own = AbortSignal.any([signal])
+  while (!own.aborted) {
+    await action().catch((error: unknown) => {
+      if (!own.aborted) log('warning', error instanceof Error ? error.message : String(error))
+    })
+    await sleep(intervalMs, own)
+  }
+}
+
+/** Repeats an action until it has worked once, or `signal` aborts. Logs each new reason after `prefix`. */
+export async function untilDone(prefix: string, action: () => Promise<void>, signal: AbortSignal): Promise<void> {
+  let reason = ''
+  while (!signal.aborted) {
+    try {
+      await action()
+      return
+    } catch (error) {
+      if (error instanceof Fatal) throw error
+      const last = reason
+      reason = error instanceof Error ? error.message : String(error)
+      if (reason !== last) log('info', `${prefix}: ${reason}`)
+      await interruptible(1_000, signal)
+    }
+  }
+}
+
 /** One line in k3s' style on stderr. */
 export function log(level: 'info' | 'warning' | 'error' | 'fatal', message: string): void {
   const time = new Date().toISOString()

@@ -2,14 +2,16 @@ import { join } from 'node:path'
 import { balancerPort } from './balancer.ts'
 import type { Leaf } from './certificates.ts'
 import { agentCertificates, sign, signForAgent, writeLeaf } from './certificates.ts'
-import type { Options } from './options.ts'
-import { loopback, read, write } from './process.ts'
+import type { Options, Settings } from './options.ts'
+import { loopback, read, runsPods, write } from './process.ts'
 import { prepareServing } from './serving.ts'
 import { caHashOf } from './token.ts'
 import { isKept } from './validity.ts'
 
 /** Writes the certificates of a server that k3s would renew, and those of its kubelet, which are new at every start. */
-export function writeCertificates(data: string, nodeName: string, hosts: readonly string[]): void {
+export function writeCertificates(data: string, nodeName: string, options: Options): void {
+  const addresses = options.all('node-ip')
+  const hosts = [...addresses.slice(0, 1), ...options.all('tls-san'), ...(runsPods ? serviceNames(options.shared()) : [])]
   const tls = join(data, 'server/tls')
   const names = ['localhost', 'kubernetes', nodeName, ...loopbacks(), '127.0.0.1', ...hosts]
   const issue = (
@@ -28,10 +30,17 @@ export function writeCertificates(data: string, nodeName: string, hosts: readonl
   issue('etcd/server-ca', 'etcd/server-client', '/CN=etcd-server', names)
   issue('etcd/server-ca', 'etcd/client', '/CN=etcd-client')
   issue('etcd/peer-ca', 'etcd/peer-server-client', '/CN=etcd-peer', names)
+  if (runsPods) issue('request-header-ca', 'client-auth-proxy', '/CN=system:auth-proxy')
   for (const name of agentCertificates) {
-    writeLeaf(join(data, 'agent', name), signForAgent(tls, name, nodeName))
+    writeLeaf(join(data, 'agent', name), signForAgent(tls, name, nodeName, addresses))
   }
-  write(join(data, 'agent/server-ca.crt'), read(join(tls, 'server-ca.crt')) ?? '', 0o644)
+  for (const name of ['server-ca.crt', 'client-ca.crt']) write(join(data, 'agent', name), read(join(tls, name)) ?? '', 0o644)
+}
+
+/** How pods call the API: the Service `kubernetes` has the first address of its range. */
+function serviceNames(settings: Settings): readonly string[] {
+  const address = settings['service-cidr'].replace(/(\d*)\/.*/, (_, last: string) => String(Number(last) + 1))
+  return [address, ...['', '.svc', `.svc.${settings['cluster-domain']}`].map((end) => `kubernetes.default${end}`)]
 }
 
 /** Each agent reaches the API at its own loopback address. Where others stand for 127.0.0.1, these are all it can be. */
@@ -63,6 +72,12 @@ export function writeAccess(
     `    certificate-authority-data: ${encoded('server-ca.crt')}`,
     `    server: https://127.0.0.1:${options.on('disable-apiserver') ? balancerPort : 6_443}`,
     '  name: default',
+    'contexts:',
+'- context:',
+'    cluster: default',
+'    user: default',
+'  name: default',
+'current-context: default',
     'kind: Config',
     'users:',
     '- name: default',

@@ -6,22 +6,27 @@ import type { Passwords } from './bootstrap-data.ts'
 import { reconcile } from './bootstrap-data.ts'
 import { ensureAuthorities } from './certificates.ts'
 import { runControllers } from './controllers.ts'
+import type { Start } from './etcd.ts'
 import { Etcd } from './etcd.ts'
 import { balanceToApi, noteApi } from './etcd-only.ts'
 import { fetchBootstrap, fetchMembers } from './join.ts'
 import { runKubelet } from './kubelet.ts'
 import { joinMembers } from './membership.ts'
-import { Objects } from './objects.ts'
+import { StoredObjects } from './objects.ts'
 import type { Options } from './options.ts'
 import { secretOf } from './options.ts'
 import { nodePassword, passwordFits } from './passwords.ts'
-import { Fatal, interruptible, log, loopback, Shutdown } from './process.ts'
+import { Fatal, log, loopback, runsPods, Shutdown, untilDone } from './process.ts'
 import { finishReset, resetCluster } from './reset.ts'
 import { writeAccess, writeCertificates } from './server-files.ts'
 import { followServing } from './serving.ts'
 import { Store } from './store.ts'
 import { createSupervisor } from './supervisor.ts'
 import { parseToken } from './token.ts'
+import { Components } from './upstream/components.ts'
+import { ControlPlane } from './upstream/control-plane.ts'
+import { runNode } from './upstream/node.ts'
+import { ServedObjects } from './upstream/served-objects.ts'
 
 /** Runs a server until `signal` aborts, in the order of k3s pkg/cluster/cluster.go and pkg/etcd/etcd.go. */
 export async function runServer(options: Options, signal: AbortSignal): Promise<void> {
@@ -58,78 +63,83 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     throw new Fatal(
       'without cluster-init, server or data k3s uses SQLite, which is not part of this contract',
     )
-  writeCertificates(data, nodeName, [nodeIp, ...options.all('tls-san')])
+  writeCertificates(data, nodeName, options)
   if (resets) return resetCluster(etcd, data, passwords, options.one('cluster-reset-restore-path'), signal)
+  const enrol = async (): Promise<Start> => (joins ? { joins: await joinMembers(etcd, () => fetchMembers(joinUrl, token)) } : {})
+  await serve({ options, data, nodeName, nodeIp, passwords, etcd, enrol }, signal)
+}
 
+interface Prepared {
+  readonly options: Options
+  readonly data: string
+  readonly nodeName: string
+  readonly nodeIp: string
+  readonly passwords: Passwords
+  readonly etcd: Etcd
+  /** Adds this server to etcd if it is new. */
+  readonly enrol: () => Promise<Start>
+}
+
+/** Starts the supervisor, etcd, the API and the kubelet of a server that has its certificates. */
+async function serve(server: Prepared, signal: AbortSignal): Promise<void> {
+  const { options, data, nodeName, nodeIp, passwords, etcd } = server
+  const failed = Promise.withResolvers<never>()
+  // `failed` is awaited only later; until then its rejection must not end the process by itself.
+  failed.promise.catch(() => undefined)
+  const tls = join(data, 'server/tls')
   const store = new Store(etcd)
-  const objects = new Objects(store)
-  const critical = options.critical()
+  const components = new Components(data, failed.reject)
+  const upstream = runsPods ? new ControlPlane(data, options, components) : undefined
+  const objects = upstream ? new ServedObjects(upstream.client) : new StoredObjects(store)
+  const settings = options.shared()
   const api = { serves: false }
   const hasApi = !options.on('disable-apiserver')
-  const supervisor = createSupervisor({ tls, passwords, critical, etcd, store, objects, api })
-  const failed = Promise.withResolvers<never>()
-  // `failed` is awaited only at the end; until then its rejection must not end the process by itself.
-  failed.promise.catch(() => undefined)
+  const supervisor = createSupervisor({ tls, passwords, settings, hasApi, etcd, store, objects, api })
   supervisor.once('error', (error) => failed.reject(new Fatal(error.message)))
-  supervisor.listen({ host: process.env['K3S_CONTRACT_LOOPBACK'] === undefined ? '::' : nodeIp, port: 6443 })
+  const host = process.env['K3S_CONTRACT_LOOPBACK'] === undefined ? '::' : nodeIp
+  supervisor.listen({ host, port: 6443, reusePort: runsPods })
   const stop = new AbortController()
   const working = AbortSignal.any([signal, stop.signal])
+  // A learner, a member without a quorum and one that was removed do not serve, and any member may stop doing so.
+  const withEtcd = (action: () => Promise<void>): Promise<void> =>
+    Promise.race([untilDone('Failed to test etcd connection', action, working), failed.promise])
   try {
-    const start = joins ? { joins: await joinMembers(etcd, () => fetchMembers(joinUrl, token)) } : {}
-    etcd.start(start, failed.reject)
-    const prepare = async (): Promise<void> => {
+    etcd.start(await server.enrol(), failed.reject)
+    await withEtcd(async () => {
       await reconcile(store, data, passwords)
-      await finishReset(objects, data, nodeName)
       await noteApi(store, nodeIp, hasApi)
-      if (await passwordFits(objects, nodeName, nodePassword())) return
-      log('warning', 'Deferred node password secret validation failed')
-    }
-    await Promise.race([untilDone(prepare, working), failed.promise])
+    })
     if (signal.aborted) return
     etcd.noteServing()
     // The API server refuses its command line only once etcd is there.
     const refusal = options.refusalOf('kube-apiserver-arg')
     if (refusal !== '') throw new Shutdown(`apiserver exited: ${refusal}`)
+    if (!hasApi) balanceToApi({ etcd, store, data, nodeIp }, working).catch(failed.reject)
+    if (upstream) await Promise.race([upstream.start(working), failed.promise])
+    await withEtcd(async () => {
+      await finishReset(objects, data, nodeName)
+      if (await passwordFits(objects, nodeName, nodePassword())) return
+      log('warning', 'Deferred node password secret validation failed')
+    })
+    if (working.aborted) return
     api.serves = hasApi
     writeAccess(data, options, passwords)
     log('info', 'k3s is up and running')
-    const clusterCidr = critical['cluster-cidr'] ?? ''
-    const flannelBackend = critical['flannel-backend'] ?? ''
-    const port = hasApi ? 6_443 : balancerPort
-    const kubelet = { nodeName, options, directory: join(data, 'agent'), api: `https://${loopback}:${port}` }
     if (options.on('disable-agent'))
       return await Promise.race([failed.promise, once(signal, 'abort').then(() => undefined)])
+    const url = `https://${loopback}:${hasApi ? 6_443 : balancerPort}`
     await Promise.race([
       failed.promise,
-      runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr, hasApi }, working),
-      ...(hasApi ? [] : [balanceToApi({ etcd, store, data, nodeIp }, working)]),
+      runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr: settings['cluster-cidr'], hasApi }, working),
       followServing(tls, objects, supervisor, working),
-      runKubelet({ ...kubelet, flannelBackend }, working),
+      (runsPods ? runNode : runKubelet)({ nodeName, data, options, settings, components, api: url }, working),
+      ...(upstream && hasApi ? [upstream.runAddons(working)] : []),
     ])
   } finally {
     stop.abort()
-    supervisor.closeAllConnections()
+    api.serves = false
     supervisor.close()
+    await components.stop()
     await etcd.stop()
-  }
-}
-
-/**
- * Repeats something that needs etcd until it worked once. A learner, a member without a quorum and one that was removed do
- * not serve, and any member may stop doing so.
- */
-async function untilDone(action: () => Promise<void>, signal: AbortSignal): Promise<void> {
-  let reason = ''
-  while (!signal.aborted) {
-    try {
-      await action()
-      return
-    } catch (error) {
-      if (error instanceof Fatal) throw error
-      const last = reason
-      reason = error instanceof Error ? error.message : String(error)
-      if (reason !== last) log('info', `Failed to test etcd connection: ${reason}`)
-      await interruptible(1_000, signal)
-    }
   }
 }

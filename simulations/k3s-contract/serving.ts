@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from 'node:fs'
-import type { Server } from 'node:https'
 import { join } from 'node:path'
+import type { Server } from 'node:tls'
 import type { Leaf } from './certificates.ts'
 import { sign } from './certificates.ts'
 import type { KubeObject, Objects, Place } from './objects.ts'

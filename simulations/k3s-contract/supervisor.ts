@@ -1,8 +1,9 @@
-import type { IncomingMessage } from 'node:http'
-import type { Server } from 'node:https'
+import type { IncomingMessage, RequestListener } from 'node:http'
+import { createSecureServer } from 'node:http2'
 import { createServer } from 'node:https'
+import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import type { TLSSocket } from 'node:tls'
+import type { Server, TlsOptions, TLSSocket } from 'node:tls'
 import { userOf } from './access.ts'
 import { serveApi } from './api.ts'
 import type { Passwords } from './bootstrap-data.ts'
@@ -11,16 +12,19 @@ import type { Etcd } from './etcd.ts'
 import { apiServers } from './etcd-only.ts'
 import type { Objects } from './objects.ts'
 import { ApiError } from './objects.ts'
+import type { Settings } from './options.ts'
 import { passwordFits } from './passwords.ts'
-import { log, loopback, read } from './process.ts'
+import { log, loopback, read, runsPods } from './process.ts'
 import { servingCopy } from './serving.ts'
 import type { Store } from './store.ts'
 import { basicAuth } from './token.ts'
+import { apiServerAddress, FrontProxy } from './upstream/front-proxy.ts'
 
 export interface SupervisorInit {
   readonly tls: string
   readonly passwords: Passwords
-  readonly critical: Readonly<Record<string, string>>
+  readonly settings: Settings
+  readonly hasApi: boolean
   readonly etcd: Etcd
   readonly store: Store
   readonly objects: Objects
@@ -36,6 +40,7 @@ const notReady: Reply = [503, 'etcd is not ready']
 export function createSupervisor(init: SupervisorInit): Server {
   const { certificate, key } = servingCopy(init.tls) ?? {}
   const supervisor = createPort(init, certificate, key)
+  if (!init.hasApi) return supervisor
   // The API server itself listens on the next port, for this machine only, with a certificate of its own.
   const own = `${init.tls}/serving-kube-apiserver`
   createPort(init, read(`${own}.crt`), read(`${own}.key`))
@@ -46,31 +51,39 @@ export function createSupervisor(init: SupervisorInit): Server {
 }
 
 function createPort(init: SupervisorInit, cert: string | undefined, key: string | undefined): Server {
-  const server = createServer(
-    {
-      cert,
-      key,
-      ca: read(`${init.tls}/client-ca.crt`),
-      requestCert: true,
-      rejectUnauthorized: false,
-      // k3s keeps an idle connection open between two polls. Node would close it after 5 s.
-      keepAliveTimeout: 90_000,
-    },
-    (request, response) => {
-      void answer(init, request)
-        .catch((error: unknown): Reply => {
-          if (error instanceof ApiError) return [error.code, error.body]
-          return [503, error instanceof Error ? error.message : String(error)]
-        })
-        .then(([status, body]) => {
-          response.writeHead(status, {
-            'content-type': body.startsWith('{') ? 'application/json' : 'text/plain',
-          })
-          response.end(body)
-        })
-    },
-  )
+  const tls = { cert, key, ca: read(`${init.tls}/client-ca.crt`), requestCert: true, rejectUnauthorized: false }
+  const reply: RequestListener = (request, response) => {
+    void answer(init, request)
+      .catch((error: unknown): Reply => {
+        if (error instanceof ApiError) return [error.code, error.body]
+        return [503, error instanceof Error ? error.message : String(error)]
+      })
+      .then(([status, body]) => {
+        response.writeHead(status, { 'content-type': body.startsWith('{') ? 'application/json' : 'text/plain' })
+        response.end(body)
+      })
+  }
+  const server = runsPods ? createProxyPort(init, tls, reply) : createServer(tls, reply)
+  // k3s keeps an idle connection open between two polls. Node would close it after 5 s.
+  return Object.assign(server, { keepAliveTimeout: 90_000 })
+}
+
+/** A port in front of a real API server. It speaks HTTP/2, whose pings tell Kubernetes' clients that a server is dead. */
+function createProxyPort(init: SupervisorInit, tls: TlsOptions, reply: RequestListener): Server {
+  const proxy = new FrontProxy(init.tls)
+  const route: RequestListener = (request, response) => {
+    if (/^\/(ping|cacerts|db\/|v1-k3s\/)/.test(request.url ?? '')) reply(request, response)
+    else if (init.api.serves) proxy.forward(request, response)
+    else response.writeHead(503).end('runtime core not ready')
+  }
+  const server: Server = createSecureServer({ ...tls, allowHTTP1: true, noDelay: true })
   return server
+    .on('request', route)
+    .on('upgrade', proxy.tunnel.bind(proxy))
+    .on('connection', (socket: Socket) => {
+      // While the API server does not listen, its address leads here.
+      if (socket.localAddress?.endsWith(apiServerAddress.host) === true) socket.destroy()
+    })
 }
 
 async function answer(init: SupervisorInit, request: IncomingMessage): Promise<Reply> {
@@ -122,7 +135,8 @@ async function supervise(
   who: 'server' | 'node' | undefined,
 ): Promise<Reply> {
   if (who === undefined) return [401, 'Unauthorized']
-  if (path === 'config') return [200, JSON.stringify(init.critical)]
+  if (path === 'config') return [200, JSON.stringify(init.settings)]
+  if (path === 'client-ca.crt') return [200, read(`${init.tls}/${path}`) ?? '']
   if (path === 'server-bootstrap') {
     return who === 'server' ? [200, JSON.stringify(readBootstrap(init.tls))] : forbidden
   }
@@ -134,7 +148,8 @@ async function supervise(
     const name = header(request, 'k3s-node-name')
     const fits = await passwordFits(init.objects, name, header(request, 'k3s-node-password'))
     if (!fits) return [403, `unable to verify password for node ${name}`]
-    return [200, JSON.stringify(signForAgent(init.tls, certificate, name))]
+    const addresses = header(request, 'k3s-node-ip').split(',').filter(Boolean)
+    return [200, JSON.stringify(signForAgent(init.tls, certificate, name, addresses))]
   }
   return [404, 'not found']
 }
