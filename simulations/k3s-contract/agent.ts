@@ -44,7 +44,8 @@ export async function runAgent(options: Options, signal: AbortSignal): Promise<v
     const ca = await supervisor('/cacerts')
     checkCa(token, ca)
     write(join(directory, 'server-ca.crt'), ca, 0o644)
-    if (runsPods) write(join(directory, 'client-ca.crt'), await supervisor('/v1-k3s/client-ca.crt', ca), 0o644)
+    if (runsPods)
+      write(join(directory, 'client-ca.crt'), await supervisor('/v1-k3s/client-ca.crt', ca), 0o644)
     for (const name of agentCertificates) {
       writeLeaf(join(directory, name), JSON.parse(await supervisor(`/v1-k3s/${name}.crt`, ca)) as Leaf)
     }

@@ -86,7 +86,12 @@ export const agentCertificates: readonly AgentCertificate[] = runsPods
   ? (Object.keys(agentSubjects) as AgentCertificate[])
   : ['client-kubelet', 'client-k3s-controller']
 
-export function signForAgent(tls: string, name: AgentCertificate, node: string, addresses: readonly string[]): Leaf {
+export function signForAgent(
+  tls: string,
+  name: AgentCertificate,
+  node: string,
+  addresses: readonly string[],
+): Leaf {
   const subject = agentSubjects[name](node)
   if (name !== 'serving-kubelet') return sign(tls, 'client-ca', subject)
   return sign(tls, 'server-ca', subject, [node, 'localhost', '127.0.0.1', ...addresses])

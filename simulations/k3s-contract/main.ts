@@ -9,7 +9,8 @@ async function main(argv: readonly string[]): Promise<number> {
     return 0
   }
   if (runsPods && (command === 'kubectl' || command === 'ctr')) {
-    const tool = command === 'ctr' ? (await import('./upstream/containerd.ts')).ctr : [`${kubernetes}/kubectl`]
+    const tool =
+      command === 'ctr' ? (await import('./upstream/containerd.ts')).ctr : [`${kubernetes}/kubectl`]
     process.execve?.('/usr/bin/env', ['env', ...tool, ...rest], process.env)
   }
   if (['token rotate', 'certificate rotate-ca'].includes(argv.slice(0, 2).join(' '))) {

@@ -51,7 +51,16 @@ const critical: Readonly<Record<string, string>> = {
 
 /** What a server tells its agents. */
 export type Settings = Readonly<
-  Record<'cluster-cidr' | 'service-cidr' | 'cluster-dns' | 'cluster-domain' | 'flannel-backend' | 'disable-kube-proxy' | 'default-local-storage-path', string>
+  Record<
+    | 'cluster-cidr'
+    | 'service-cidr'
+    | 'cluster-dns'
+    | 'cluster-domain'
+    | 'flannel-backend'
+    | 'disable-kube-proxy'
+    | 'default-local-storage-path',
+    string
+  >
 >
 
 /** The flags of one run, after files, environment and command line. */
@@ -70,7 +79,9 @@ export class Options {
   }
 
   all(name: string): readonly string[] {
-    return this.given(name).flatMap((value) => value.split(',')).filter(Boolean)
+    return this.given(name)
+      .flatMap((value) => value.split(','))
+      .filter(Boolean)
   }
 
   /** The last value of a flag. */

@@ -42,7 +42,11 @@ export const kubernetes: string = process.env['K3S_CONTRACT_KUBERNETES'] ?? ''
 export const runsPods: boolean = kubernetes !== ''
 
 /** Repeats an action until `signal` aborts, and logs its failures. */
-export async function every(intervalMs: number, signal: AbortSignal, action: () => Promise<void>): Promise<void> {
+export async function every(
+  intervalMs: number,
+  signal: AbortSignal,
+  action: () => Promise<void>,
+): Promise<void> {
   // A signal of its own: Node warns of more than ten listeners on one.
   const own = AbortSignal.any([signal])
   while (!own.aborted) {
@@ -54,7 +58,11 @@ export async function every(intervalMs: number, signal: AbortSignal, action: () 
 }
 
 /** Repeats an action until it has worked once, or `signal` aborts. Logs each new reason after `prefix`. */
-export async function untilDone(prefix: string, action: () => Promise<void>, signal: AbortSignal): Promise<void> {
+export async function untilDone(
+  prefix: string,
+  action: () => Promise<void>,
+  signal: AbortSignal,
+): Promise<void> {
   let reason = ''
   while (!signal.aborted) {
     try {

@@ -11,7 +11,11 @@ import { isKept } from './validity.ts'
 /** Writes the certificates of a server that k3s would renew, and those of its kubelet, which are new at every start. */
 export function writeCertificates(data: string, nodeName: string, options: Options): void {
   const addresses = options.all('node-ip')
-  const hosts = [...addresses.slice(0, 1), ...options.all('tls-san'), ...(runsPods ? serviceNames(options.shared()) : [])]
+  const hosts = [
+    ...addresses.slice(0, 1),
+    ...options.all('tls-san'),
+    ...(runsPods ? serviceNames(options.shared()) : []),
+  ]
   const tls = join(data, 'server/tls')
   const names = ['localhost', 'kubernetes', nodeName, ...loopbacks(), '127.0.0.1', ...hosts]
   const issue = (
@@ -34,13 +38,17 @@ export function writeCertificates(data: string, nodeName: string, options: Optio
   for (const name of agentCertificates) {
     writeLeaf(join(data, 'agent', name), signForAgent(tls, name, nodeName, addresses))
   }
-  for (const name of ['server-ca.crt', 'client-ca.crt']) write(join(data, 'agent', name), read(join(tls, name)) ?? '', 0o644)
+  for (const name of ['server-ca.crt', 'client-ca.crt'])
+    write(join(data, 'agent', name), read(join(tls, name)) ?? '', 0o644)
 }
 
 /** How pods call the API: the Service `kubernetes` has the first address of its range. */
 function serviceNames(settings: Settings): readonly string[] {
   const address = settings['service-cidr'].replace(/(\d*)\/.*/, (_, last: string) => String(Number(last) + 1))
-  return [address, ...['', '.svc', `.svc.${settings['cluster-domain']}`].map((end) => `kubernetes.default${end}`)]
+  return [
+    address,
+    ...['', '.svc', `.svc.${settings['cluster-domain']}`].map((end) => `kubernetes.default${end}`),
+  ]
 }
 
 /** Each agent reaches the API at its own loopback address. Where others stand for 127.0.0.1, these are all it can be. */
@@ -73,11 +81,11 @@ export function writeAccess(
     `    server: https://127.0.0.1:${options.on('disable-apiserver') ? balancerPort : 6_443}`,
     '  name: default',
     'contexts:',
-'- context:',
-'    cluster: default',
-'    user: default',
-'  name: default',
-'current-context: default',
+    '- context:',
+    '    cluster: default',
+    '    user: default',
+    '  name: default',
+    'current-context: default',
     'kind: Config',
     'users:',
     '- name: default',

@@ -65,7 +65,8 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
     )
   writeCertificates(data, nodeName, options)
   if (resets) return resetCluster(etcd, data, passwords, options.one('cluster-reset-restore-path'), signal)
-  const enrol = async (): Promise<Start> => (joins ? { joins: await joinMembers(etcd, () => fetchMembers(joinUrl, token)) } : {})
+  const enrol = async (): Promise<Start> =>
+    joins ? { joins: await joinMembers(etcd, () => fetchMembers(joinUrl, token)) } : {}
   await serve({ options, data, nodeName, nodeIp, passwords, etcd, enrol }, signal)
 }
 
@@ -130,7 +131,10 @@ async function serve(server: Prepared, signal: AbortSignal): Promise<void> {
     const url = `https://${loopback}:${hasApi ? 6_443 : balancerPort}`
     await Promise.race([
       failed.promise,
-      runControllers({ objects, etcd, nodeName, nodeIp, clusterCidr: settings['cluster-cidr'], hasApi }, working),
+      runControllers(
+        { objects, etcd, nodeName, nodeIp, clusterCidr: settings['cluster-cidr'], hasApi },
+        working,
+      ),
       followServing(tls, objects, supervisor, working),
       (runsPods ? runNode : runKubelet)({ nodeName, data, options, settings, components, api: url }, working),
       ...(upstream && hasApi ? [upstream.runAddons(working)] : []),

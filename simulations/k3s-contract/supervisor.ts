@@ -51,7 +51,13 @@ export function createSupervisor(init: SupervisorInit): Server {
 }
 
 function createPort(init: SupervisorInit, cert: string | undefined, key: string | undefined): Server {
-  const tls = { cert, key, ca: read(`${init.tls}/client-ca.crt`), requestCert: true, rejectUnauthorized: false }
+  const tls = {
+    cert,
+    key,
+    ca: read(`${init.tls}/client-ca.crt`),
+    requestCert: true,
+    rejectUnauthorized: false,
+  }
   const reply: RequestListener = (request, response) => {
     void answer(init, request)
       .catch((error: unknown): Reply => {
@@ -59,7 +65,9 @@ function createPort(init: SupervisorInit, cert: string | undefined, key: string 
         return [503, error instanceof Error ? error.message : String(error)]
       })
       .then(([status, body]) => {
-        response.writeHead(status, { 'content-type': body.startsWith('{') ? 'application/json' : 'text/plain' })
+        response.writeHead(status, {
+          'content-type': body.startsWith('{') ? 'application/json' : 'text/plain',
+        })
         response.end(body)
       })
   }

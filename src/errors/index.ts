@@ -268,12 +268,17 @@ const catalogue = {
   },
   ERR_LAB_RIGHTS: {
     message: 'Not permitted to create lab hosts on this machine: {detail}.',
-    hint: 'Run as root. Without `--k3s`, user namespaces and access to /dev/net/tun are enough.',
+    hint: 'Run as root. Without `--pods` and `--k3s`, user namespaces and access to /dev/net/tun are enough.',
     exitCode: 1,
   },
   ERR_LAB_TOOLS: {
     message: 'The lab needs {names}, which could not be installed: {detail}.',
     hint: 'On Debian: apt-get install {packages}.',
+    exitCode: 1,
+  },
+  ERR_LAB_KUBERNETES: {
+    message: 'The lab needs Kubernetes from conda-forge to run pods, and could not install it: {detail}.',
+    hint: 'Install micromamba and retry, or run `{command}`. With `--k3s`, the lab needs neither.',
     exitCode: 1,
   },
   ERR_LAB_COMMAND: {

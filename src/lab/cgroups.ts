@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
 import { run } from './run.ts'
 
-// A real k3s puts its pods into control groups right below the root, as if it had the machine for itself. So each host
+// A kubelet puts its pods into control groups right below the root, as if it had the machine for itself. So each host
 // gets groups that it takes for the root: one in the single tree of cgroup v2, or one in each tree of cgroup v1.
 //
 //   /sys/fs/cgroup                       with v1 /sys/fs/cgroup/memory/OWN GROUP, and so on

@@ -20,7 +20,7 @@ import {
   referenceTo,
   signal,
 } from './processes.ts'
-import { prepareForK3s } from './real-k3s.ts'
+import { prepareForPods } from './pod-host.ts'
 import { wiringIn } from './routers.ts'
 import { hostOf, type LabHost, type LabState, locationOf, updateLabState } from './state.ts'
 
@@ -93,7 +93,7 @@ function wiringOf({ places, network }: Omit<LabState, 'hosts'>, { name, index }:
   return place === undefined ? wiringOnLan(index, network) : wiringIn(place, name)
 }
 
-/** Starts a host's first process, as a machine that boots: with its link, and with what a real k3s needs. */
+/** Starts a host's first process, as a machine that boots: with its link, and with what pods need. */
 async function powerOn(
   state: Omit<LabState, 'hosts'>,
   host: Omit<LabHost, 'init'>,
@@ -105,8 +105,7 @@ async function powerOn(
   const init = await startHostNamespaces(switchOf(state), host, wiringOf(state, host), groups)
   try {
     settleFirstProcess(groups)
-    const place = { labDirectory: state.directory, root: host.root, k3s: state.k3s }
-    await prepareForK3s(enclosureAt(state, host.name, init), place)
+    await prepareForPods(enclosureAt(state, host.name, init), state, host.root)
     return init
   } catch (error) {
     await endProcess(init)

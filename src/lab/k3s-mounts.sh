@@ -49,7 +49,7 @@ for directory in /etc/rancher/node /etc/cni /var/lib/rancher /var/lib/kubelet /v
   mount --bind "$2$directory" "$directory"
 done
 mkdir -p "$2/sys/fs/cgroup" "$2/run"
-ln -sfn /run/flannel "$2/run/flannel"
+ln -sf /run/flannel /run/k3s "$2/run/"
 mount --rbind /sys/fs/cgroup "$2/sys/fs/cgroup"
 
 # The kubelet changes these for the whole machine. A new boot id tells it of the power loss.

@@ -305,6 +305,7 @@ export class Lab {
       ...environmentIn(placeOf(state.places, host)),
       PATH: `${join(state.directory, 'bin')}:${environment['PATH'] ?? ''}`,
       MUSTER_ROOT: root,
+      KUBECACHEDIR: join(root, 'var/cache/kubectl'),
       KUBECONFIG: join(root, 'etc/rancher/k3s/k3s.yaml'),
     }
   }

@@ -26,7 +26,7 @@ import { labEnvironment } from './tools.ts'
 // all processes of that host, as a power loss would. When the lab's init is killed, the whole lab ends, with its links,
 // mounts and rules. Nothing outside the lab is changed, so nothing has to be restored.
 //
-// With a real k3s, each host has control groups of its own too (cgroups.ts). They alone must be removed.
+// With pods, each host has control groups of its own too (cgroups.ts). They alone must be removed.
 
 /** A set of namespaces that can be entered. */
 export interface Enclosure {

@@ -36,8 +36,10 @@ export interface LabState {
   readonly controlPlane: number
   /** How to start muster: a program and its first arguments. */
   readonly program: readonly string[]
-  /** Path of the k3s binary, or of the wrapper around the contract double; empty: no k3s. */
+  /** Path of the wrapper around k3s or the contract double; empty: no k3s. */
   readonly k3s: string
+  /** Directory of the image archives that hosts with pods import. A lab has no way out to a registry. */
+  readonly containerImages?: string
   /** What hosts that run images are installed with; left out: hosts run the program of the lab and nothing else. */
   readonly machine?: {
     /** Directory of the image. */
@@ -46,7 +48,7 @@ export interface LabState {
     /** How long a start of a host may take to become healthy. */
     readonly healthSeconds: number
   }
-  /** Control groups of the lab, one in each tree. Only a lab with a real k3s has them. */
+  /** Control groups of the lab, one in each tree. Only a lab that runs pods has them. */
   readonly groups?: readonly string[]
   /** Directory into which tools were unpacked, laid out like `/`; empty if the machine has them installed. */
   readonly toolRoot: string

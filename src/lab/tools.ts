@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { installDebianPackages } from '../system/debian-packages.ts'
 import { MusterError } from '../errors/index.ts'
 import { run } from './run.ts'
@@ -14,6 +14,11 @@ export const packageOf = {
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
   keepalived: 'keepalived',
+  containerd: 'containerd',
+  runc: 'runc',
+  '/usr/lib/cni/bridge': 'containernetworking-plugins',
+  busybox: 'busybox-static',
+  iptables: 'iptables',
   ping: 'iputils-ping',
   'qemu-system-x86_64': 'qemu-system-x86',
 } as const
@@ -25,8 +30,17 @@ const systemDirectories = ['/usr/sbin', '/sbin', '/usr/bin', '/bin']
 
 /** Which of the programs are not installed. */
 export function missingTools(names: readonly ToolName[], toolRoot: string): ToolName[] {
+  return names.filter((name) => pathOfTool(name, toolRoot) === undefined)
+}
+
+export function pathOfTool(name: ToolName, toolRoot: string): string | undefined {
   const directories = (labEnvironment(toolRoot)['PATH'] ?? '').split(':')
-  return names.filter((name) => !directories.some((directory) => isExecutable(join(directory, name))))
+  return directories.map((directory) => resolve(directory, name)).find(isExecutable)
+}
+
+/** A directory in the user's cache. */
+export function cacheDirectory(name: string): string {
+  return join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'muster', name)
 }
 
 /** Environment of everything that runs in a lab: a PATH with the tools, and only a few of the user's variables. */
@@ -59,7 +73,7 @@ export function labEnvironment(toolRoot: string): Record<string, string> {
 export async function provideTools(
   names: readonly ToolName[],
   log: (line: string) => void,
-  cache: string = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'muster/tools'),
+  cache: string = cacheDirectory('tools'),
 ): Promise<string> {
   const toolRoot = existsSync(cache) ? cache : ''
   const missing = missingTools(names, toolRoot)

@@ -1,5 +1,5 @@
-import { accessSync, chmodSync, constants, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { accessSync, constants, cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { tokenOf } from '../client/admission.ts'
 import { newNetwork, relayKeyText } from '../client/operator.ts'
 import type { Admission } from '../core/model/access.ts'
@@ -9,6 +9,7 @@ import { address4Of, address6Of, isPlacesMode, labHostsMax, type NetworkMode } f
 import { createLabGroups } from './cgroups.ts'
 import { labCloudConfig, withTokenAlone } from './cloud-config.ts'
 import { clearLab } from './down.ts'
+import { provideK3s, writeK3s, writeProgram, writeScript } from './host-programs.ts'
 import { makeExtra, makeHost, startAgent, switchOf } from './hosts.ts'
 import { readLabImage } from './machine/lab-image.ts'
 import { brokenK3s } from './machine/power.ts'
@@ -16,7 +17,6 @@ import { labVoucher, admitHost, operatorKeyOf } from './operator.ts'
 import { namespaceBlocker, startSwitch } from './namespaces.ts'
 import { isHost, isReachable, layoutOf, newPlace, type PlaceLayout, planPlaces } from './places.ts'
 import { isAlive } from './processes.ts'
-import { contractDouble } from './programs.ts'
 import { relayKeysOf, relayMachine, relayOf, relayPlace, startRelay } from './relay.ts'
 import { configureRouter, startInternet, startPlace } from './routers.ts'
 import {
@@ -42,6 +42,8 @@ export interface LabOptions {
   readonly admission?: Admission
   /** Path of a real k3s; default: the contract double in front of a real etcd. Empty: no k3s. */
   readonly k3s?: string
+  /** Whether the double runs real pods, with upstream Kubernetes. Needs root. A real k3s runs them anyway. */
+  readonly pods?: boolean
   /**
    * Directory of an image for labs: hosts start it as machines do, and can be upgraded. Default: they run the agent alone.
    */
@@ -77,13 +79,13 @@ export const labDefaults: { readonly name: string; readonly nodes: number; reado
 
 /**
  * Creates the hosts and starts their agents; does not wait for a cluster. If it fails, it removes everything. Throws
- * ERR_LAB_EXISTS, ERR_LAB_TOOLS, ERR_LAB_RIGHTS, ERR_USAGE.
+ * ERR_LAB_EXISTS, ERR_LAB_TOOLS, ERR_LAB_KUBERNETES, ERR_LAB_RIGHTS, ERR_USAGE.
  */
 export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const name = options.name ?? labDefaults.name
   const network = options.places === undefined ? (options.network ?? 'default-route') : 'nat'
   const asked = options.nodes ?? labDefaults.nodes
-  const { relay = false } = options
+  const { relay = false, say = () => undefined } = options
   if (relay && (!isPlacesMode(network) || options.config !== undefined)) {
     const detail = '--relay needs --network nat, symmetric-nat, cloud or no-udp, and no --config'
     throw new MusterError('ERR_USAGE', { detail })
@@ -99,20 +101,13 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     throw new MusterError('ERR_USAGE', { detail: `a lab has 1 to ${labHostsMax} hosts, not ${nodes}` })
   }
   const rootless = process.getuid?.() !== 0
-  const double = options.k3s === undefined ? requireDouble() : undefined
-  const isReal = double === undefined && options.k3s !== ''
-  if (isReal && rootless) {
-    throw new MusterError('ERR_LAB_RIGHTS', { detail: 'a real k3s requires root' })
-  }
-  // The pods of a real k3s would outlive a restart of their host.
-  if (isReal && options.image !== undefined)
-    throw new MusterError('ERR_USAGE', {
-      detail: '--image cannot be used with --k3s: hosts that boot an image run the k3s test double',
-    })
+  const runsPods = options.k3s === undefined ? options.pods === true : options.k3s !== ''
+  if (runsPods && rootless) throw new MusterError('ERR_LAB_RIGHTS', { detail: 'running pods requires root' })
   const image = options.image === undefined ? undefined : readLabImage(options.image).manifest
   refuseExisting(name)
-  const toolRoot = await provideTools(toolsFor(options), options.say ?? (() => undefined))
+  const toolRoot = await provideTools(toolsFor(options, runsPods), say)
   await checkRights(rootless)
+  const k3s = await provideK3s(options, say)
   if (!labHome.create(name)) {
     refuseExisting(name)
     // After a reboot of this machine, the directory of a previous lab may still exist.
@@ -134,8 +129,8 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
       expect,
       controlPlane,
       program,
-      k3s: double === undefined ? absolute(options.k3s ?? '') : writeScript(directory, 'k3s', double),
-      ...(isReal ? { groups: createLabGroups(directory) } : {}),
+      ...(await writeK3s(directory, k3s, toolRoot)),
+      ...(runsPods ? { groups: createLabGroups(directory) } : {}),
       ...(image === undefined
         ? {}
         : { machine: { ...keptImage(directory, options), version: image.version } }),
@@ -150,9 +145,8 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     labHome.save(base)
     const cloudConfig = options.config ?? (await newCloudConfig(base, options))
     writeFileSync(join(directory, 'config.yaml'), cloudConfig, { mode: 0o600 })
-    // So that `lab exec h1 -- muster status` works, and `-- kubectl get nodes`.
+    // So that `lab exec h1 -- muster status` works.
     writeScript(directory, 'muster', program)
-    if (isReal) writeScript(directory, 'kubectl', [base.k3s, 'kubectl'])
     if (base.machine !== undefined) writeProgram(directory, 'broken-k3s', brokenK3s(base.k3s))
     const indices = Array.from({ length: nodes }, (_, position) => position + 1)
     const hosts = await Promise.all(indices.map((index) => makeHost(base, index, cloudConfig)))
@@ -178,11 +172,6 @@ function refuseExisting(name: string): void {
   const existing = labHome.load(name)
   if ((existing !== undefined && isAlive(existing.init)) || labHome.isBeingMade(name))
     throw new MusterError('ERR_LAB_EXISTS', { name, count: existing?.hosts.length ?? 0 })
-}
-
-/** The path of a program as agents need it: they start in another directory. */
-function absolute(path: string): string {
-  return path === '' ? '' : resolve(path)
 }
 
 /** How a host is added to a running lab. */
@@ -233,9 +222,9 @@ async function settle(state: LabState, index: number, place: string | undefined)
   return updateLabState(name, (latest) => ({ ...latest, places: [...(latest.places ?? []), started] }))
 }
 
-function toolsFor(options: LabOptions): ToolName[] {
+function toolsFor(options: LabOptions, runsPods: boolean): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
-  if (options.places !== undefined) tools.push('conntrack')
+  if (options.places !== undefined || runsPods) tools.push('conntrack')
   if (options.k3s === undefined) tools.push('etcd', 'etcdctl')
   if (/\b(api_address|eip):/.test(options.config ?? '')) tools.push('keepalived')
   return tools
@@ -289,15 +278,6 @@ function tokenName(labName: string): string {
   return `lab-${labName}`.slice(0, 32).replace(/-+$/, '')
 }
 
-/** Command that starts the contract double. Throws ERR_USAGE if this program has none. */
-function requireDouble(): readonly string[] {
-  const double = contractDouble()
-  if (double !== undefined) return double
-  throw new MusterError('ERR_USAGE', {
-    detail: 'this installation does not include the k3s test double: pass a k3s binary with --k3s PATH',
-  })
-}
-
 /** Keeps the image, so that hosts can be added later. */
 function keptImage(
   directory: string,
@@ -306,19 +286,4 @@ function keptImage(
   const kept = join(directory, 'image')
   cpSync(image, kept, { recursive: true })
   return { image: kept, healthSeconds }
-}
-
-/** Writes a program that all hosts have, and that runs this command. Returns its path. */
-function writeScript(directory: string, name: string, command: readonly string[]): string {
-  const quoted = command.map((word) => `'${word.replaceAll("'", String.raw`'\''`)}'`).join(' ')
-  return writeProgram(directory, name, `exec ${quoted} "$@"`)
-}
-
-function writeProgram(directory: string, name: string, script: string): string {
-  const programs = join(directory, 'bin')
-  mkdirSync(programs, { recursive: true, mode: 0o700 })
-  const path = join(programs, name)
-  writeFileSync(path, `#!/bin/sh\n${script}\n`)
-  chmodSync(path, 0o700)
-  return path
 }

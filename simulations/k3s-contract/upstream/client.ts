@@ -71,7 +71,9 @@ export class Client {
   }
 
   async send<T>(method: string, path: string, body?: object, type = 'json'): Promise<T> {
-    return JSON.parse(await text(await this.#open(method, path, AbortSignal.timeout(requestMs), body, type))) as T
+    return JSON.parse(
+      await text(await this.#open(method, path, AbortSignal.timeout(requestMs), body, type)),
+    ) as T
   }
 
   find<T>(path: string): Promise<T | undefined> {
@@ -119,7 +121,13 @@ export class Client {
     return () => known && [...known.values()]
   }
 
-  async #open(method: string, path: string, signal: AbortSignal, body?: object, type = 'json'): Promise<IncomingMessage> {
+  async #open(
+    method: string,
+    path: string,
+    signal: AbortSignal,
+    body?: object,
+    type = 'json',
+  ): Promise<IncomingMessage> {
     const content = body === undefined ? '' : JSON.stringify(body)
     const headers = { 'content-type': `application/${type}`, 'content-length': Buffer.byteLength(content) }
     const sent = request(this.#url + path, { method, headers, agent: this.#agent, signal }).end(content)

@@ -71,7 +71,10 @@ export function commandLine(own: Flags, extra: readonly string[]): readonly stri
 }
 
 /** Runs a program to its end. Throws what it printed if it fails. */
-export async function run([program = '', ...args]: readonly string[], input: string | Readable = ''): Promise<void> {
+export async function run(
+  [program = '', ...args]: readonly string[],
+  input: string | Readable = '',
+): Promise<void> {
   const running = promisify(execFile)(program, args)
   // A program that has not read all of its input says so by its exit code.
   pipeline(Readable.from(input), running.child.stdin!).catch(() => undefined)

@@ -30,8 +30,8 @@ export async function startContainerd(init: ContainerdInit, signal: AbortSignal)
   mkdirSync(images, { recursive: true })
   for (const name of readdirSync(images).filter((each) => /\.(tar|tar\.gz|tgz|tar\.zst|tzst)$/.test(each))) {
     if (signal.aborted) return
-    await importOnce(join(images, name), join(data, 'agent/containerd/imported', name)).catch((error: unknown) =>
-      log('error', `Failed to import ${name}: ${String(error)}`),
+    await importOnce(join(images, name), join(data, 'agent/containerd/imported', name)).catch(
+      (error: unknown) => log('error', `Failed to import ${name}: ${String(error)}`),
     )
   }
 }

@@ -25,8 +25,14 @@ export class ControlPlane {
     this.#server = join(data, 'server')
     this.#options = options
     this.#components = components
-    const { host, port } = options.on('disable-apiserver') ? { host: loopback, port: balancerPort } : apiServerAddress
-    this.#access = { url: `https://${host}:${port}`, ca: this.#tls('server-ca.crt'), identity: this.#tls('client-admin') }
+    const { host, port } = options.on('disable-apiserver')
+      ? { host: loopback, port: balancerPort }
+      : apiServerAddress
+    this.#access = {
+      url: `https://${host}:${port}`,
+      ca: this.#tls('server-ca.crt'),
+      identity: this.#tls('client-admin'),
+    }
     this.client = new Client(this.#access)
   }
 
@@ -104,10 +110,10 @@ export class ControlPlane {
       'requestheader-allowed-names': 'system:auth-proxy',
       'requestheader-username-headers': 'X-Remote-User',
       'requestheader-group-headers': 'X-Remote-Group',
-      // These save processor time. The features ask an etcd 3.4 for every resource in turn.
+      // These save processor time, and etcd 3.4 cannot serve a WatchList.
       'enable-priority-and-fairness': 'false',
       'etcd-count-metric-poll-period': '0',
-      'feature-gates': 'SizeBasedListCostEstimate=false,DetectCacheInconsistency=false',
+      'feature-gates': 'WatchList=false,SizeBasedListCostEstimate=false,DetectCacheInconsistency=false',
     }
   }
 

@@ -45,7 +45,10 @@ export async function runFlannel(init: FlannelInit, signal: AbortSignal): Promis
   let routes: readonly string[] = []
   let restoreAt = 0
   await every(syncMs, signal, async () => {
-    const wanted = nodes()?.filter(({ metadata }) => metadata.name !== nodeName).flatMap(routesTo) ?? routes
+    const wanted =
+      nodes()
+        ?.filter(({ metadata }) => metadata.name !== nodeName)
+        .flatMap(routesTo) ?? routes
     if (wanted.join() === routes.join() && performance.now() < restoreAt) return
     const commands = [
       ...routes.filter((route) => !wanted.includes(route)).map((route) => `route delete ${route}\n`),
@@ -59,11 +62,16 @@ export async function runFlannel(init: FlannelInit, signal: AbortSignal): Promis
 
 function routesTo(node: KubeObject): readonly string[] {
   return (node.spec?.podCIDRs ?? []).flatMap((subnet) =>
-    addressesOf(node, 'InternalIP').filter((address) => isIpv6(address) === isIpv6(subnet)).map((address) => `${subnet} via ${address}`),
+    addressesOf(node, 'InternalIP')
+      .filter((address) => isIpv6(address) === isIpv6(subnet))
+      .map((address) => `${subnet} via ${address}`),
   )
 }
 
-async function connectPods({ data, device, networks }: FlannelInit, subnets: readonly string[]): Promise<void> {
+async function connectPods(
+  { data, device, networks }: FlannelInit,
+  subnets: readonly string[],
+): Promise<void> {
   const mtu = Number(read(`/sys/class/net/${device}/mtu`) ?? 1_280)
   const settings = [`FLANNEL_MTU=${mtu}`, 'FLANNEL_IPMASQ=true']
   for (const network of networks) {
@@ -77,10 +85,21 @@ async function connectPods({ data, device, networks }: FlannelInit, subnets: rea
   write(subnetFile, `${settings.join('\n')}\n`, 0o644)
   const ipam = { type: 'host-local', ranges: subnets.map((subnet) => [{ subnet }]) }
   const plugins = [
-    { type: 'bridge', bridge: 'cni0', mtu, isDefaultGateway: true, forceAddress: true, hairpinMode: true, ipam },
+    {
+      type: 'bridge',
+      bridge: 'cni0',
+      mtu,
+      isDefaultGateway: true,
+      forceAddress: true,
+      hairpinMode: true,
+      ipam,
+    },
     { type: 'portmap', capabilities: { portMappings: true } },
   ]
-  write(join(cniDirectory(data), '10-flannel.conflist'), JSON.stringify({ name: 'cbr0', cniVersion: '1.0.0', plugins }))
+  write(
+    join(cniDirectory(data), '10-flannel.conflist'),
+    JSON.stringify({ name: 'cbr0', cniVersion: '1.0.0', plugins }),
+  )
 }
 
 function masquerading(network: string, subnet: string): string {

@@ -64,5 +64,9 @@ function headersOf({ rawHeaders, socket }: IncomingMessage): OutgoingHttpHeaders
   }
   const tls = socket as TLSSocket
   const { CN, O = [] } = tls.authorized ? tls.getPeerCertificate().subject : {}
-  return { ...headers, host: servername, ...(CN === undefined ? {} : { 'x-remote-user': CN, 'x-remote-group': O }) }
+  return {
+    ...headers,
+    host: servername,
+    ...(CN === undefined ? {} : { 'x-remote-user': CN, 'x-remote-group': O }),
+  }
 }

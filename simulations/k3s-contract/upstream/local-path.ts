@@ -18,7 +18,10 @@ interface Claim extends Named {
 }
 
 interface Volume extends Named {
-  readonly spec: { readonly persistentVolumeReclaimPolicy: string; readonly local?: { readonly path: string } }
+  readonly spec: {
+    readonly persistentVolumeReclaimPolicy: string
+    readonly local?: { readonly path: string }
+  }
   readonly status: { readonly phase?: string }
 }
 
@@ -27,7 +30,12 @@ const volumesPath = '/api/v1/persistentvolumes'
 const nodeAnnotation = 'local.path.provisioner/selected-node'
 
 /** Creates the volumes that the scheduler places on this node, and deletes them after their claims, until `signal` aborts. */
-export function runLocalPath(client: Client, node: string, storage: string, signal: AbortSignal): Promise<void> {
+export function runLocalPath(
+  client: Client,
+  node: string,
+  storage: string,
+  signal: AbortSignal,
+): Promise<void> {
   const claims = client.watch<Claim>('/api/v1/persistentvolumeclaims', signal)
   const volumes = client.watch<Volume>(volumesPath, signal)
   return every(syncMs, signal, async () => {
@@ -41,7 +49,8 @@ export function runLocalPath(client: Client, node: string, storage: string, sign
       if (status.phase !== 'Released' || spec.persistentVolumeReclaimPolicy !== 'Delete') continue
       log('info', `Deleting volume ${metadata.name}`)
       // Any other path may be one of the machine that runs the lab.
-      if (spec.local && dirname(spec.local.path) === storage) rmSync(spec.local.path, { recursive: true, force: true })
+      if (spec.local && dirname(spec.local.path) === storage)
+        rmSync(spec.local.path, { recursive: true, force: true })
       await client.delete(`${volumesPath}/${metadata.name}`)
     }
   })
@@ -55,16 +64,27 @@ function waitsFor({ metadata: { annotations = {} }, spec }: Claim, node: string)
   )
 }
 
-async function provision(client: Client, { metadata, spec }: Claim, node: string, storage: string): Promise<void> {
+async function provision(
+  client: Client,
+  { metadata, spec }: Claim,
+  node: string,
+  storage: string,
+): Promise<void> {
   const { name, namespace, uid } = metadata
   const { storageClassName, accessModes } = spec
-  const { reclaimPolicy } = await client.send<{ readonly reclaimPolicy: string }>('GET', `/apis/storage.k8s.io/v1/storageclasses/${storageClassName}`)
+  const { reclaimPolicy } = await client.send<{ readonly reclaimPolicy: string }>(
+    'GET',
+    `/apis/storage.k8s.io/v1/storageclasses/${storageClassName}`,
+  )
   const path = join(storage, `pvc-${uid}_${namespace}_${name}`)
   mkdirSync(path, { recursive: true, mode: 0o700 })
   chmodSync(path, 0o777)
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }]
   await client.send('POST', volumesPath, {
-    metadata: { name: `pvc-${uid}`, annotations: { 'pv.kubernetes.io/provisioned-by': provisioner, [nodeAnnotation]: node } },
+    metadata: {
+      name: `pvc-${uid}`,
+      annotations: { 'pv.kubernetes.io/provisioned-by': provisioner, [nodeAnnotation]: node },
+    },
     spec: {
       storageClassName,
       accessModes,

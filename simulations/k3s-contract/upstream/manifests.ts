@@ -26,14 +26,20 @@ const kindsAnnotation = 'addon.k3s.cattle.io/gvks'
 const kindSeparator = ', Kind='
 
 /** Applies every file once, and then each one that changes, until `signal` aborts. A file that is gone deletes nothing. */
-export async function deployManifests(client: Client, directory: string, disabled: readonly string[], signal: AbortSignal): Promise<void> {
+export async function deployManifests(
+  client: Client,
+  directory: string,
+  disabled: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
   await untilDone('Waiting for the Addon resource', () => defineAddons(client), signal)
   const appliedAt = new Map<string, number>()
   let isForced = true
   const visit = async (file: string, files: readonly string[]): Promise<void> => {
     const path = join(directory, file)
     if (isDisabled(file, disabled)) return remove(client, path)
-    if (basename(file).startsWith('.') || files.some((other) => basename(other) === `${basename(file)}.skip`)) return
+    if (basename(file).startsWith('.') || files.some((other) => basename(other) === `${basename(file)}.skip`))
+      return
     const { mtimeMs } = statSync(path)
     if (isForced || appliedAt.get(file) !== mtimeMs) await deploy(client, path, isForced)
     appliedAt.set(file, mtimeMs)
@@ -42,7 +48,9 @@ export async function deployManifests(client: Client, directory: string, disable
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).toSorted()
     const failures: string[] = []
     for (const file of files.filter((name) => /\.(ya?ml|json)$/i.test(name)))
-      await visit(file, files).catch((error: unknown) => failures.push(`failed to process ${file}: ${String(error)}`))
+      await visit(file, files).catch((error: unknown) =>
+        failures.push(`failed to process ${file}: ${String(error)}`),
+      )
     if (failures.length > 0) throw new Error(`Failed to process config: ${failures.join('; ')}`)
     isForced = false
   })
@@ -78,7 +86,12 @@ async function remove(client: Client, source: string): Promise<void> {
 }
 
 /** Applies these objects, and deletes the Addon's other objects of these kinds. One that fails does not stop the rest. */
-async function replaceObjects(client: Client, addon: string, objects: readonly Manifest[], kinds: readonly string[]): Promise<void> {
+async function replaceObjects(
+  client: Client,
+  addon: string,
+  objects: readonly Manifest[],
+  kinds: readonly string[],
+): Promise<void> {
   const owner = hash('sha1', addon)
   const failures: unknown[] = []
   for (const kind of kinds) {
@@ -90,7 +103,9 @@ async function replaceObjects(client: Client, addon: string, objects: readonly M
     }
     for (const object of wanted) {
       const metadata = { ...object.metadata, labels: { ...object.metadata.labels, [ownerLabel]: owner } }
-      await client.apply(resource.pathOf(object), { ...object, metadata }).catch((error: unknown) => failures.push(error))
+      await client
+        .apply(resource.pathOf(object), { ...object, metadata })
+        .catch((error: unknown) => failures.push(error))
     }
     const owned = await client.list<Named>(`${resource.all}?labelSelector=${ownerLabel}%3D${owner}`)
     for (const path of new Set(owned.map(resource.pathOf)).difference(new Set(wanted.map(resource.pathOf)))) {
@@ -102,10 +117,15 @@ async function replaceObjects(client: Client, addon: string, objects: readonly M
 }
 
 /** Where the API has the objects of a kind; undefined if it does not know the kind. */
-async function discover(client: Client, kind: string): Promise<{ readonly all: string; readonly pathOf: (object: Named) => string } | undefined> {
+async function discover(
+  client: Client,
+  kind: string,
+): Promise<{ readonly all: string; readonly pathOf: (object: Named) => string } | undefined> {
   const [apiVersion = '', wanted] = kind.split(kindSeparator)
   const group = groupPath(apiVersion)
-  const listed = await client.find<{ resources: { name: string; kind: string; namespaced: boolean }[] }>(group)
+  const listed = await client.find<{ resources: { name: string; kind: string; namespaced: boolean }[] }>(
+    group,
+  )
   const found = listed?.resources.find((each) => each.kind === wanted && !each.name.includes('/'))
   if (found === undefined) return undefined
   return {

@@ -55,7 +55,11 @@ function startKubelet(init: NodeInit): void {
   const defaults = {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
-    authentication: { anonymous: { enabled: false }, webhook: { enabled: true }, x509: { clientCAFile: own('client-ca.crt') } },
+    authentication: {
+      anonymous: { enabled: false },
+      webhook: { enabled: true },
+      x509: { clientCAFile: own('client-ca.crt') },
+    },
     authorization: { mode: 'Webhook' },
     tlsCertFile: own('serving-kubelet.crt'),
     tlsPrivateKeyFile: own('serving-kubelet.key'),
@@ -90,7 +94,10 @@ function startKubelet(init: NodeInit): void {
 function startProxy(init: NodeInit): void {
   const { nodeName, data, options, settings, components } = init
   const flags = {
-    kubeconfig: writeKubeconfig(join(data, 'agent/kubeproxy.kubeconfig'), accessAs(init, 'client-kube-proxy')),
+    kubeconfig: writeKubeconfig(
+      join(data, 'agent/kubeproxy.kubeconfig'),
+      accessAs(init, 'client-kube-proxy'),
+    ),
     'hostname-override': nodeName,
     'cluster-cidr': settings['cluster-cidr'],
     'proxy-mode': 'iptables',
@@ -113,6 +120,11 @@ async function describeNode(client: Client, { nodeName, options }: NodeInit): Pr
   await client.patch(`${path}/status`, { status: { addresses } })
   const { metadata, spec } = await client.send<KubeObject>('GET', path)
   const taints = spec?.taints?.filter(({ key }) => key !== 'node.cloudprovider.kubernetes.io/uninitialized')
-  const labels = Object.fromEntries(options.all('node-label').map((label) => label.split('=') as [string, string]))
-  await client.patch(path, { metadata: { resourceVersion: metadata.resourceVersion, labels }, spec: { taints } })
+  const labels = Object.fromEntries(
+    options.all('node-label').map((label) => label.split('=') as [string, string]),
+  )
+  await client.patch(path, {
+    metadata: { resourceVersion: metadata.resourceVersion, labels },
+    spec: { taints },
+  })
 }

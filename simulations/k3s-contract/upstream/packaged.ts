@@ -47,17 +47,29 @@ const roles = [
   ...grant({ kind: 'User', name: addonUser }, [
     { apiGroups: [''], resources: ['nodes', 'nodes/status'], verbs: [...reads, 'patch'] },
     { apiGroups: [''], resources: ['persistentvolumes'], verbs: [...reads, 'create', 'delete'] },
-    { apiGroups: ['', 'storage.k8s.io'], resources: ['persistentvolumeclaims', 'storageclasses'], verbs: reads },
+    {
+      apiGroups: ['', 'storage.k8s.io'],
+      resources: ['persistentvolumeclaims', 'storageclasses'],
+      verbs: reads,
+    },
   ]),
 ]
 
-function grant(subject: { kind: string; name: string; namespace?: string }, rules: readonly object[]): readonly object[] {
+function grant(
+  subject: { kind: string; name: string; namespace?: string },
+  rules: readonly object[],
+): readonly object[] {
   const { name } = subject
   const apiGroup = 'rbac.authorization.k8s.io'
   const head = { apiVersion: `${apiGroup}/v1`, metadata: { name } }
   return [
     { ...head, kind: 'ClusterRole', rules },
-    { ...head, kind: 'ClusterRoleBinding', roleRef: { apiGroup, kind: 'ClusterRole', name }, subjects: [subject] },
+    {
+      ...head,
+      kind: 'ClusterRoleBinding',
+      roleRef: { apiGroup, kind: 'ClusterRole', name },
+      subjects: [subject],
+    },
   ]
 }
 
@@ -70,7 +82,12 @@ function coreDns(settings: Settings): readonly object[] {
       { apiGroups: [''], resources: ['endpoints', 'services', 'pods', 'namespaces'], verbs: reads },
       readsSlices,
     ]),
-    { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { Corefile: corefile(settings['cluster-domain']) } },
+    {
+      apiVersion: 'v1',
+      kind: 'ConfigMap',
+      metadata,
+      data: { Corefile: corefile(settings['cluster-domain']) },
+    },
     {
       apiVersion: 'apps/v1',
       kind: 'Deployment',
@@ -124,7 +141,12 @@ const dnsPod = {
   dnsPolicy: 'Default',
   tolerations: addonTolerations,
   topologySpreadConstraints: [
-    { maxSkew: 1, topologyKey: 'kubernetes.io/hostname', whenUnsatisfiable: 'DoNotSchedule', labelSelector: { matchLabels: dnsLabels } },
+    {
+      maxSkew: 1,
+      topologyKey: 'kubernetes.io/hostname',
+      whenUnsatisfiable: 'DoNotSchedule',
+      labelSelector: { matchLabels: dnsLabels },
+    },
   ],
   containers: [
     {

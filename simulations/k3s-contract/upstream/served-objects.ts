@@ -28,12 +28,20 @@ export class ServedObjects implements Objects {
   }
 
   /** `change` changes either the status or the rest. */
-  async update(place: Place, change: (old: KubeObject) => KubeObject, seen?: KubeObject): Promise<KubeObject> {
+  async update(
+    place: Place,
+    change: (old: KubeObject) => KubeObject,
+    seen?: KubeObject,
+  ): Promise<KubeObject> {
     for (let old = seen ?? (await this.get(place)); ; old = await this.get(place)) {
       const changed = change(old)
       if (changed === old) return old
       try {
-        return await this.#client.send('PUT', pathOf(place) + (changed.status === old.status ? '' : '/status'), changed)
+        return await this.#client.send(
+          'PUT',
+          pathOf(place) + (changed.status === old.status ? '' : '/status'),
+          changed,
+        )
       } catch (error) {
         if (!(error instanceof ApiError) || error.code !== 409) throw error
       }

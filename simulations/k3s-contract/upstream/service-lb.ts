@@ -33,9 +33,16 @@ export function runServiceLb(client: Client, signal: AbortSignal): Promise<void>
     nodes: client.watch<KubeObject>('/api/v1/nodes', signal),
   }
   return every(syncMs, signal, async () => {
-    const [services, sets, pods, nodes] = [watched.services(), watched.sets(), watched.pods(), watched.nodes()]
+    const [services, sets, pods, nodes] = [
+      watched.services(),
+      watched.sets(),
+      watched.pods(),
+      watched.nodes(),
+    ]
     if (!services || !sets || !pods || !nodes) return
-    const balanced = services.filter(({ spec }) => spec.type === 'LoadBalancer' && spec.loadBalancerClass === undefined)
+    const balanced = services.filter(
+      ({ spec }) => spec.type === 'LoadBalancer' && spec.loadBalancerClass === undefined,
+    )
     for (const { metadata } of sets)
       if (!balanced.map(nameOf).includes(metadata.name)) await client.delete(`${daemonSets}/${metadata.name}`)
     for (const service of balanced) {
@@ -43,16 +50,28 @@ export function runServiceLb(client: Client, signal: AbortSignal): Promise<void>
       const set = sets.find(({ metadata }) => metadata.name === name)
       if (set?.metadata.annotations?.[rulesAnnotation] !== rulesOf(service))
         await client.apply(`${daemonSets}/${name}`, daemonSetOf(service))
-      const ready = pods.filter((pod) => pod.metadata.labels?.['app'] === name && conditionOf(pod, 'Ready')?.status === 'True')
-      await publish(client, service, nodes.filter(({ metadata }) => ready.some(({ spec }) => spec?.nodeName === metadata.name)))
+      const ready = pods.filter(
+        (pod) => pod.metadata.labels?.['app'] === name && conditionOf(pod, 'Ready')?.status === 'True',
+      )
+      await publish(
+        client,
+        service,
+        nodes.filter(({ metadata }) => ready.some(({ spec }) => spec?.nodeName === metadata.name)),
+      )
     }
   })
 }
 
 /** Lists the nodes' external addresses in the status, or their internal ones if none has an external one. */
-async function publish(client: Client, { metadata, status }: Service, nodes: readonly KubeObject[]): Promise<void> {
+async function publish(
+  client: Client,
+  { metadata, status }: Service,
+  nodes: readonly KubeObject[],
+): Promise<void> {
   const all = (type: string): readonly string[] => nodes.flatMap((node) => addressesOf(node, type))
-  const ips = all(all('ExternalIP').length > 0 ? 'ExternalIP' : 'InternalIP').filter((ip) => isIP(ip) === 4).toSorted()
+  const ips = all(all('ExternalIP').length > 0 ? 'ExternalIP' : 'InternalIP')
+    .filter((ip) => isIP(ip) === 4)
+    .toSorted()
   if (ips.join() === (status.loadBalancer.ingress ?? []).map(({ ip }) => ip).join()) return
   await client.patch(`/api/v1/namespaces/${metadata.namespace}/services/${metadata.name}/status`, {
     status: { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } },
@@ -64,7 +83,9 @@ function nameOf({ metadata }: Service): string {
 }
 
 function rulesOf({ spec }: Service): string {
-  const ports = spec.ports.map(({ protocol, port }) => `${protocol.toLowerCase()} dport ${port} dnat to ${spec.clusterIP};`)
+  const ports = spec.ports.map(
+    ({ protocol, port }) => `${protocol.toLowerCase()} dport ${port} dnat to ${spec.clusterIP};`,
+  )
   return `table ip balancer {
   chain arriving { type nat hook prerouting priority -100; ${ports.join(' ')} }
   chain leaving { type nat hook postrouting priority 100; masquerade; }
@@ -74,12 +95,20 @@ function rulesOf({ spec }: Service): string {
 function daemonSetOf(service: Service): object {
   const name = nameOf(service)
   const rules = rulesOf(service)
-  const labels = { app: name, [nameLabel]: service.metadata.name, [namespaceLabel]: service.metadata.namespace }
+  const labels = {
+    app: name,
+    [nameLabel]: service.metadata.name,
+    [namespaceLabel]: service.metadata.namespace,
+  }
   const container = {
     name: 'lb',
     image: 'docker.io/library/nftables:lab',
     command: ['sh', '-ec', 'nft "$0"; exec /pause', rules],
-    ports: service.spec.ports.map(({ port, protocol }) => ({ containerPort: port, hostPort: port, protocol })),
+    ports: service.spec.ports.map(({ port, protocol }) => ({
+      containerPort: port,
+      hostPort: port,
+      protocol,
+    })),
     securityContext: { capabilities: { add: ['NET_ADMIN'] } },
   }
   const spec = {

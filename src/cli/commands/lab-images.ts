@@ -11,8 +11,9 @@ export const labImageCommands: readonly Command[] = [
     path: ['lab', 'image'],
     summary: 'Create a small test image for lab hosts to boot or upgrade to',
     description: `It works like a real image, but hosts always run the lab's own muster, so the image only carries a
-version and optional faults. FAULT is \`panic\` or \`hang\` (of the kernel), \`no-network\` (a missing driver) or
-\`no-k3s\` (k3s exits immediately). \`FAULT:2\` affects only the second host that boots the image.`,
+version and optional faults. FAULT is \`panic\` or \`hang\` (of the kernel), \`no-network\` (a missing driver),
+\`no-k3s\` (k3s exits immediately) or \`no-pods\` (pods have no network).
+\`FAULT:2\` affects only the second host that boots the image.`,
     positionals: [{ name: 'DIR' }],
     flags: {
       version: { type: 'string', value: 'VERSION', summary: 'image version (default: the directory name)' },

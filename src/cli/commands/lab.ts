@@ -43,8 +43,12 @@ export const labCommands: readonly Command[] = [
 real agent with the same cloud-config. No traffic leaves this machine, and nothing outside the lab is changed.
 Works as root, or as an ordinary user if user namespaces are enabled.
 
-By default, hosts run a k3s test double with a real etcd. A real k3s (--k3s) requires root. Hosts cannot reach a
-registry, so put the container images in an \`images\` directory next to the k3s binary, such as
+By default, hosts run a k3s test double with a real etcd, and no pods. With --pods, the double runs upstream Kubernetes,
+installed from Debian and, with micromamba, from conda-forge. It has CoreDNS, the manifests directory, \`local-path\`,
+ServiceLB and the image \`busybox:lab\`, but no Helm controller or Traefik.
+
+Both --pods and a real k3s (--k3s) require root, and give each host the \`write_files\` of --config. Hosts cannot reach a
+registry, so for --k3s put the container images in an \`images\` directory next to the k3s binary, such as
 \`k3s-airgap-images-amd64.tar.zst\` from the same release.
 
 With --network nat, symmetric-nat or no-udp, h1 has a public address in a simulated internet, and every other host
@@ -65,6 +69,7 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
         choices: ['open', 'approve', 'voucher'],
         summary: 'who may join (default: `open`, any host with the token)',
       },
+      pods: { type: 'boolean', summary: 'run real pods, with upstream Kubernetes behind the test double' },
       k3s: {
         type: 'string',
         value: 'PATH',
@@ -73,7 +78,7 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
       image: {
         type: 'string',
         value: 'DIR',
-        summary: 'boot hosts from a `muster lab image` image, to try upgrades; not with --k3s',
+        summary: 'boot hosts from a `muster lab image` image, to try upgrades',
       },
       config: { type: 'string', value: 'FILE', summary: 'cloud-config for all hosts (default: generated)' },
       network: {
@@ -93,6 +98,7 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
     },
     examples: [
       'muster lab up',
+      'muster lab up --nodes 3 --pods',
       'muster lab up --nodes 3 --network ipv6-only',
       'muster lab up --nodes 3 --network nat',
       'muster lab up --nodes 3 --network symmetric-nat --relay',
@@ -181,6 +187,7 @@ async function up(invocation: Invocation): Promise<ExitCode> {
     name: flags.text('name') ?? 'default',
     nodes,
     network: (flags.text('network') ?? 'default-route') as NetworkMode,
+    pods: flags.isSet('pods'),
     relay: flags.isSet('relay'),
     mdns: !flags.isSet('no-mdns'),
     say: (line) => void terminal.stderr.write(`${line}\n`),

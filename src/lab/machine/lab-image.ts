@@ -17,6 +17,7 @@ export const labFaults = {
   hang: 'the kernel hangs',
   'no-network': 'the network driver is missing',
   'no-k3s': 'k3s exits immediately',
+  'no-pods': 'pods have no network',
 } as const
 
 export type LabFault = keyof typeof labFaults

@@ -1,11 +1,19 @@
 #!/bin/sh
 # Does what hardware, initrd and systemd do on a machine, until the power fails. $1: root of the host, $2: its log,
-# $3: how long a start may take to become healthy, in seconds, $4: path of k3s, or empty.
+# $3: how long a start may take to become healthy, in seconds, $4: path of k3s, or empty, $5: `pods` if the host runs
+# pods, and so has a /run of its own.
 root=$1 log=$2 seconds=$3
 watchdog_seconds=5 # after this long, the hardware resets a machine that hangs
 stop_tenths=100    # how long services get to stop at a reboot
 export MUSTER_ROOT="$root" PATH="$root/usr/bin:$PATH"
 isBusy() { set -- /proc/[0-9]*; [ $# -gt 3 ]; } # more than the first process, its child and this one
+forgetPods() { # what they have left in the kernel and in memory
+  cut -d' ' -f2 /proc/mounts | grep -E '^/(run/(k3s|netns)|var/lib/kubelet)/' | sort -r | xargs -r umount --lazy
+  rm -rf --one-file-system /run/k3s /run/containerd /run/flannel /run/netns/*
+  nft 'flush ruleset ip; flush ruleset ip6'
+  conntrack --flush 2>/dev/null
+  ln -s /run/flannel /run/k3s "$root/run/"
+}
 : >"$root/boot_id"
 mount --bind "$root/boot_id" /proc/sys/kernel/random/boot_id
 while :; do
@@ -18,6 +26,7 @@ while :; do
   ip -o link | while IFS=': @' read -r _ link _; do
     case $link in lo|eth0) ;; *) ip link delete "$link" ;; esac
   done
+  [ -z "$5" ] || forgetPods
   nft 'table inet no_driver; delete table inet no_driver'
   echo 0x1 >"$root/sys/class/net/eth0/flags"
   echo 1 >"$root/sys/class/net/eth0/carrier"
@@ -29,6 +38,10 @@ while :; do
       nft 'table inet no_driver {
         chain arriving { type filter hook input priority -300; iifname eth0 drop; }
         chain leaving { type filter hook output priority -300; oifname eth0 drop; }
+      }' ;;
+    no-pods)
+      nft 'table inet no_driver {
+        chain arriving { type filter hook prerouting priority -300; iifname cni0 drop; }
       }' ;;
     no-k3s) k3s=$(command -v broken-k3s) ;;
   esac

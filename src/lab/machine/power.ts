@@ -32,7 +32,8 @@ export interface PowerOn {
 export async function startMachine(enclosure: Enclosure, host: PowerOn): Promise<void> {
   const { root, log, programs, k3s, healthSeconds } = host
   const path = `PATH=${programs}:${labEnvironment(enclosure.toolRoot)['PATH'] ?? ''}`
-  const machine = ['env', path, 'sh', '-c', script, 'sh', root, log, String(healthSeconds), k3s]
+  const pods = enclosure.groups.length > 0 ? 'pods' : ''
+  const machine = ['env', path, 'sh', '-c', script, 'sh', root, log, String(healthSeconds), k3s, pods]
   // The shell exits immediately, so that the host's first process adopts the machine.
   await runInside(enclosure, ['sh', '-c', 'cd /; setsid "$@" </dev/null >/dev/null 2>&1 &', 'sh', ...machine])
 }
