@@ -70,9 +70,11 @@ export interface DeleteOptions {
 async function list(objects: Objects, question: Question, query: URLSearchParams): Promise<object> {
   const { resource, namespace, nodeName } = question
   const labels = (query.get('labelSelector') ?? '').split(',').filter(Boolean)
+  const name = /metadata\.name=([^,]+)/.exec(query.get('fieldSelector') ?? '')?.[1]
   const items = (await objects.list(resource, namespace)).filter(
     (object) =>
       (nodeName === undefined || object.spec?.nodeName === nodeName) &&
+      (name === undefined || object.metadata.name === name) &&
       labels.every((label) => {
         const [key = '', value] = label.split(/==?/)
         const held = object.metadata.labels?.[key]

@@ -78,6 +78,7 @@ interface Kind {
 export const kinds = {
   nodes: { apiVersion: 'v1', kind: 'Node', key: 'minions', namespaced: false },
   pods: { apiVersion: 'v1', kind: 'Pod', key: 'pods', namespaced: true },
+  configmaps: { apiVersion: 'v1', kind: 'ConfigMap', key: 'configmaps', namespaced: true },
   secrets: { apiVersion: 'v1', kind: 'Secret', key: 'secrets', namespaced: true },
   leases: { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', key: 'leases', namespaced: true },
   poddisruptionbudgets: {

@@ -1,11 +1,12 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { cp, writeFile } from 'node:fs/promises'
+import { cp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { K3sSecrets } from '../../core/k3s/types.ts'
 import { readIfThere } from '../../system/files.ts'
 import { writeAuthorities } from './authority.ts'
 import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
+import { listAll } from './kube-objects.ts'
 import type { Scratch } from './scratch.ts'
 import { restoreError } from './scratch.ts'
 import { moveServingSecret } from './serving-secret.ts'
@@ -65,6 +66,7 @@ export async function replaceKeys(scratch: Scratch, old: K3sSecrets, now: Date):
     throw restoreError('k3s kept its old token')
   const fresh = scratch.pathOf('authorities')
   const caHash = await writeAuthorities(join(fresh, 'tls'), now)
+  await publishRootCa(api, await readFile(join(fresh, 'tls/server-ca.crt'), 'utf8'))
   // This command reads the token file, and the server still expects the password that it started with.
   await scratch.setPasswords({ ...old, agentPassword })
   await scratch.command(['certificate', 'rotate-ca', '--force', '--path', fresh])
@@ -97,7 +99,26 @@ export function withNewKey(
   return { during: changed(true), after: changed(false) }
 }
 
-/** Writes every Secret again, which encrypts it with the first key. Deletes the tokens with which nodes can join. */
+/**
+ * Gives the new CA to every namespace before any pod starts. The controller manager would do so only once it has been
+ * elected, and a program that has read the old CA by then never reaches the API again.
+ */
+async function publishRootCa(api: KubeApi, ca: string): Promise<void> {
+  const name = 'kube-root-ca.crt'
+  const fieldSelector = `metadata.name=${name}`
+  const copies = await listAll((path) => api.ask('server', { path }), '/api/v1/configmaps', { fieldSelector })
+  if (copies === undefined) throw restoreError(`cannot list the ConfigMaps ${name}`)
+  for (const { namespace } of copies.map(({ metadata }) => metadata)) {
+    const path = `/api/v1/namespaces/${namespace}/configmaps/${name}`
+    const answer = await api.ask('server', { path, method: 'PATCH', body: { data: { 'ca.crt': ca } } })
+    bodyOf(answer, `write ConfigMap ${namespace}/${name}`)
+  }
+}
+
+/**
+ * Writes every Secret again, which encrypts it with the first key. Deletes the tokens with which nodes can join, and
+ * empties those of service accounts, which the controller manager then signs with the new key.
+ */
 async function rewriteSecrets(api: KubeApi): Promise<void> {
   let next = ''
   do {
@@ -106,11 +127,13 @@ async function rewriteSecrets(api: KubeApi): Promise<void> {
     for (const {
       metadata: { namespace, name },
       type,
+      immutable,
     } of items ?? []) {
+      const isSigned = type === 'kubernetes.io/service-account-token' && immutable !== true
       const change =
         type === 'bootstrap.kubernetes.io/token'
           ? { method: 'DELETE' as const }
-          : { method: 'PATCH' as const, body: {} }
+          : { method: 'PATCH' as const, body: isSigned ? { data: { token: null, 'ca.crt': null } } : {} }
       const answer = await api.ask('server', {
         path: `/api/v1/namespaces/${namespace}/secrets/${name}`,
         ...change,
@@ -123,7 +146,11 @@ async function rewriteSecrets(api: KubeApi): Promise<void> {
 
 interface SecretList {
   readonly items?:
-    | readonly { readonly type?: string; readonly metadata: { namespace: string; name: string } }[]
+    | readonly {
+        readonly type?: string
+        readonly immutable?: boolean
+        readonly metadata: { namespace: string; name: string }
+      }[]
     | null
   readonly metadata?: { readonly continue?: string }
 }
