@@ -3,6 +3,7 @@ import { uptime } from 'node:os'
 import { join } from 'node:path'
 import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
+import { createPodPorts } from '../components/pods.ts'
 import { publishedImages } from '../components/registry.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
@@ -236,7 +237,15 @@ async function run(
       { hasPlan: () => node.generation >= 0, restart: () => restart.abort() },
       ended.signal,
     )
-    const nodeController = new NodeController({ nodes: kubeNodes, agent, demotions, logger, now })
+    const nodeController = new NodeController({
+      nodes: kubeNodes,
+      pods: createPodPorts(options.root),
+      checksPods: config.k3s.checksPods !== false,
+      agent,
+      demotions,
+      logger,
+      now,
+    })
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
@@ -282,6 +291,7 @@ async function run(
         publicDht: components.publicDht,
         distribution,
         keeper: nodeController,
+        pods: nodeController.podHealth,
         apiAddress,
         backups,
         site: observing.site,
@@ -303,6 +313,7 @@ async function run(
     const checkHealth = (): ConfigHealth => ({
       peers: connected(),
       k3sReady: api.status().conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true'),
+      conditions: api.status().conditions,
     })
     const evaluateTrial = async (until: AbortSignal): Promise<void> => {
       const trial = own.isTrial

@@ -22,6 +22,7 @@ export interface StatusSurroundings {
   readonly namedPeers?: readonly string[] | undefined
   readonly relays?: StatusInput['relays']
   readonly publicDht?: StatusInput['publicDht']
+  readonly pods?: StatusInput['pods']
   /** The condition of the API's address; undefined: none is configured. */
   readonly apiAddress?: ConditionDraft | undefined
   /** Undefined: the cluster is not active. */
@@ -172,6 +173,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
     refusedPlan: view.refusedPlan,
     overlay: view.overlay,
     k3s: view.k3sObservation,
+    pods: surroundings.pods,
     k3sCondition: view.k3s?.condition,
     isRidOfSecrets: view.isRidOfSecrets,
     k3sFailure: view.k3sFailure,

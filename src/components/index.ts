@@ -76,6 +76,7 @@ import { relayKeyOf } from '../core/token/relay-key.ts'
 import { secretsAtStart } from '../core/token/secrets.ts'
 import { MusterError } from '../errors/index.ts'
 import { protocolVersion, version } from '../version.ts'
+import { readNodeFlags } from './pods.ts'
 import { isInstalled, safeLevel } from './safe-level.ts'
 
 /** What `createComponents` needs. */
@@ -304,6 +305,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         exec: runProgram,
         wallClock: () => new Date(),
         judgeFiles: judgeK3sFiles,
+        nodeFlags: (role) => readNodeFlags(root, config, role),
         beforeStart,
         backups: init.backups,
       },
@@ -312,7 +314,6 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         root,
         nodePassword: nodePasswordOf(opened.seed),
         environment: { MUSTER_HOST: host },
-        externalIp: config.k3s.externalIp,
         apiFrom: config.k3s.apiFrom,
         routedFrom: config.k3s.routedFrom,
         serverEnvironment: config.k3s.serverEnvironment,

@@ -95,8 +95,12 @@ export interface K3sConfig {
   readonly enabled: boolean
   /** Path of the binary. */
   readonly path: string
-  /** Addresses at which others reach this machine, in the format of k3s; empty: its own. */
+  /** Addresses at which others reach this machine, in the format of k3s; empty: its own in the LAN. Or `none`. */
   readonly externalIp: string
+  /** How long pods stay on a node that is not ready; left out: the default. */
+  readonly evictAfterMs?: number
+  /** False: readiness does not depend on pods, and no probe pod runs. */
+  readonly checksPods?: boolean
   /** The virtual IP of the API, held by one of the servers; undefined: none is configured. */
   readonly apiAddress: ApiAddressConfig | undefined
   /** Networks that may reach this node's API and kubelet, besides the cluster; undefined: unrestricted. */

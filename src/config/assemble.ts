@@ -92,6 +92,8 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
         agreed(statements, stated('muster.k3s.enabled', own.k3s?.enabled), kairos.k3sEnabled)?.value ?? true,
       path: own.k3s?.path ?? defaults.k3sPath,
       externalIp: readExternalIp(own.k3s?.external_ip, statements),
+      ...(own.k3s?.evict_after === undefined ? {} : { evictAfterMs: durationMs(own.k3s.evict_after) }),
+      ...(own.k3s?.pod_checks === undefined ? {} : { checksPods: own.k3s.pod_checks }),
       apiAddress: apiAddress.config,
       apiFrom: readApiFrom(own.k3s?.api_from, apiAddress.config, spec.k3s, statements),
       ...readRoutedFrom(own.k3s?.routed_from, statements),
@@ -275,6 +277,7 @@ function readTimers(block: MusterBlock['timers'], statements: Statements): SpecT
 }
 
 function readExternalIp(addresses: string | undefined, statements: Statements): string {
+  if (addresses === 'none') return addresses
   if (addresses?.split(',').every((address) => parseAddress(address) !== undefined) === false) {
     statements.error('muster.k3s.external_ip', 'must be an IP address, or two separated by a comma')
   }

@@ -6,6 +6,7 @@ export const defaults: {
   readonly overlayPort: number
   readonly relayRate: string
   readonly k3sPath: string
+  readonly evictAfterMs: number
   readonly stateDirectory: string
   readonly socket: string
   readonly logLevel: LogLevel
@@ -14,6 +15,7 @@ export const defaults: {
   overlayPort: 4_711,
   relayRate: '250Mbit',
   k3sPath: '/usr/local/bin/k3s',
+  evictAfterMs: 15_000,
   stateDirectory: '/var/lib/muster',
   socket: '/run/muster/agent.sock',
   logLevel: 'info',

@@ -29,6 +29,9 @@ interface Setting {
   readonly name: string
   /** The last value; empty: none. */
   readonly value: string
+  readonly values: readonly string[]
+  /** Its values are added to those of earlier files. */
+  readonly isAdded: boolean
   /** The file comes after that of muster. */
   readonly isLater: boolean
 }
@@ -54,6 +57,14 @@ export function judgeK3sFiles(files: readonly K3sFile[], hasData: boolean): K3sF
 /** The value that these files, in the order that k3s reads them, give a flag; empty if they do not. */
 export function k3sValueIn(files: readonly K3sFile[], flag: string): string {
   return files.flatMap(settingsIn).findLast(({ name }) => name === flag)?.value ?? ''
+}
+
+/** Gives all values that these files, in the order that k3s reads them, give a flag. */
+export function k3sValuesIn(files: readonly K3sFile[]): (flag: string) => readonly string[] {
+  const flags = new Map<string, readonly string[]>()
+  for (const { name, values, isAdded } of files.flatMap(settingsIn))
+    flags.set(name, isAdded ? [...(flags.get(name) ?? []), ...values] : values)
+  return (flag) => flags.get(flag) ?? []
 }
 
 /** Whether k3s looks for flags in this file. */
@@ -99,7 +110,14 @@ function settingsIn({ path, text }: K3sFile): readonly Setting[] {
   const isLater = path.startsWith(`${directory}/`) && path > configPath
   return Object.entries(content).map(([key, value]: [string, unknown]) => {
     const name = key.replace(/\+$/, '')
-    const last: unknown = Array.isArray(value) ? value.at(-1) : value
-    return { path, name: shortNames.get(name) ?? name, value: String(last ?? ''), isLater }
+    const values = [value].flat().map((one) => String(one ?? ''))
+    return {
+      path,
+      name: shortNames.get(name) ?? name,
+      value: values.at(-1) ?? '',
+      values,
+      isAdded: key !== name,
+      isLater,
+    }
   })
 }

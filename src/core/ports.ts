@@ -241,6 +241,8 @@ export interface KubeNode {
   readonly hasServerMarks: boolean
   /** It has the taint of a witness. */
   readonly hasWitnessTaint?: true
+  /** muster has tainted it as out of service. */
+  readonly isLost?: true
 }
 
 /** Why a node is drained: its machine leaves the cluster or restarts, or its server becomes a worker. */
@@ -265,17 +267,21 @@ export interface KubeNodes {
   /** `absent`: there is no such Node. */
   find(name: string): Promise<KubeNode | 'absent' | undefined>
   pods(node: string): Promise<readonly KubePod[] | undefined>
+  /** Whether the pod is ready, while its Deployment or StatefulSet has other pods and none of them is. */
+  isLastReplica(pod: KubePod): Promise<boolean>
   /** Keeps new pods away, and notes why. */
   cordon(node: string, reason: DrainReason): Promise<boolean>
   /** Uncordons the node, and removes the note. */
   release(node: string): Promise<boolean>
   /** Evicts a pod. Returns why it must stay for now (a disruption budget); empty if it ends or is gone. */
-  evict(pod: KubePod): Promise<string | undefined>
+  evict(pod: Pick<KubePod, 'namespace' | 'name'>): Promise<string | undefined>
   /** Removes the labels and annotations of a server. */
   removeServerMarks(node: string): Promise<boolean>
   /** Adds or removes the taint of a witness, and keeps all others. */
   setWitnessTaint(node: string, isTainted: boolean): Promise<boolean>
-  /** Deletes a Node object, but no newer one of the same name. The password of its machine goes with it. */
+  /** Taints a node as out of service and deletes its pods immediately, or removes that taint. */
+  setLost(node: string, isLost: boolean): Promise<boolean>
+  /** Deletes a Node object, but no newer one of the same name. Its pods and the password of its machine go with it. */
   delete(node: KubeNode): Promise<boolean>
 }
 

@@ -1,6 +1,7 @@
 import { callRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
+import { runsApplications } from '../core/model/readiness.ts'
 import { type AgentState, agentState, socketOf } from './hosts.ts'
 import type { Location } from './places.ts'
 import { type LabState, locationOf } from './state.ts'
@@ -117,13 +118,12 @@ function describeWaiting(waiting: Waiting): string {
 function hasReached(goal: LabGoal, status: StatusResource | undefined): boolean {
   const plan = status?.plan
   if (status === undefined || plan === undefined || plan === null || status.assignment === null) return false
-  const k3s = status.conditions.find(({ type }) => type === 'K3sReady')?.status
   switch (goal) {
     case 'chartered':
       return true
     case 'active':
       return plan.phase === 'active'
     case 'ready':
-      return plan.phase === 'active' && k3s === 'true'
+      return plan.phase === 'active' && runsApplications(status.conditions)
   }
 }

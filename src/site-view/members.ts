@@ -19,6 +19,6 @@ function stateOf({ liveness, phase }: MemberItem): Pick<NodeRow, 'tone' | 'state
   if (liveness === 'dead' || liveness === 'unknown') return { tone: 'bad', state: 'Unreachable' }
   if (liveness !== 'alive') return { tone: 'unknown', state: liveness === 'left' ? 'Leaving' : 'Unknown' }
   return phase === 'k3s-ready' || phase === 'k3s-outdated'
-    ? { tone: 'good', state: 'Ready' }
+    ? { tone: 'good', state: 'Running' }
     : { tone: 'busy', state: 'Not ready' }
 }

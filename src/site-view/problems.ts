@@ -1,5 +1,6 @@
 import type { SiteNode, SiteResource } from '../api/site-resources.ts'
 import { waitingLabel } from '../core/status/phrases.ts'
+import { isPodCondition } from '../core/model/readiness.ts'
 import { patienceMs } from './nodes.ts'
 import { bySeverity, type Problem } from './view.ts'
 
@@ -55,10 +56,11 @@ function problemsAt(
   }))
   const isStarting = !report.ready && waits[0]?.tone === 'busy'
   const conditions = report.problems
+    .filter((one) => !(isPodCondition(one) && one.reason === 'Starting'))
     .filter(({ type }) => !(isStarting && stages.has(type)) && !(listsPending && type === 'Admission'))
     .map(({ type, reason, message, hint }): Problem => ({
       ...common,
-      tone: vital.has(type) ? 'bad' : 'warn',
+      tone: vital.has(type) || isPodCondition({ type }) ? 'bad' : 'warn',
       title: titles[type] ?? wordsOf(reason),
       message,
       hint,
@@ -80,6 +82,9 @@ const titles: Readonly<Record<string, string>> = {
   EtcdQuorum: 'etcd has no quorum',
   EtcdRedundant: 'etcd is not redundant',
   K3sReady: 'k3s is not ready',
+  PodsStart: 'Pods do not start',
+  ServicesReachable: 'Services are unreachable',
+  DnsResolves: 'Cluster DNS is down',
   OverlayReady: 'The overlay is not ready',
   RolledOut: 'The rollout is not complete',
   BackedUp: 'Backups need attention',

@@ -7,7 +7,11 @@ import { glanceAt } from '../../src/dashboard/glance.ts'
 import { siteFixture } from './fixture.ts'
 
 function statusOf(alive: number, known: number): StatusResource {
-  return { plan: { phase: 'active', generation: 2 }, members: { alive, known } } as StatusResource
+  return {
+    plan: { phase: 'active', generation: 2 },
+    conditions: [],
+    members: { alive, known },
+  } as StatusResource
 }
 
 it('looks once a minute, sooner after a change, and never at a large site', async () => {

@@ -13,6 +13,8 @@ export interface VirtualPod extends KubePod {
 export class VirtualNodes implements KubeNodes {
   readonly nodes: Map<string, KubeNode> = new Map()
   pods_: VirtualPod[] = []
+  /** Names of the pods whose other replicas are not ready. */
+  readonly lastReplicas: Set<string> = new Set()
   /** Whether the API answers. */
   answers = true
   /** What was changed, in order. */
@@ -71,6 +73,16 @@ export class VirtualNodes implements KubeNodes {
     return this.answers ? this.pods_.filter(({ on }) => on === node) : undefined
   }
 
+  async isLastReplica({ name }: KubePod): Promise<boolean> {
+    return this.lastReplicas.has(name)
+  }
+
+  async setLost(node: string, isLost: boolean): Promise<boolean> {
+    const { isLost: _, ...rest } = this.nodes.get(node)!
+    if (this.answers) this.nodes.set(node, rest)
+    return this.#change(`${isLost ? 'lose' : 'regain'} ${node}`, node, isLost ? { isLost } : {})
+  }
+
   cordon(node: string, reason: DrainReason): Promise<boolean> {
     return this.#change(`cordon ${node}: ${reason}`, node, { takesPods: false, drainedFor: reason })
   }
@@ -99,7 +111,7 @@ export class VirtualNodes implements KubeNodes {
     return this.nodes.delete(name)
   }
 
-  async evict({ name }: KubePod): Promise<string | undefined> {
+  async evict({ name }: Pick<KubePod, 'name'>): Promise<string | undefined> {
     const pod = this.pods_.find((one) => one.name === name)
     if (!this.answers) return undefined
     if (pod === undefined || pod.kept !== '') return pod?.kept ?? ''

@@ -61,6 +61,8 @@ export interface K3sComponents {
   readonly backups?: RestorerInit['backups']
   /** Runs before each start of k3s, while it is stopped. */
   readonly beforeStart?: () => Promise<void>
+  /** More flags for the command line, read once the files for a start are written. */
+  readonly nodeFlags?: (role: K3sRole) => Promise<readonly string[]>
   /** Checks the config files of k3s for conflicts. Omitted: they are assumed to be fine. */
   readonly judgeFiles?: (files: readonly K3sFile[], hasData: boolean) => K3sFilesJudgement
 }
@@ -73,8 +75,6 @@ export interface K3sInit {
   readonly root: string
   /** The password with which this node registers (`nodePasswordOf`). */
   readonly nodePassword: string
-  /** Addresses of this machine as others see them; empty or left out: its own. */
-  readonly externalIp?: string
   /** Networks that may reach the API and the kubelet, besides the cluster; undefined or omitted: unrestricted. */
   readonly apiFrom?: readonly string[] | undefined
   /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */
@@ -188,7 +188,7 @@ class K3sDriver implements Distribution {
         await this.#firewall.set(step)
         await this.#writeNodePassword()
         const changed = await writeOwned(this.#init.root, step.files)
-        const unit = this.#unit(step.role, step.direct)
+        const unit = this.#unit(step.role, step.direct, await this.#components.nodeFlags?.(step.role))
         const other = step.role === 'agent' ? units.server : units.agent
         await services.stop(other)
         if (changed || step.restart) {
@@ -238,12 +238,11 @@ class K3sDriver implements Distribution {
     await (await this.#restorer()).rehearse(snapshotPath, secrets)
   }
 
-  #unit(role: K3sRole, direct: readonly string[]): ServiceUnit {
-    const { binary, root, externalIp = '', environment, serverEnvironment, agentEnvironment } = this.#init
+  #unit(role: K3sRole, direct: readonly string[], more: readonly string[] = []): ServiceUnit {
+    const { binary, root, environment, serverEnvironment, agentEnvironment } = this.#init
     const own = role === 'agent' ? agentEnvironment : serverEnvironment
     const layout = this.#layout
-    const flags = ['--data-dir', layout.data, '--token-file', join(root, tokenPath)]
-    if (externalIp !== '') flags.push('--node-external-ip', externalIp)
+    const flags = ['--data-dir', layout.data, '--token-file', join(root, tokenPath), ...more]
     const server = ['--agent-token-file', join(root, agentTokenPath), '--write-kubeconfig', layout.kubeconfig]
     return {
       name: role === 'agent' ? units.agent : units.server,

@@ -23,7 +23,7 @@ const certificates = {
 /**
  * The Kubernetes API as the k3s of this machine reaches it. On a server this client is the administrator. On a worker it
  * is the kubelet: it may read and change its own Node object, list its own pods (`spec.nodeName`) and evict them. As
- * `observer` a worker may read all nodes.
+ * `observer` a worker may read all nodes and pods.
  */
 export class KubeApi {
   readonly #layout: K3sLayout

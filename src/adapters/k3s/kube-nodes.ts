@@ -4,6 +4,8 @@ import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../core/ports
 import { exists } from '../../system/files.ts'
 import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
+import type { KubeObject, Taint } from './kube-objects.ts'
+import { hasFinished, isReady, listAll } from './kube-objects.ts'
 import { layoutUnder } from './layout.ts'
 
 /** Annotation of a Node that muster cordoned, with the reason. A Node cordoned by an operator has none. */
@@ -15,28 +17,8 @@ const serverLabels = ['control-plane', 'etcd', 'master'].map((role) => `node-rol
 const etcdAnnotation = 'etcd.k3s.cattle.io/'
 const etcdCondition = 'EtcdIsVoter'
 
-/** Nodes in one answer. Each has up to 20 KB, most of it names of images. */
-const pageSize = 100
-
-/** What is read of an object of Kubernetes. */
-interface KubeObject {
-  readonly metadata: {
-    readonly name: string
-    readonly namespace?: string
-    readonly uid: string
-    readonly resourceVersion?: string
-    readonly labels?: Readonly<Record<string, string>>
-    readonly annotations?: Readonly<Record<string, string>>
-    readonly deletionTimestamp?: string
-    readonly ownerReferences?: readonly { readonly kind: string; readonly controller?: boolean }[]
-  }
-  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly { readonly key: string }[] }
-  readonly status?: {
-    readonly phase?: string
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[]
-    readonly addresses?: readonly { readonly type: string; readonly address: string }[]
-  }
-}
+/** Tells Kubernetes that a node is off, so that its volumes are detached. The value marks the taint as muster's. */
+const lostTaint = { key: 'node.kubernetes.io/out-of-service', value: 'muster', effect: 'NoExecute' } as const
 
 /** @param root prefix of all paths; empty on a machine */
 export function createKubeNodes(root: string, loopback = '127.0.0.1'): KubeNodes {
@@ -54,17 +36,7 @@ class KubeNodesOfK3s implements KubeNodes {
   }
 
   async all(): Promise<readonly KubeNode[] | undefined> {
-    const as = (await this.#isServer()) ? 'server' : 'observer'
-    const found: KubeNode[] = []
-    let next = ''
-    do {
-      const path = `/api/v1/nodes?limit=${pageSize}${next === '' ? '' : `&continue=${encodeURIComponent(next)}`}`
-      const page = listOf(await this.#api.ask(as, { path }))
-      if (page === undefined) return undefined
-      found.push(...page.items.map(nodeOf))
-      next = page.next
-    } while (next !== '')
-    return found
+    return (await this.#observe('/api/v1/nodes'))?.map(nodeOf)
   }
 
   async find(name: string): Promise<KubeNode | 'absent' | undefined> {
@@ -74,14 +46,24 @@ class KubeNodesOfK3s implements KubeNodes {
   }
 
   async pods(node: string): Promise<readonly KubePod[] | undefined> {
-    const selector = encodeURIComponent(`spec.nodeName=${node}`)
-    const list = listOf(await this.#ask(`/api/v1/pods?fieldSelector=${selector}`))
-    return list?.items.filter(isEvictable).map(({ metadata }) => ({
+    return (await this.#podsOn(node))?.filter(isEvictable).map(({ metadata }) => ({
       namespace: metadata.namespace ?? '',
       name: metadata.name,
       isEnding: metadata.deletionTimestamp !== undefined,
       isReplaced: metadata.ownerReferences?.some(({ controller }) => controller === true) ?? false,
     }))
+  }
+
+  async isLastReplica({ namespace, name }: KubePod): Promise<boolean> {
+    const path = `/api/v1/namespaces/${namespace}/pods`
+    const answer = await this.#ask(`${path}/${name}`)
+    const pod = answer?.status === 200 ? (answer.body as KubeObject) : undefined
+    const workload = pod && isReady(pod) ? workloadOf(pod) : undefined
+    if (workload === undefined) return false
+    const others = ((await this.#observe(path)) ?? []).filter(
+      (other) => other.metadata.name !== name && workloadOf(other) === workload && !hasFinished(other),
+    )
+    return others.length > 0 && !others.some(isReady)
   }
 
   cordon(node: string, reason: DrainReason): Promise<boolean> {
@@ -98,7 +80,7 @@ class KubeNodesOfK3s implements KubeNodes {
     })
   }
 
-  async evict({ namespace, name }: KubePod): Promise<string | undefined> {
+  async evict({ namespace, name }: Pick<KubePod, 'namespace' | 'name'>): Promise<string | undefined> {
     const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { namespace, name } }
     const answer = await this.#ask(`/api/v1/namespaces/${namespace}/pods/${name}/eviction`, 'POST', body)
     if (answer === undefined) return undefined
@@ -119,15 +101,25 @@ class KubeNodesOfK3s implements KubeNodes {
     return this.#patch(node, { metadata: { labels: noneOf(serverLabels), annotations: noneOf(ofEtcd) } })
   }
 
-  async setWitnessTaint(node: string, isTainted: boolean): Promise<boolean> {
+  setWitnessTaint(node: string, isTainted: boolean): Promise<boolean> {
+    return this.#setTaint(node, witnessTaint, isTainted)
+  }
+
+  async setLost(node: string, isLost: boolean): Promise<boolean> {
+    if (!(await this.#setTaint(node, lostTaint, isLost))) return false
+    if (isLost) await this.#deleteAtOnce(await this.#podsOn(node))
+    return true
+  }
+
+  async #setTaint(node: string, taint: Taint, isTainted: boolean): Promise<boolean> {
     const answer = await this.#ask(nodePath(node))
     if (answer?.status !== 200) return false
     const { metadata, spec } = answer.body as KubeObject
-    const others = (spec?.taints ?? []).filter(({ key }) => key !== witnessTaint.key)
+    const others = (spec?.taints ?? []).filter(({ key }) => key !== taint.key)
     // The list is replaced as a whole, so only if no controller has changed it meanwhile.
     return this.#patch(node, {
       metadata: { resourceVersion: metadata.resourceVersion },
-      spec: { taints: isTainted ? [...others, witnessTaint] : others },
+      spec: { taints: isTainted ? [...others, taint] : others },
     })
   }
 
@@ -139,8 +131,29 @@ class KubeNodesOfK3s implements KubeNodes {
     // k3s would look for the etcd member of a node with the marks of a server, and remove it.
     if (hasServerMarks && !(await this.removeServerMarks(name))) return false
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid } }
+    const pods = await this.#podsOn(name)
     const answer = await this.#ask(nodePath(name), 'DELETE', body)
-    return answer !== undefined && isDone(answer)
+    if (answer === undefined || !isDone(answer)) return false
+    await this.#deleteAtOnce(pods)
+    return true
+  }
+
+  /** For pods that no kubelet will confirm as ended. Kubernetes collects what is left of them, a minute later. */
+  async #deleteAtOnce(pods: readonly KubeObject[] = []): Promise<void> {
+    for (const { namespace, name, uid } of pods.map(({ metadata }) => metadata)) {
+      const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0, preconditions: { uid } }
+      await this.#ask(`/api/v1/namespaces/${namespace}/pods/${name}`, 'DELETE', body)
+    }
+  }
+
+  #podsOn(node: string): Promise<readonly KubeObject[] | undefined> {
+    return listAll((path) => this.#ask(path), '/api/v1/pods', { fieldSelector: `spec.nodeName=${node}` })
+  }
+
+  /** Lists what a kubelet may not. */
+  async #observe(list: string): Promise<readonly KubeObject[] | undefined> {
+    const as = (await this.#isServer()) ? 'server' : 'observer'
+    return listAll((path) => this.#api.ask(as, { path }), list)
   }
 
   async #patch(node: string, body: object, part = ''): Promise<boolean> {
@@ -177,17 +190,6 @@ function isDone({ status }: KubeAnswer): boolean {
   return (status >= 200 && status < 300) || status === 404
 }
 
-function listOf(
-  answer: KubeAnswer | undefined,
-): { readonly items: readonly KubeObject[]; readonly next: string } | undefined {
-  if (answer?.status !== 200) return undefined
-  const { items, metadata } = answer.body as {
-    readonly items?: readonly KubeObject[] | null
-    readonly metadata?: { readonly continue?: string }
-  }
-  return { items: items ?? [], next: metadata?.continue ?? '' }
-}
-
 function nodeOf({ metadata, spec, status }: KubeObject): KubeNode {
   const { name, uid, labels = {}, annotations = {} } = metadata
   const ready = status?.conditions?.find(({ type }) => type === 'Ready')?.status
@@ -204,15 +206,25 @@ function nodeOf({ metadata, spec, status }: KubeObject): KubeNode {
       serverLabels.some((label) => labels[label] !== undefined) ||
       Object.keys(annotations).some((key) => key.startsWith(etcdAnnotation)),
     ...(spec?.taints?.some(({ key }) => key === witnessTaint.key) === true ? { hasWitnessTaint: true } : {}),
+    ...(spec?.taints?.some(({ key, value }) => key === lostTaint.key && value === lostTaint.value) === true
+      ? { isLost: true }
+      : {}),
   }
 }
 
 /** Whether a drain evicts this pod. DaemonSet pods would be recreated, and static or finished ones need no eviction. */
-function isEvictable({ metadata, status }: KubeObject): boolean {
+function isEvictable(pod: KubeObject): boolean {
+  const { metadata } = pod
   const isOfDaemonSet = metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet') ?? false
   const isStatic = metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
-  const hasFinished = status?.phase === 'Succeeded' || status?.phase === 'Failed'
-  return !isOfDaemonSet && !isStatic && !hasFinished
+  return !isOfDaemonSet && !isStatic && !hasFinished(pod)
+}
+
+/** Names the Deployment or StatefulSet of a pod. A ReplicaSet has the name of its Deployment, and a hash. */
+function workloadOf({ metadata }: KubeObject): string | undefined {
+  const { kind, name = '' } = metadata.ownerReferences?.find(({ controller }) => controller === true) ?? {}
+  if (kind !== 'ReplicaSet' && kind !== 'StatefulSet') return undefined
+  return `${kind}/${name.replace(`-${metadata.labels?.['pod-template-hash']}`, '')}`
 }
 
 /** Why the API refused an eviction: its details name the disruption budget. */

@@ -40,7 +40,8 @@ export interface NodeJudgement {
 const silentMsMax = 60_000
 
 /** What a kubelet reports if only the pod network is missing. Several reasons would be listed in brackets. */
-const withoutNetwork = /^container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady/
+export const withoutNetwork: RegExp =
+  /^container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady/
 
 /** Determines a node's readiness from its Node object and lease. */
 export function judgeNode({ node, lease, now, hasFlannel }: KubeNodeView): NodeJudgement {

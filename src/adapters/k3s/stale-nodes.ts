@@ -12,7 +12,7 @@ const addressKey = 'k3s.io/internal-ip'
  * refusal is ignored: it may come from a webhook whose pods cannot run before the cluster is active.
  */
 export async function pruneNodes(
-  { keep }: Extract<K3sStep, { kind: 'prune-nodes' }>,
+  { keep, lost = [] }: Extract<K3sStep, { kind: 'prune-nodes' }>,
   { layout, api, nodes }: { readonly layout: K3sLayout; readonly api: KubeApi; readonly nodes: KubeNodes },
 ): Promise<boolean> {
   const found = await nodes.all()
@@ -23,6 +23,8 @@ export async function pruneNodes(
     else if (!node.addresses.includes(address) && !(await forgetAddresses(node.name, address, api)))
       return false
   }
+  // The controller manager may change a Node at the same moment.
+  for (const name of lost) if (!(await nodes.setLost(name, true))) await nodes.setLost(name, true)
   const names = new Set([...found, ...keep].map(({ name }) => name))
   const paths = [
     ...[...names].map((name) => `${system}/secrets/${name}.node-password.k3s`),

@@ -62,6 +62,7 @@ import type {
 } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes.ts'
+import type { PodHealth } from '../pods/health.ts'
 
 /** Minimum time between two lines for a watcher. */
 const watchIntervalMs = 250
@@ -84,6 +85,7 @@ export interface ApiComponents {
   readonly keeper: Pick<NodeController, 'own' | 'drains'>
   /** Undefined: no address of the API is configured. */
   readonly apiAddress?: Pick<ApiAddressController, 'address' | 'condition' | 'report'> | undefined
+  readonly pods?: Pick<PodHealth, 'conditions'>
   readonly backups: BackupService
   readonly site: SiteService
   readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
@@ -154,8 +156,9 @@ export class ApiServer {
   /** The current status. Drains that this node runs come first in `waiting`. */
   status(): NodeStatus {
     const { agent, network, keeper } = this.#components
+    const view = agent.view()
     const status = nodeStatus(
-      agent.view(),
+      view,
       {
         bootstrapInToken: this.#init.token.bootstrap !== undefined,
         storeFailure: agent.storeFailure,
@@ -165,6 +168,7 @@ export class ApiServer {
         relays: this.#components.namedRelays?.(),
         publicDht: this.#components.publicDht?.(),
         apiAddress: this.#components.apiAddress?.condition,
+        pods: this.#components.pods?.conditions(view),
         backedUp: this.#components.backups.condition,
         manifestsCurrent: this.#components.manifests?.condition,
         diskEncrypted: this.#components.encryption?.condition(),

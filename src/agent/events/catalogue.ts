@@ -210,7 +210,7 @@ export const eventCatalogue = {
   NodeReady: {
     scope: 'node',
     level: 'info',
-    meaning: 'k3s is ready on the node, and the cluster is active.',
+    meaning: 'The cluster is active, and k3s and pods work on the node.',
   },
   NodeNotReady: {
     scope: 'node',

@@ -2,6 +2,7 @@ import type { ConditionType } from '../../core/model/condition-catalogue.ts'
 import type { Instant, NodeId } from '../../core/model/ids.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
+import { isPodCondition } from '../../core/model/readiness.ts'
 import type { EventDraft } from './entry.ts'
 
 /** A shorter failure is not an event. */
@@ -65,7 +66,8 @@ export class StatusEvents {
     }
     if (this.#readiness === 'starting' && now - startedAt < startingMs) return drafts
     for (const { type, status, reason, message } of conditions) {
-      if (status !== 'false' || covered.has(type)) continue
+      if (status !== 'false' || covered.has(type) || (isPodCondition({ type }) && reason === 'Starting'))
+        continue
       const known = this.#failed.get(type)
       const failure = known?.reason === reason ? known : { reason, since: now, reported: known?.reported }
       this.#failed.set(type, failure)

@@ -80,7 +80,7 @@ export const metricCatalogue: readonly Metric[] = [
   {
     name: 'muster_ready',
     type: 'gauge',
-    help: '1 if k3s is ready on this node and the cluster is active.',
+    help: '1 if the cluster is active, and k3s and pods work on this node.',
     read: ({ status }) => Number(status.ready),
   },
   {

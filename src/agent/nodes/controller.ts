@@ -1,7 +1,11 @@
 import type { Logger } from '../../components/index.ts'
+import type { PodPorts } from '../../components/pods.ts'
+import type { NodeView } from '../../core/node.ts'
 import type { KubeNodes } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
 import type { Agent } from '../agent.ts'
+import { AddonSpreader } from '../pods/addons.ts'
+import { PodHealth } from '../pods/health.ts'
 import { NodeReconciler } from './reconciler.ts'
 import type { Demotions } from './demotion.ts'
 import type { Drain } from './drain.ts'
@@ -12,6 +16,9 @@ const tickIntervalMs = 2_000
 /** What `NodeController` needs. */
 export interface NodeControllerInit {
   readonly nodes: KubeNodes
+  readonly pods: PodPorts
+  /** `muster.k3s.pod_checks` */
+  readonly checksPods: boolean
   readonly agent: Agent
   readonly demotions: Demotions
   readonly logger: Logger
@@ -19,19 +26,25 @@ export interface NodeControllerInit {
   readonly now: () => number
 }
 
-/** Runs everything that this agent does with Kubernetes Node objects. Nothing in the plan depends on it. */
+/** Runs everything that this agent does with Kubernetes Node objects and pods. Nothing in the plan depends on it. */
 export class NodeController {
   readonly own: OwnNode
+  readonly podHealth: PodHealth
+  readonly #spreader: AddonSpreader
   readonly #init: NodeControllerInit
   readonly #reconciler: NodeReconciler
   readonly #timers = new Set<NodeJS.Timeout>()
   #isStopped = false
 
   constructor(init: NodeControllerInit) {
-    const { nodes, agent, logger, now } = init
+    const { nodes, pods, checksPods, agent, logger, now } = init
+    const view = (): NodeView => agent.view()
     this.#init = init
     this.own = new OwnNode({ nodes, agent, logger, now })
-    this.#reconciler = new NodeReconciler({ nodes, view: () => agent.view(), logger, now })
+    this.#reconciler = new NodeReconciler({ nodes, view, logger, now })
+    this.podHealth = new PodHealth({ probe: pods.probe, isEnabled: checksPods, view, now })
+    const isActing = (): boolean => this.#reconciler.isServing
+    this.#spreader = new AddonSpreader({ addons: pods.addons, nodes, isActing, logger, now })
   }
 
   /** The drains that this node is currently running. */
@@ -42,6 +55,8 @@ export class NodeController {
   start(): void {
     void this.#repeat(() => this.own.tick())
     void this.#repeat(() => this.#reconciler.tick())
+    void this.#repeat(() => this.podHealth.tick())
+    void this.#repeat(() => this.#spreader.tick())
   }
 
   stop(): void {

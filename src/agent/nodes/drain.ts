@@ -4,6 +4,9 @@ import { counted, listed } from '../../core/status/phrases.ts'
 /** A drain gives up if the Kubernetes API is unreachable for this long: there may be no server left. */
 const unreachableMsMax = 30_000
 
+/** How long the last ready replica of a workload waits for another one, which may have nowhere to run. */
+const replicaWaitMsMax = 60_000
+
 /** Default timeout of a drain. */
 export const drainMsDefault = 300_000
 
@@ -62,13 +65,22 @@ export class Drain {
     if (evictable.length === 0) return this.#end(`${name} is drained.`)
     const waits: string[] = []
     for (const pod of evictable) {
-      const refusal = pod.isEnding ? '' : await nodes.evict(pod)
+      const refusal = pod.isEnding ? '' : await this.#evict(pod)
       if (refusal === undefined) return this.#onApiUnreachable()
       waits.push(`${pod.namespace}/${pod.name} (${refusal === '' ? 'terminating' : refusal})`)
     }
     const left = `${counted(evictable.length, 'pod')} still running: ${listed(waits)}`
     if (now() - this.startedAt >= limitMs) return this.#end(`Draining ${name} timed out with ${left}.`)
     this.#message = `Draining ${name}: ${left}.`
+  }
+
+  /** Returns why the pod stays for now. Without a disruption budget, Kubernetes would let all replicas go at once. */
+  async #evict(pod: KubePod): Promise<string | undefined> {
+    const { nodes, limitMs, now } = this.#init
+    const mayWait = now() - this.startedAt < Math.min(replicaWaitMsMax, limitMs / 2)
+    return mayWait && (await nodes.isLastReplica(pod))
+      ? 'waiting for another replica to be ready'
+      : nodes.evict(pod)
   }
 
   /** Cordons the node. Returns whether the API responded. */

@@ -26,6 +26,8 @@ export type NodeFault =
   | 'drained'
   /** Its node has become a witness, or is no longer one. k3s applies taints only when a node first registers. */
   | 'taint'
+  /** Its node was declared lost, and has rejoined. */
+  | 'lost'
 
 /** What a server knows when it reconciles the Node objects. */
 export interface ReconcileInput {
@@ -72,8 +74,11 @@ export function faultsOf(node: KubeNode, { plan, view, etcd }: ReconcileInput): 
     member.liveness === 'alive' &&
     member.record.plan.generation === header.generation &&
     header.openChange?.node !== owner.nodeId
-  if (!runsItsRole || node.kubelet !== 'ready') return []
+  // A CNI of the user cannot make the Node ready while it has this taint.
+  const lost = runsItsRole && node.isLost === true ? (['lost'] as const) : []
+  if (!runsItsRole || node.kubelet !== 'ready') return lost
   return [
+    ...lost,
     ...(owner.role === 'worker' && node.hasServerMarks && !isInEtcd ? (['server-marks'] as const) : []),
     ...(node.drainedFor === 'demotion' ? (['drained'] as const) : []),
     ...(isWitness(member.record) === (node.hasWitnessTaint === true) ? [] : (['taint'] as const)),
@@ -96,6 +101,11 @@ export class NodeReconciler {
 
   constructor(init: NodeReconcilerInit) {
     this.#init = init
+  }
+
+  /** Whether this node is a ready server with a current plan. */
+  get isServing(): boolean {
+    return this.#input() !== undefined
   }
 
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
@@ -130,6 +140,8 @@ export class NodeReconciler {
       logger.info({ reason: 'NodeRole' }, `removed the server labels from ${name}, which is now a worker`)
     if (fault === 'drained' && (await nodes.release(name)))
       logger.info({ reason: 'TakesPods' }, `uncordoned ${name}`)
+    if (fault === 'lost' && (await nodes.setLost(name, false)))
+      logger.info({ reason: 'TakesPods' }, `removed the out-of-service taint of ${name}, which has rejoined`)
     const isTainted = node.hasWitnessTaint !== true
     if (fault === 'taint' && (await nodes.setWitnessTaint(name, isTainted)))
       logger.info({ reason: 'NodeRole' }, `${isTainted ? 'added' : 'removed'} the witness taint of ${name}`)

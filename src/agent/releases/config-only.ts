@@ -1,6 +1,8 @@
 import { readConfigChunk, receiveConfig } from '../../site-config/config-release.ts'
 import type { SiteConfig, TrialEnd } from '../../site-config/site-config.ts'
 import type { Installations } from '../../core/ports.ts'
+import type { Condition } from '../../core/model/condition.ts'
+import { podBaseline, podRegression } from '../../core/model/readiness.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { Time } from './time.ts'
 
@@ -12,6 +14,8 @@ export interface ConfigHealth {
   /** Ids of the connected peers. */
   readonly peers: readonly string[]
   readonly k3sReady: boolean
+  /** Those of pods are compared. */
+  readonly conditions?: readonly Condition[]
 }
 
 /** What `configOnlyInstallations` needs. */
@@ -38,8 +42,8 @@ export function configOnlyInstallations({ site, checkHealth, restartAgent }: Con
       await receiveConfig(site, config, work)
     },
     restart: async () => {
-      const { peers, k3sReady } = checkHealth()
-      await site.tryNext('', { peers: peers.join(','), k3sReady })
+      const { peers, k3sReady, conditions = [] } = checkHealth()
+      await site.tryNext('', { peers: peers.join(','), k3sReady, ...podBaseline(conditions) })
       restartAgent()
     },
     readPiece: (chunk) => readConfigChunk(site, chunk),
@@ -80,11 +84,16 @@ export async function judgeConfig(
 }
 
 /** How the node's health has regressed from the baseline; empty if it has not. */
-function regressionOf({ peers, k3sReady }: ConfigHealth, before: Readonly<Record<string, unknown>>): string {
+function regressionOf(
+  { peers, k3sReady, conditions = [] }: ConfigHealth,
+  before: Readonly<Record<string, unknown>>,
+): string {
   const known = String(before['peers'] ?? '')
     .split(',')
     .filter((id) => id !== '')
   if (known.length > 0 && !known.some((id) => peers.includes(id)))
     return `none of the ${known.length} known peers is reachable`
-  return before['k3sReady'] === true && !k3sReady ? 'k3s is no longer ready' : ''
+  return before['k3sReady'] === true && !k3sReady
+    ? 'k3s is no longer ready'
+    : (podRegression(conditions, before) ?? '')
 }

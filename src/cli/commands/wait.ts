@@ -8,7 +8,7 @@ export const waitCommand: Command = {
   subject: 'agent',
   summary: 'Wait until this node reaches a state, for example `ready`',
   description: `GOAL is one of:
-  ready         the cluster is active, and k3s is ready on this node
+  ready         the cluster is active, and k3s, pods and DNS work on this node
   chartered     the initial plan is agreed
   granted       the initial servers are chosen
   active        the cluster is bootstrapped

@@ -24,6 +24,8 @@ export interface OwnK3sBlock {
   enabled?: boolean | undefined
   path?: string | undefined
   external_ip?: string | undefined
+  evict_after?: string | undefined
+  pod_checks?: boolean | undefined
   api_address?: string | undefined
   api_interface?: string | undefined
   api_vrrp_id?: number | undefined
@@ -175,8 +177,16 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
     ),
     path: path('Path of the k3s binary.', defaults.k3sPath),
     external_ip: text(
-      'External IP of this node, if it differs from its own address. For dual-stack, give IPv4 and IPv6 separated by a comma. LoadBalancer Services advertise it. Per-node; takes effect when k3s next starts.',
+      'External IP of this node, which LoadBalancer Services and Ingresses show, or `none`. Default: its address in the LAN. For dual-stack, give IPv4 and IPv6 separated by a comma. Per-node; takes effect when k3s next starts.',
       '203.0.113.7',
+    ),
+    evict_after: duration(
+      'How long pods stay on a node that Kubernetes has marked as not ready, unless they have tolerations of their own. Applies to pods that are created after k3s next starts on the servers.',
+      defaults.evictAfterMs,
+    ),
+    pod_checks: flag(
+      'Whether a node is ready only if it can start a pod that reaches a Service and resolves a name. With `false`, no probe pod runs. Per-node.',
+      true,
     ),
     api_address: text(
       "Virtual IP for the Kubernetes API: a free IPv4 or IPv6 address in the nodes' subnet. One server holds it, and it fails over to another within seconds. Requires `keepalived`. For an address outside the nodes' subnets, add a prefix length and set `api_interface`.",
@@ -227,7 +237,7 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
   })
   .optional()
   .describe(
-    'k3s settings. They must be identical on every node, except `enabled`, `path`, `external_ip`, `api_interface`, `api_from` and `routed_from`.',
+    'k3s settings. They must be identical on every node, except `enabled`, `path`, `external_ip`, `pod_checks`, `api_interface`, `api_from` and `routed_from`.',
   )
 
 const timerDescriptions: Readonly<Record<TimerKey, string>> = {

@@ -60,11 +60,14 @@ function initialise(input: SeenInput, record: K3sRecord): K3sDecision {
   return conclude(input, persisted, next === undefined ? [] : [next])
 }
 
-function pruneNodes({ observation, plan }: SeenInput): K3sDecision['steps'][number] | undefined {
+function pruneNodes({ observation, plan, restore }: SeenInput): K3sDecision['steps'][number] | undefined {
   if (observation.hasStaleNodes !== true || !observation.apiAnswers || observation.members === undefined)
     return undefined
   const keep = plan.body.assignments.map(({ name, address4 }) => ({ name, address: address4 }))
-  return { kind: 'prune-nodes', keep }
+  const lost = plan.body.assignments
+    .filter(({ nodeId }) => restore?.lost.includes(nodeId))
+    .map(({ name }) => name)
+  return { kind: 'prune-nodes', keep, lost }
 }
 
 /**

@@ -76,6 +76,8 @@ export type K3sStep =
   | {
       readonly kind: 'prune-nodes'
       readonly keep: readonly { readonly name: string; readonly address: string }[]
+      /** Those of them that the operator declared lost: their pods are deleted, to start elsewhere. */
+      readonly lost?: readonly string[]
     }
   /**
    * Close the API to all but `allow`, and k3s to `barred`, write these files, remove other files of ours, and start the unit of the role. A

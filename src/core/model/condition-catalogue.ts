@@ -16,6 +16,9 @@ export type ConditionType = keyof typeof conditionCatalogue
 export type ReasonOf<Type extends ConditionType> =
   (typeof conditionCatalogue)[Type]['cases'][number]['reasons'][number]
 
+const podsUnknown: string =
+  'k3s is not ready, an earlier check fails, or [the check does not apply](availability.md#what-ready-means).'
+
 /** In the order of `muster get conditions`. */
 export const conditionCatalogue = {
   IdentityTrusted: {
@@ -1075,6 +1078,55 @@ export const conditionCatalogue = {
         reasons: ['NotObserved', 'NoRole'],
         cause: 'The agent has just started, or the node has no role yet.',
       },
+    ],
+  },
+  PodsStart: {
+    meaning: 'Whether this node can start a pod. It is not ready while this is false.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Working'],
+        cause: 'The probe pod has started since the last boot, and is running.',
+      },
+      {
+        status: 'false',
+        reasons: ['Starting', 'Failing'],
+        cause: 'The Node is not ready, or the probe pod is not running.',
+        action:
+          'See `kubectl -n kube-system describe pod muster-probe-NODE`. Without internet access, build the OS image with `--airgap`.',
+      },
+      { status: 'unknown', reasons: ['NotObserved', 'NotChecked', 'NoPodNetwork'], cause: podsUnknown },
+    ],
+  },
+  ServicesReachable: {
+    meaning: 'Whether a pod on this node can reach a Service. The node is not ready while this is false.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Working'],
+        cause: 'The probe pod can connect to the Service `kubernetes`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Starting', 'Failing'],
+        cause: 'kube-proxy has not set up its rules, or a firewall or network policy drops the packets.',
+        action: 'See the log of k3s, and allow the pod and service networks in the firewall.',
+      },
+      { status: 'unknown', reasons: ['NotObserved', 'NotChecked', 'NoPodNetwork'], cause: podsUnknown },
+    ],
+  },
+  DnsResolves: {
+    meaning:
+      'Whether a pod on this node can resolve cluster names. The node is not ready while this is false.',
+    cases: [
+      { status: 'true', reasons: ['Working'], cause: 'The cluster DNS answers the probe pod.' },
+      {
+        status: 'false',
+        reasons: ['Starting', 'Failing'],
+        cause: 'No CoreDNS pod is ready, or this node cannot reach one.',
+        action: 'See `kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide`, and their logs.',
+      },
+      { status: 'unknown', reasons: ['NotObserved', 'NotChecked', 'NoPodNetwork'], cause: podsUnknown },
     ],
   },
   StateWritable: {

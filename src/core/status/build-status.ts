@@ -1,4 +1,5 @@
 import { assignmentOf } from '../model/plan.ts'
+import { runsApplications } from '../model/readiness.ts'
 import { machinesNeeded, machinesPresent } from './bootstrap-waits.ts'
 import type { ConditionLog } from './condition-log.ts'
 import { conditionsOf } from './conditions.ts'
@@ -12,7 +13,7 @@ export function buildStatus(input: StatusInput, log: ConditionLog): NodeStatus {
   const assignment = plan && assignmentOf(plan.plan.body, self)
   const phase = phaseOf(input)
   const conditions = conditionsOf(input)
-  const isReady = conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true')
+  const isReady = runsApplications(conditions)
   return {
     phase,
     ready: phase === 'k3s' && isReady && plan?.plan.header.phase === 'active',

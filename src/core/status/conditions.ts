@@ -107,6 +107,7 @@ function judgeAll(input: StatusInput): readonly ConditionDraft[] {
     etcdWritable(input),
     etcdRedundant(input),
     k3sReady(input),
+    ...(input.pods ?? []),
   ]
 }
 

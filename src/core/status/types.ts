@@ -127,6 +127,8 @@ export interface StatusInput {
   readonly refusedPlan: RefusedPlan | undefined
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sObservation | undefined
+  /** The conditions of pods; left out: nothing checks them. */
+  readonly pods?: readonly Omit<Condition, 'since'>[] | undefined
   /** The condition that the decision about k3s came with; it has a hint if k3s has halted. */
   readonly k3sCondition: K3sDecision['condition'] | undefined
   /** The state has no cluster password, and no running step could write one. */
@@ -188,7 +190,7 @@ export interface PlanLine {
 /** The status of one node: what it knows of itself and of the cluster. */
 export interface NodeStatus {
   readonly phase: StatusPhase
-  /** True when k3s is ready here and the cluster is active. */
+  /** True when k3s is ready here, pods work, and the cluster is active. */
   readonly ready: boolean
   readonly bootstrap: BootstrapSetting
   readonly bootstrapInToken: boolean

@@ -168,7 +168,10 @@ function localWaits(input: StatusInput): readonly WaitingDraft[] {
   if (own?.phase === 'k3s-outdated') return [waitFor('restart', `k3s is ${own.note}.`)]
   if (k3s.ready && header?.phase === 'granted' && !waitsForTeam)
     return [teamWait(input, header.grant?.team ?? [], own?.note ?? '')]
-  if (k3s.ready || waitsForTeam) return []
+  if (k3s.ready || waitsForTeam)
+    return (input.pods ?? []).flatMap(({ status, message }) =>
+      status === 'false' ? waitFor('pods', message) : [],
+    )
   if (k3s.tombstone && own !== undefined && own.note !== '')
     return [waitFor('k3s', `Waiting for k3s to be ready as ${assignment.role}: ${own.note}.`)]
   return [

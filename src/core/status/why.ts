@@ -1,5 +1,6 @@
 import type { Condition, Waiting } from '../model/condition.ts'
 import type { Instant } from '../model/ids.ts'
+import { podConditionTypes } from '../model/readiness.ts'
 import type { NodeStatus } from './types.ts'
 import { correctNumber, formatAge } from './phrases.ts'
 
@@ -23,6 +24,7 @@ const blockers: readonly string[] = [
   'EtcdQuorum',
   'VotersQuorum',
   'EtcdWritable',
+  ...podConditionTypes,
 ]
 
 /** What to check if machines were never heard of. */

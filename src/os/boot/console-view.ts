@@ -5,6 +5,7 @@ import type { SiteView } from '../../site-view/view.ts'
 import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
+import { runsApplications } from '../../core/model/readiness.ts'
 import type { MachineFacts } from './machine.ts'
 
 /** Everything that the screen shows, as plain data of one moment. */
@@ -217,12 +218,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
     ],
     ['rollout', isBehind(agent?.rollout) ? ownRolloutText(agent.rollout) : ''],
     ['waits for', wait === undefined ? '' : `${waitingLabel(wait)} ${wait.have}/${wait.need}`],
-    [
-      'ready',
-      agent?.conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true') === true
-        ? 'yes'
-        : '',
-    ],
+    ['ready', runsApplications(agent?.conditions ?? []) ? 'yes' : ''],
     ['disk', view.missing.join('; ')],
     ['errors', view.errors.join('; ')],
   ])

@@ -103,6 +103,7 @@ async function queryAgent(socketPath: string): Promise<AgentHealth | undefined> 
       answering: connected.length > 0 ? [] : await listeningPeers(peers.items.slice(0, probedPeersMax)),
       answeringRelays: connected.length > 0 ? [] : await listeningRelays(peers.relays ?? []),
       k3sReady: status.conditions.some(({ type, status: state }) => type === 'K3sReady' && state === 'true'),
+      conditions: status.conditions,
       servers: servers.length,
       serversAlive: servers.filter(({ liveness }) => liveness === 'alive').length,
       waiting: status.waiting[0]?.message ?? '',

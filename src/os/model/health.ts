@@ -1,3 +1,5 @@
+import type { Condition } from '../../core/model/condition.ts'
+import { podBaseline, podRegression } from '../../core/model/readiness.ts'
 import type { HealthBaseline } from './records.ts'
 
 // Whether a boot is healthy. A new image only has to do what the machine could do before: an outage of the site or of the
@@ -22,6 +24,8 @@ export interface AgentHealth {
   /** Relays that answer, although the agent is connected to no relay and no peer. */
   readonly answeringRelays?: readonly string[]
   readonly k3sReady: boolean
+  /** Those of pods are compared with the baseline. */
+  readonly conditions?: readonly Condition[]
   /** Servers of the newest plan, and how many of them seem alive, this one included. */
   readonly servers: number
   readonly serversAlive: number
@@ -101,6 +105,7 @@ export function baselineOf(observation: HealthObservation): HealthBaseline {
     sshd: observation.sshd ?? false,
     peers: [...new Set(agent?.connected ?? [])].toSorted().slice(0, baselinePeersMax).join(','),
     k3sReady: agent?.k3sReady ?? false,
+    ...podBaseline(agent?.conditions ?? []),
     links: observation.links,
     linksUp: observation.linksUp,
     addressed: observation.addressed,
@@ -257,7 +262,14 @@ function lostLinks(observation: HealthObservation, baseline: HealthBaseline): re
 
 function judgeK3s(observation: HealthObservation, baseline: HealthBaseline | null): TierVerdict {
   const { agent } = observation
-  if (agent?.k3sReady === true) return { tier: 'k3s', state: 'good', reasons: ['k3s is ready'] }
+  if (agent?.k3sReady === true) {
+    const regression = podRegression(agent.conditions ?? [], baseline ?? {})
+    return {
+      tier: 'k3s',
+      state: regression === undefined ? 'good' : 'waiting',
+      reasons: [regression ?? 'k3s is ready'],
+    }
+  }
   if (baseline?.['k3sReady'] !== true) {
     const reason = 'k3s is not ready, and was not known to be ready before'
     return { tier: 'k3s', state: 'good', reasons: [reason] }

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { SubjectAlternativeNameExtension, X509CertificateGenerator } from '@peculiar/x509'
 import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import { createKubeNodes } from '../../../src/adapters/k3s/kube-nodes.ts'
-import type { KubeNodes } from '../../../src/core/ports.ts'
+import type { KubeNode, KubeNodes } from '../../../src/core/ports.ts'
 
 const loopback = `127.${90 + (Math.floor(process.pid / 250) % 100)}.${process.pid % 250}.1`
 const keyAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
@@ -137,7 +137,7 @@ it('a worker cordons and releases its own node with a merge patch, and evicts it
   const owned = (kind: string): object => ({ ownerReferences: [{ kind, controller: true }] })
   answers = {
     'PATCH /api/v1/nodes/a': {},
-    'GET /api/v1/pods?fieldSelector=spec.nodeName=a': {
+    'GET /api/v1/pods?fieldSelector=spec.nodeName=a&limit=100': {
       body: {
         items: [
           pod('web', owned('ReplicaSet')),
@@ -236,5 +236,46 @@ it('without an API nothing is known, and nothing is done', async () => {
   expect(await nodes.find('a')).toBeUndefined()
   expect(await nodes.pods('a')).toBeUndefined()
   expect(await nodes.cordon('a', 'restart')).toBe(false)
-  expect(await nodes.evict({ namespace: 'x', name: 'y', isEnding: false, isReplaced: true })).toBeUndefined()
+  expect(await nodes.evict({ namespace: 'x', name: 'y' })).toBeUndefined()
+})
+
+it.each(['lost', 'deleted'])(
+  'the pods of a node that is %s are deleted without a grace period',
+  async (how) => {
+    await listen('server')
+    answers = {
+      'GET /api/v1/nodes/a': { body: node('a', 'Unknown') },
+      'PATCH /api/v1/nodes/a': {},
+      'GET /api/v1/pods?fieldSelector=spec.nodeName=a&limit=100': {
+        body: { items: [node('db-0', 'True', { namespace: 'shop' })] },
+      },
+    }
+    await (how === 'lost' ? nodes.setLost('a', true) : nodes.delete((await nodes.find('a')) as KubeNode))
+    expect(asked.at(-1)).toMatchObject({
+      what: 'DELETE /api/v1/namespaces/shop/pods/db-0',
+      body: { gracePeriodSeconds: 0, preconditions: { uid: 'uid-db-0' } },
+    })
+  },
+)
+
+it('a replica is the last one while no other of its Deployment is ready', async () => {
+  await listen('worker')
+  const replica = (name: string, hash: string, ready: string, more = {}) =>
+    node(name, ready, {
+      labels: { 'pod-template-hash': hash },
+      ownerReferences: [{ kind: 'ReplicaSet', name: `web-${hash}`, controller: true }],
+      ...more,
+    })
+  const own = replica('own', 'old', 'True')
+  const isLastBeside = (...others: object[]) => {
+    answers = {
+      'GET /api/v1/namespaces/shop/pods/own': { body: own },
+      'GET /api/v1/namespaces/shop/pods?limit=100': { body: { items: [own, node('db', 'True'), ...others] } },
+    }
+    return nodes.isLastReplica({ namespace: 'shop', name: 'own', isEnding: false, isReplaced: true })
+  }
+  expect(await isLastBeside()).toBe(false)
+  expect(await isLastBeside(replica('b', 'old', 'True', { deletionTimestamp: 'now' }))).toBe(true)
+  expect(await isLastBeside(replica('b', 'new', 'False'))).toBe(true)
+  expect(await isLastBeside(replica('b', 'old', 'False'), replica('c', 'new', 'True'))).toBe(false)
 })

@@ -34,11 +34,11 @@ beforeEach(() => {
   }
   const exec = (): Promise<{ exitCode: number; stdout: string; stderr: string }> =>
     Promise.resolve({ exitCode: 0, stdout: 'k3s version v1.34.1+k3s1', stderr: '' })
-  const components = { services, exec, wallClock: () => now, judgeFiles: judgeK3sFiles }
+  const nodeFlags = async () => ['--node-external-ip', '192.0.2.7']
+  const components = { nodeFlags, services, exec, wallClock: () => now, judgeFiles: judgeK3sFiles }
   // Nobody listens there: k3s answers nothing.
-  const externalIp = '192.0.2.7'
   const loopback = '127.99.99.99'
-  driver = createK3s(components, { binary: '/bin/sh', root, nodePassword: '', externalIp, loopback })
+  driver = createK3s(components, { binary: '/bin/sh', root, nodePassword: '', loopback })
 })
 afterEach(() => rmSync(root, { recursive: true, force: true }))
 

@@ -10,12 +10,13 @@ import { removePodNetwork } from '../../../src/adapters/k3s/pod-network.ts'
 import { pruneNodes } from '../../../src/adapters/k3s/stale-nodes.ts'
 import type { KubeNodes, RunProgram } from '../../../src/core/ports.ts'
 
-it('deletes the Nodes that are gone, and the addresses of those that have moved', async () => {
+it('deletes the Nodes that are gone, the addresses of those that have moved, and the pods of lost ones', async () => {
   const changes: string[] = []
   const restored = { same: '10.0.0.1', moved: '10.0.0.2', gone: '10.0.0.3' }
   const nodes = {
     all: async () => Object.entries(restored).map(([name, address]) => ({ name, addresses: [address] })),
     delete: async ({ name }: { name: string }) => changes.push(`delete ${name}`) > 0,
+    setLost: async (name: string) => changes.push(`lose ${name}`) > 0,
   } as unknown as KubeNodes
   const ask: KubeApi['ask'] = async (_, { path, method, body }) => {
     if (method === 'PATCH') changes.push(`${path.slice('/api/v1/nodes/'.length)} ${JSON.stringify(body)}`)
@@ -26,12 +27,13 @@ it('deletes the Nodes that are gone, and the addresses of those that have moved'
     { name: 'moved', address: '10.0.0.9' },
   ]
   const around = { layout: layoutUnder('/nonexistent'), api: { ask } as KubeApi, nodes }
-  expect(await pruneNodes({ kind: 'prune-nodes', keep }, around)).toBe(true)
+  expect(await pruneNodes({ kind: 'prune-nodes', keep, lost: ['same'] }, around)).toBe(true)
   expect(changes).toEqual([
     'moved {"metadata":{"annotations":{"k3s.io/internal-ip":null}}}',
     'moved/status {"status":{"addresses":null}}',
     'delete gone',
     'gone {"metadata":{"finalizers":null}}',
+    'lose same',
   ])
 })
 

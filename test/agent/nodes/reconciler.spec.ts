@@ -230,3 +230,13 @@ describe('a server that becomes a worker', () => {
     expect(kube.log.at(-1)).toBe('remove member')
   })
 })
+
+it('a node that was declared lost keeps its taint until it runs its role', () => {
+  const view = cluster.view(indexOf(assignments('control-plane')[0]!))
+  const { name, nodeId } = assignments('worker')[0]!
+  const node: KubeNode = { ...kube.nodes.get(name)!, kubelet: 'unready', isLost: true }
+  const input = { plan: planOf(view), view: view.membership, etcd: [] }
+  const members = input.view.members.filter(({ record }) => record.nodeId !== nodeId)
+  expect(faultsOf(node, { ...input, view: { ...input.view, members } })).toEqual([])
+  expect(faultsOf(node, input)).toEqual(['lost'])
+})

@@ -72,7 +72,7 @@ describe('the screen', () => {
       phase: 'k3s-ready',
     })) as unknown as MemberItem[]
     expect(consoleScreen({ ...view, members }).join('\n')).toMatch(
-      /one is missing\n\n.*\nx +n70\? +Unreachable[^]*and \d+ ready/,
+      /one is missing\n\n.*\nx +n70\? +Unreachable[^]*and \d+ running/,
     )
     for (const errors of [[], ['one'], ['one', 'two', 'three'].map((word) => `${word} `.repeat(40))]) {
       const screen = consoleScreen({ ...view, errors, members })

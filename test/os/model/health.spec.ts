@@ -2,6 +2,9 @@
 // can do everything it could before is good, and the check never waits for something that another image would not fix.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import type { PodFinding } from '../../../src/core/model/pod-ports.ts'
+import { ConditionLog } from '../../../src/core/status/condition-log.ts'
+import { podConditions } from '../../../src/core/status/pods.ts'
 import type { AgentHealth, HealthObservation } from '../../../src/os/model/health.ts'
 import { baselineOf, bestOf, forConfig, judgeHealth } from '../../../src/os/model/health.ts'
 
@@ -322,5 +325,36 @@ describe('for every machine', () => {
         expect(judgeHealth(observation, baseline).verdict).toBe('waiting')
       }),
     )
+  })
+})
+
+describe('pods', () => {
+  const withPods = (finding: PodFinding): HealthObservation => ({
+    ...well,
+    agent: { ...agent, conditions: new ConditionLog().stamp(podConditions(finding, false), 0) },
+  })
+  const working = withPods({ kind: 'working' })
+  const noDns = withPods({ kind: 'failed', check: 'DnsResolves', detail: 'SERVFAIL' })
+  const noPods = withPods({ kind: 'failed', check: 'PodsStart', detail: 'it is Pending' })
+  const noCni = withPods({ kind: 'no-network' })
+
+  it.each([
+    ['still work', working, working, ''],
+    ['have lost DNS', working, noDns, 'k3s: Pods cannot resolve names: SERVFAIL'],
+    ['had no DNS before', noDns, noDns, ''],
+    ['had no DNS, and no longer start', noDns, noPods, 'k3s: The probe pod is not running: it is Pending'],
+    ['have lost their CNI', working, noCni, 'k3s: Flannel is disabled, and no other CNI runs here yet'],
+    ['never had a CNI', noCni, noCni, ''],
+    ['have CoreDNS disabled now', working, withPods({ kind: 'no-dns' }), ''],
+    ['fail after a version without checks', well, noDns, 'k3s: Pods cannot resolve names: SERVFAIL'],
+  ])('that %s', (_, earlier, now, awaited) => {
+    expect(judgeHealth(now, baselineOf(earlier))).toMatchObject({
+      verdict: awaited ? 'waiting' : 'good',
+      awaited,
+    })
+  })
+
+  it('are not needed at the first boot', () => {
+    expect(judgeHealth(noPods, null).verdict).toBe('good')
   })
 })

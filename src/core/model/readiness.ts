@@ -1,0 +1,45 @@
+import type { Condition } from './condition.ts'
+
+/** The conditions that say whether pods work on a node. Each is checked only if the one before it holds. */
+export const podConditionTypes = ['PodsStart', 'ServicesReachable', 'DnsResolves'] as const
+
+export type PodConditionType = (typeof podConditionTypes)[number]
+
+export function isPodCondition({ type }: { readonly type: string }): boolean {
+  return podConditionTypes.some((one) => one === type)
+}
+
+/** Whether k3s is ready, and no check of pods fails. Agents before 0.4.0 make no such checks. */
+export function runsApplications(conditions: readonly Pick<Condition, 'type' | 'status'>[]): boolean {
+  return (
+    conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true') &&
+    !conditions.some((one) => isPodCondition(one) && one.status === 'false')
+  )
+}
+
+type Checked = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>
+
+/** Which checks of pods pass, to be remembered before a new image or configuration is tried. */
+export function podBaseline(conditions: readonly Checked[]): Readonly<Record<string, boolean>> {
+  return Object.fromEntries(
+    conditions.filter(isPodCondition).map(({ type, status }) => [type, status === 'true']),
+  )
+}
+
+/**
+ * Why pods work less well than in the baseline; undefined if they do not. A baseline from before 0.4.0 knows only
+ * whether k3s was ready, and pods are then taken to have worked.
+ */
+export function podRegression(
+  conditions: readonly Checked[],
+  baseline: Readonly<Record<string, unknown>>,
+): string | undefined {
+  const regressed = conditions
+    .filter(isPodCondition)
+    .find(({ type, status, reason }) =>
+      type in baseline
+        ? baseline[type] === true && status !== 'true' && reason !== 'NotChecked'
+        : baseline['k3sReady'] === true && status === 'false',
+    )
+  return regressed?.message.replace(/\.$/, '')
+}
