@@ -241,4 +241,73 @@ export const contract: readonly ContractRule[] = [
       'port 6443 has the certificate of the Secret `k3s-serving`; the API server has its own on port 6444',
     test: 'prefers the Secret to a certificate that it has just made',
   },
+  {
+    id: 'manifests',
+    source: 'pkg/deploy/controller.go',
+    mirrors:
+      'pods: each server applies its manifests at its start and on a change, and prunes what they lack',
+    test: 'deletes what a manifest no longer has',
+  },
+  {
+    id: 'manifests-disable',
+    source: 'pkg/deploy/controller.go',
+    mirrors: 'pods: `disable` deletes a manifest with its objects; a file that is gone deletes nothing',
+    test: 'deletes disabled ones',
+  },
+  {
+    id: 'manifests-packaged',
+    source: 'pkg/deploy/stage.go',
+    mirrors: 'pods: the packaged manifests are written again at each start',
+    test: 'rewrites its own manifests',
+  },
+  {
+    id: 'coredns',
+    source: 'manifests/coredns.yaml',
+    mirrors: 'pods: CoreDNS is a Deployment without `replicas`, and trusts the CA of its service account',
+    test: 'resolves the name of a Service',
+  },
+  {
+    id: 'local-path',
+    source: 'manifests/local-storage.yaml',
+    mirrors:
+      'pods: `local-path` makes a `local` volume on the node of the pod, and deletes it with its claim',
+    test: 'keeps a volume on its node',
+  },
+  {
+    id: 'servicelb',
+    source: 'pkg/cloudprovider/servicelb.go',
+    mirrors: 'pods: a load balancer is a host port on every node; its status prefers external addresses',
+    test: 'prefers external addresses',
+  },
+  {
+    id: 'flannel',
+    source: 'pkg/agent/flannel',
+    mirrors: 'pods: the pods of another node are routed through its address; other traffic is masqueraded',
+    test: 'opens the port of a load balancer',
+  },
+  {
+    id: 'agent-directories',
+    source: 'pkg/agent/containerd/containerd.go, pkg/daemons/agent/agent.go',
+    mirrors:
+      'pods: `agent/images` is imported before the kubelet starts; `agent/pod-manifests` has static pods',
+    test: 'runs static pods',
+  },
+  {
+    id: 'component-arguments',
+    source: 'pkg/util/args.go',
+    mirrors: 'pods: a `*-arg` replaces the value of k3s; `name+=` and `name-=` add to it',
+    test: 'passes arguments on',
+  },
+  {
+    id: 'pods-survive',
+    source: 'pkg/agent/containerd/command.go',
+    mirrors: 'pods: containerd ends with k3s, and containers keep running',
+    test: 'keeps pods through a restart',
+  },
+  {
+    id: 'kubeconfig-link',
+    source: 'pkg/server/server.go writeKubeConfig',
+    mirrors: 'pods: with `write-kubeconfig`, /etc/rancher/k3s/k3s.yaml becomes a link to that file',
+    test: 'links the usual kubeconfig',
+  },
 ]

@@ -1,4 +1,5 @@
-import { join } from 'node:path'
+import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { balancerPort } from './balancer.ts'
 import type { Leaf } from './certificates.ts'
 import { agentCertificates, sign, signForAgent, writeLeaf } from './certificates.ts'
@@ -7,6 +8,8 @@ import { loopback, read, runsPods, write } from './process.ts'
 import { prepareServing } from './serving.ts'
 import { caHashOf } from './token.ts'
 import { isKept } from './validity.ts'
+
+const usualKubeconfig = '/etc/rancher/k3s/k3s.yaml'
 
 /** Writes the certificates of a server that k3s would renew, and those of its kubelet, which are new at every start. */
 export function writeCertificates(data: string, nodeName: string, options: Options): void {
@@ -70,7 +73,7 @@ export function writeAccess(
   write(join(data, 'server/token'), full('server', passwords.server))
   write(join(data, 'server/node-token'), full('server', passwords.server))
   write(join(data, 'server/agent-token'), full('node', passwords.agent))
-  const path = options.one('write-kubeconfig', '/etc/rancher/k3s/k3s.yaml')
+  const path = options.one('write-kubeconfig', usualKubeconfig)
   const mode = Number.parseInt(options.one('write-kubeconfig-mode', '0600'), 8)
   const encoded = (file: string): string => Buffer.from(read(join(tls, file)) ?? '').toString('base64')
   const kubeconfig = [
@@ -95,4 +98,14 @@ export function writeAccess(
   ]
   // A kubeconfig of an earlier start stays, unless the server has gained or lost its API.
   if (read(path)?.includes(kubeconfig[4] ?? '') !== true) write(path, `${kubeconfig.join('\n')}\n`, mode)
+}
+
+/** With `write-kubeconfig`, the usual file becomes a link, even in a run that only resets (k3s pkg/server/server.go). */
+export function linkKubeconfig(options: Options): void {
+  const path = options.one('write-kubeconfig', usualKubeconfig)
+  // Only hosts with pods have an /etc of their own.
+  if (!runsPods || path === usualKubeconfig) return
+  mkdirSync(dirname(usualKubeconfig), { recursive: true })
+  rmSync(usualKubeconfig, { force: true })
+  symlinkSync(path, usualKubeconfig)
 }

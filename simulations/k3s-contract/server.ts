@@ -18,7 +18,7 @@ import { secretOf } from './options.ts'
 import { nodePassword, passwordFits } from './passwords.ts'
 import { Fatal, log, loopback, runsPods, Shutdown, untilDone } from './process.ts'
 import { finishReset, resetCluster } from './reset.ts'
-import { writeAccess, writeCertificates } from './server-files.ts'
+import { linkKubeconfig, writeAccess, writeCertificates } from './server-files.ts'
 import { followServing } from './serving.ts'
 import { Store } from './store.ts'
 import { createSupervisor } from './supervisor.ts'
@@ -64,6 +64,7 @@ export async function runServer(options: Options, signal: AbortSignal): Promise<
       'without cluster-init, server or data k3s uses SQLite, which is not part of this contract',
     )
   writeCertificates(data, nodeName, options)
+  linkKubeconfig(options)
   if (resets) return resetCluster(etcd, data, passwords, options.one('cluster-reset-restore-path'), signal)
   const enrol = async (): Promise<Start> =>
     joins ? { joins: await joinMembers(etcd, () => fetchMembers(joinUrl, token)) } : {}
