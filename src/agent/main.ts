@@ -5,6 +5,7 @@ import type { Components, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
 import { createPodPorts } from '../components/pods.ts'
 import { publishedImages } from '../components/registry.ts'
+import { createVolumes } from '../components/volumes.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import {
@@ -22,6 +23,7 @@ import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import type { NodeStatus } from '../core/status/types.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { errorText, MusterError } from '../errors/index.ts'
+import { JsonCache } from '../system/json-cache.ts'
 import { Agent } from './agent.ts'
 import { ApiAddressController } from './api-address.ts'
 import { Intake } from './api/intake.ts'
@@ -53,6 +55,7 @@ import { ReleaseController } from './releases/release-controller.ts'
 import { realTime } from './releases/time.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
 import { startStatusTimer } from './status-timer.ts'
+import { VolumeInventory } from './volumes/inventory.ts'
 import { WaitLog } from './wait-log.ts'
 import { runWitness } from './witness.ts'
 
@@ -249,6 +252,15 @@ async function run(
     const apiAddress =
       components.apiAddress &&
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
+    const cache = join(options.root, config.stateDirectory, 'volumes.json')
+    const volumes = new VolumeInventory({
+      volumes: createVolumes(options.root),
+      cache: new JsonCache(cache),
+      view,
+      now,
+      logger,
+    })
+    void volumes.run(ended.signal)
     const observing = await createObserving({
       ...options,
       agent,
@@ -298,6 +310,7 @@ async function run(
         encryption,
         netboot,
         manifests,
+        volumes,
         recording: observing,
         time: time.k3s,
         siteConfig: own.site,

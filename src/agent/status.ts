@@ -7,6 +7,8 @@ import { correctNumber } from '../core/status/phrases.ts'
 import type { NodeStatus, StatusInput } from '../core/status/types.ts'
 import { otherEpochOf } from '../core/status/other-epoch.ts'
 import type { NodeView } from '../core/node.ts'
+import { volumesAvailable } from './volumes/condition.ts'
+import type { VolumeInventory } from './volumes/inventory.ts'
 
 /** What the agent knows and its core does not. */
 export interface StatusSurroundings {
@@ -30,6 +32,7 @@ export interface StatusSurroundings {
   /** Undefined: this is not the muster OS. */
   readonly diskEncrypted?: ConditionDraft | undefined
   readonly manifestsCurrent?: ConditionDraft | undefined
+  readonly volumes?: Pick<VolumeInventory, 'items'> | undefined
   /** The conditions of the clock and the certificates. */
   readonly time?: readonly ConditionDraft[] | undefined
 }
@@ -62,7 +65,9 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
       ...(apiAddress === undefined ? [] : [apiAddress]),
       ...(backedUp === undefined ? [] : [backedUp]),
       ...(diskEncrypted === undefined ? [] : [diskEncrypted]),
-      ...[surroundings.manifestsCurrent].filter((one) => one !== undefined),
+      ...[volumesAvailable(surroundings.volumes?.items(view) ?? []), surroundings.manifestsCurrent].filter(
+        (one) => one !== undefined,
+      ),
     ],
     view.now,
   )

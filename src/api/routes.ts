@@ -47,6 +47,7 @@ import type {
   SiteResource,
   SupportQuery,
   SupportResource,
+  VolumeList,
 } from './site-resources.ts'
 
 /** A route that responds with one JSON value. */
@@ -100,6 +101,8 @@ export interface Routes {
   'GET /v1/conditions': Call<ConditionList>
   /** The overlay addresses and their nodes. */
   'GET /v1/addresses': Call<AddressList>
+  /** The local volumes and their nodes. It needs no quorum. */
+  'GET /v1/volumes': Call<VolumeList>
   /** The latest certified plan. 404 if there is none yet. */
   'GET /v1/plan': Call<PlanResource>
   /** Why a node has its role and addresses. 404 if there is no plan yet. */

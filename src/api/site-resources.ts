@@ -276,3 +276,27 @@ export interface RecoveryKeyResource extends Resource<'RecoveryKey'> {
   /** The key, sealed to each operator key. The operator keys are in hexadecimal. */
   readonly codes: Readonly<Record<string, string>>
 }
+
+/** A PersistentVolume whose data is on one node. */
+export interface VolumeItem {
+  readonly name: string
+  /** `namespace/name`; empty if it was never bound. */
+  readonly claim: string
+  readonly node: string
+  /** Empty if a driver keeps the data. */
+  readonly path: string
+  /** Seconds since 1970; 0 if unknown. */
+  readonly createdAt: number
+  /**
+   * `stranded`: its node has left, or was removed or banned. `unreachable`: its node has been dead for `dead_after`. Only
+   * the volume's own node reports `missing` (no directory) and `orphaned` (a directory without a PersistentVolume).
+   */
+  readonly state: 'available' | 'unreachable' | 'stranded' | 'missing' | 'orphaned'
+}
+
+/** The local volumes of all nodes. */
+export interface VolumeList extends Resource<'VolumeList'> {
+  /** `cache`: the Kubernetes API did not respond, and this is the last list. `none`: this node has no list. */
+  readonly source: 'cluster' | 'cache' | 'none'
+  readonly items: readonly VolumeItem[]
+}

@@ -7,6 +7,7 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
+import type { VolumeItem, VolumeList } from '../api/site-resources.ts'
 import { roleText } from '../terminal/role-text.ts'
 import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
@@ -226,4 +227,19 @@ export function planText(plan: PlanResource, view: TableView): string {
 /** `plan explain` for people. */
 export function explanationText(explanation: ExplainResource): string {
   return explanation.reasons.map((reason) => `${reason}\n`).join('')
+}
+
+const volumeColumns: readonly Column<VolumeItem>[] = [
+  { title: 'CLAIM', of: ({ claim }) => claim },
+  { title: 'NODE', of: ({ node }) => node },
+  { title: 'STATE', of: ({ state }) => state },
+  { title: 'VOLUME', of: ({ name }) => name },
+  { title: 'PATH', of: ({ path }) => path, wide: true },
+]
+
+export function volumesText({ source, items }: VolumeList, view: TableView): string {
+  if (source === 'none') return 'This node has no list of volumes yet. It gets one from the Kubernetes API.\n'
+  const note =
+    source === 'cache' ? 'The Kubernetes API is not responding, so this list may be outdated.\n' : ''
+  return formatTable(volumeColumns, items, view) + note
 }

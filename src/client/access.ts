@@ -10,6 +10,7 @@ import { type KeyFile, readOperatorKey } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
 import { conflict, requireOperator, type Session } from './session.ts'
 import type { ChangeResult, NamedNode, VoucherOptions } from './types.ts'
+import { warnOfStranding } from './volumes.ts'
 
 // The use cases that decide who belongs to the cluster. Each reads the settings, signs, submits, and waits for the plan.
 
@@ -49,6 +50,10 @@ export async function ban(
   const ids = nodes.map(({ nodeId }) => nodeId)
   const addresses = Object.fromEntries(
     ids.map((id) => [id, addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])]),
+  )
+  await warnOfStranding(
+    session,
+    items.flatMap(({ nodeId, name }) => (ids.includes(nodeId) ? name : [])),
   )
   await reviewNodes(session, 'ban', nodes, { addresses: Object.values(addresses).flat() })
   await session.submit(await banRequest(key, current, addresses, isForced))

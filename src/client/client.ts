@@ -16,7 +16,7 @@ import type {
   StatusResource,
   WhyResource,
 } from '../api/resources.ts'
-import type { EventList, EventQuery, PlanHistory, SiteResource } from '../api/site-resources.ts'
+import type { EventList, EventQuery, PlanHistory, SiteResource, VolumeList } from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -132,6 +132,11 @@ export class MusterClient {
   /** The overlay addresses and their nodes. */
   addresses(options?: RequestOptions): Promise<AddressList> {
     return this.#session(options).call('GET /v1/addresses')
+  }
+
+  /** The local volumes and their nodes. */
+  volumes(options?: RequestOptions): Promise<VolumeList> {
+    return this.#session(options).call('GET /v1/volumes')
   }
 
   /** The latest certified plan. Rejects with ERR_NOT_READY if there is none yet. */

@@ -1,5 +1,6 @@
 import type { Session } from './session.ts'
 import type { DrainOptions, LeaveOptions } from './types.ts'
+import { warnOfStranding } from './volumes.ts'
 import { waitFor } from './wait.ts'
 
 /** How often the progress of a drain is polled. */
@@ -10,6 +11,7 @@ const defaultDrainTimeoutMs = 300_000
 export async function leave(session: Session, options: LeaveOptions): Promise<void> {
   const { wait = true, drainTimeoutMs: drainMs = defaultDrainTimeoutMs } = options
   const request = { cancel: false, ...(options.drain === false ? {} : { drainMs }) }
+  await warnOfStranding(session)
   let lastMessage = ''
   for (;;) {
     const { reason, message } = await session.call('POST /v1/leave', request)

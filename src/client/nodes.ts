@@ -5,6 +5,7 @@ import { keepRequest, removeRequest, withoutRequest } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
 import { requireOperator, type Session } from './session.ts'
 import type { RemoveResult } from './types.ts'
+import { warnOfStranding } from './volumes.ts'
 
 // Signed requests about single nodes.
 
@@ -15,6 +16,7 @@ export async function remove(session: Session, name: string): Promise<RemoveResu
   // Names in the plan are unique; hostnames need not be.
   const dead = items.find((item) => item.name === name) ?? findNode(name, items)
   if (dead === undefined) throw unknownNode(name)
+  await warnOfStranding(session, [dead.name])
   await reviewNodes(session, 'remove', [namedNode(name, dead.nodeId)])
   const { message } = await session.submit(await removeRequest(await session.key(), current, dead))
   return {

@@ -111,6 +111,8 @@ export type WarningCode =
   | 'vouchers-disabled'
   | 'no-address-to-block'
   | 'no-spare-worker'
+  | 'volumes-stranded'
+  | 'volumes-unknown'
   | 'name-not-in-certificate'
   | 'even-server-count'
   | 'k3s-flag'

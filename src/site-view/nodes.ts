@@ -12,6 +12,8 @@ const clusterConditions: ReadonlySet<string> = new Set([
   'ServersTogether',
   'EtcdRedundant',
   'BackedUp',
+  'VolumesAvailable',
+  'ManifestsCurrent',
 ])
 
 /** A wait that lasts longer needs an operator. */

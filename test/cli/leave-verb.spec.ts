@@ -53,7 +53,7 @@ it('what the drain waits for is told once, until the machine is leaving', async 
 it('who is in a hurry does not drain, and who does not wait leaves the drain to the agent', async () => {
   agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
   expect(await agent.run('leave', '--no-drain')).toMatchObject({ code: 0 })
-  expect(agent.requests[0]).toMatchObject({ body: '{"cancel":false}' })
+  expect(agent.requests.find(({ url }) => url === '/v1/leave')).toMatchObject({ body: '{"cancel":false}' })
   agent.answer({ '/v1/leave': { ...accepted, reason: 'Draining', message: 'draining' } })
   expect(await agent.run('leave', '--no-wait')).toMatchObject({ code: 0, stderr: 'draining\n' })
 })
@@ -65,4 +65,20 @@ it('a machine goes on leaving when the wait is over, or was ended, and that is s
   const ended = AbortSignal.timeout(200)
   const stopped = await muster(['leave'], { MUSTER_SOCKET: agent.socket }, '', ended)
   expect(stopped).toMatchObject({ code: 1, stderr: expect.stringContaining(goesOn) })
+})
+
+it('names the volumes of this node before it leaves, and still succeeds', async () => {
+  const items = [
+    { claim: 'shop/db', node: 'h4' },
+    { claim: 'shop/other', node: 'h1' },
+  ]
+  agent.answer({
+    '/v1/leave': accepted,
+    '/v1/status': { ...departed('true'), assignment: { name: 'h4' } },
+    '/v1/volumes': { source: 'cluster', items },
+  })
+  expect(await agent.run('leave')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^warning: this strands .*: shop\/db on h4\nthe voters/),
+  })
 })

@@ -215,6 +215,12 @@ class Reporter extends Session {
     }
     const answers = {
       'GET /v1/status': { plan: this.site },
+      'GET /v1/volumes': {
+        items: [
+          { claim: 'shop/new', node: 'a', createdAt: 2 },
+          { claim: 'shop/old', node: 'b', createdAt: 0 },
+        ],
+      },
       'GET /v1/backups': { items: [] },
       'GET /v1/access': { banned: this.site.banned.map((nodeId) => ({ nodeId, name: nodeId.at(-1) })) },
     }
@@ -230,6 +236,12 @@ describe('muster recover', () => {
     node('b', { ...off, role: 'worker' }),
   ]
   const request = { serial: 7, first: idOf('a'), backup: '', newKeys: false }
+
+  it('names the volumes of the lost nodes', async () => {
+    const session = new Reporter(siteOf(majorityLost), false)
+    await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/Stranded: .*: shop\/old on b\./)
+  })
 
   it('signs nothing that the operator has not confirmed', async () => {
     const session = new Reporter(siteOf(majorityLost), false)
@@ -331,6 +343,12 @@ describe('muster restore', () => {
     const session = new Reporter(siteOf([node('a', { isReady: true })], { epoch: 1, request }), false)
     await expect(restore(session, '', {})).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
     expect(session.reviews[0]?.text).toMatch(/, pinned, .*It has finished, and this repeats it/s)
+  })
+
+  it('names the volumes that are newer than the backup', async () => {
+    const session = new Reporter(siteOf([node('a', { isReady: true })]), false)
+    await expect(restore(session, '', {})).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
+    expect(session.reviews[0]?.text).toMatch(/Orphaned: .*: shop\/new on a\./)
   })
 
   it("says that another cluster's backup replaces everything", async () => {

@@ -23,6 +23,7 @@ import type { ApiAddressController } from '../api-address.ts'
 import type { TimedK3s } from '../clock/timed-k3s.ts'
 import type { Encryption } from '../encryption/index.ts'
 import type { ManifestGuard } from '../manifests/guard.ts'
+import type { VolumeInventory } from '../volumes/inventory.ts'
 import type { Netboot } from '../netboot.ts'
 import { interfaceAddresses, netcheckOf } from '../netcheck.ts'
 import type { Components, NetworkInspection } from '../../components/index.ts'
@@ -90,6 +91,7 @@ export interface ApiComponents {
   readonly site: SiteService
   readonly encryption?: Pick<Encryption, 'condition' | 'recoveryKey'>
   readonly manifests?: Pick<ManifestGuard, 'condition'>
+  readonly volumes?: Pick<VolumeInventory, 'items' | 'list'>
   readonly netboot: Pick<Netboot, 'status' | 'open' | 'close'>
   readonly recording?: Pick<Observing, 'onRequest'>
   readonly time?: Pick<TimedK3s, 'conditions' | 'waiting'>
@@ -171,6 +173,7 @@ export class ApiServer {
         pods: this.#components.pods?.conditions(view),
         backedUp: this.#components.backups.condition,
         manifestsCurrent: this.#components.manifests?.condition,
+        volumes: this.#components.volumes,
         diskEncrypted: this.#components.encryption?.condition(),
         time: this.#components.time?.conditions,
       },
@@ -218,6 +221,11 @@ export class ApiServer {
       },
       'GET /v1/conditions': () => dated(presentConditions(agent.view(), this.status())),
       'GET /v1/addresses': () => presentAddresses(agent.view()),
+      'GET /v1/volumes': () => {
+        const { volumes } = this.#components
+        if (volumes === undefined) throw notYet('this agent keeps no list of volumes')
+        return volumes.list(agent.view())
+      },
       'GET /v1/plan': () => {
         const plan = presentPlan(agent.view())
         if (plan === undefined) throw notYet('there is no certified plan yet')

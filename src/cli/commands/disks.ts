@@ -8,7 +8,7 @@ import { keepHeapSmall } from '../../system/small-heap.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
 import type { UpgradeResult } from '../../os/install/upgrade-image.ts'
-import { rootOf, socketPathOf, statusOf } from '../agent-access.ts'
+import { clientOf, optionsOf, rootOf, socketPathOf, statusOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -400,6 +400,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const { resetScope } = await import('../../os/install/reset-data-disks.ts')
   const { lines, dataDisks } = await resetScope(root, level)
   terminal.stderr.write(`${lines.join('\n')}\n`)
+  if (level !== 'soft') await printOwnVolumes(invocation).catch(() => undefined)
   if (flags.isSet('dry-run')) return 0
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
@@ -421,6 +422,16 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
+}
+
+/** Throws if the agent is unreachable, or too old to know them. */
+async function printOwnVolumes(invocation: Invocation): Promise<void> {
+  const { items } = await (await clientOf(invocation)).volumes(optionsOf(invocation))
+  const { assignment } = await statusOf(invocation)
+  for (const { name, claim, path } of items.filter(({ node }) => node === assignment?.name))
+    invocation.terminal.stderr.write(
+      `warning: this node has the only copy of the volume ${claim || name}${path && `, in ${path}`}\n`,
+    )
 }
 
 async function leaveIfPossible(

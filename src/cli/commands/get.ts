@@ -13,6 +13,7 @@ import {
   nodeColumns,
   peerColumns,
   planText,
+  volumesText,
 } from '../resources.ts'
 
 /** Makes a command that reads one resource and prints it. */
@@ -45,6 +46,12 @@ export const getCommands: readonly Command[] = [
     ),
     aliases: [['get', 'members']],
   },
+  readCommand(
+    'get volumes',
+    'List the local volumes, with their node and state',
+    (client, options) => client.volumes(options),
+    volumesText,
+  ),
   readCommand(
     'get plan',
     'Show the plan that the voters agreed on',

@@ -18,6 +18,7 @@ import type {
   SigningReview,
   WaitOptions,
 } from '../types.ts'
+import { readVolumes, volumeNames } from '../volumes.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import {
@@ -205,6 +206,7 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
       `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
     ],
     ...describeSource(site, intent),
+    ...(await describeVolumes(session, site, intent)),
     isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
     newKeys && [
       'New keys',
@@ -221,6 +223,33 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
     .join('')
   const nodes = [first, ...absent].map(({ name, nodeId }) => namedNode(name, nodeId))
   await session.confirm({ action, nodes, addresses, settings: {}, text })
+}
+
+async function describeVolumes(
+  session: Session,
+  site: RecoveryResource,
+  { source }: Intent,
+): Promise<readonly (readonly [string, string] | false)[]> {
+  const list = await readVolumes(session)
+  const here = site.items.filter((node) => isHere(site, node)).map(({ name }) => name)
+  const stranded = volumeNames(list, ({ node }) => !here.includes(node))
+  const backup = typeof source === 'string' ? undefined : source.manifest
+  const isForeign = backup !== undefined && backup.clusterId !== site.clusterId
+  const orphaned = volumeNames(
+    list,
+    ({ createdAt }) => isForeign || createdAt >= (backup?.takenAt ?? Infinity),
+  )
+  return [
+    stranded !== '' && ['Stranded', `Volumes of absent nodes: ${stranded}. Their pods cannot run elsewhere.`],
+    orphaned !== '' && [
+      'Orphaned',
+      `Volumes that the backup does not know: ${orphaned}. Their data stays on disk, unused.`,
+    ],
+    isForeign && [
+      'Volumes',
+      "The backup's local volumes have no data here. `muster get volumes` lists them afterwards.",
+    ],
+  ]
 }
 
 function describeSource(

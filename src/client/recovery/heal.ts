@@ -47,7 +47,7 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
   const lines = [
     `Keeps:   ${namesOf(keep.nodes)}, with their Kubernetes objects`,
     `Drops:   The objects of ${namesOf(drop.nodes)}. Nothing is merged. Servers keep their database as an encrypted backup.`,
-    `Then:    Those nodes stop their pods and join this side. Volumes are not touched.`,
+    `Then:    Those nodes stop their pods and join this side. Their volumes stay on disk, orphaned unless this side knows them.`,
     ...nodes.map(({ name, fingerprint }) => `Admits:  ${name} (${fingerprint})`),
     ...bans.map((id) => `Bans:    ${nameOf(id)}, as the other side has`),
   ]

@@ -1370,6 +1370,32 @@ export const conditionCatalogue = {
       },
     ],
   },
+  VolumesAvailable: {
+    meaning:
+      'Whether every [local volume](first-application.md#stranded-volumes) has its node and its data. Shown only if there are any; it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['Available'], cause: 'This node knows of no volume that is stranded.' },
+      {
+        status: 'false',
+        reasons: ['VolumesStranded', 'VolumesUnreachable'],
+        cause: "A volume's node is no longer in the cluster, or has been dead for `dead_after`.",
+        action: 'Bring the node back, or delete the claim and its PersistentVolume to start empty.',
+      },
+      {
+        status: 'false',
+        reasons: ['VolumeDataMissing'],
+        cause: 'A volume names this node, but its directory is not there. The machine was reset or replaced.',
+        action: 'Copy the data back to its path, or delete the claim to start empty.',
+      },
+      {
+        status: 'false',
+        reasons: ['VolumesOrphaned'],
+        cause:
+          'This node has the directory of a volume that the cluster does not know, for example after a restore.',
+        action: 'Copy what you need into a new volume, then delete the directory.',
+      },
+    ],
+  },
   ManifestsCurrent: {
     meaning:
       'Whether this server lets k3s apply all its [manifests](first-application.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',

@@ -1,0 +1,151 @@
+import { basename, dirname, join } from 'node:path'
+import { exists, namesIn } from '../../system/files.ts'
+import type { KubeApi } from './kube-api.ts'
+import type { K3sLayout } from './layout.ts'
+
+/** A PersistentVolume whose data is on one node. */
+export interface LocalVolume {
+  readonly name: string
+  /** `namespace/name`; empty if it was never bound. */
+  readonly claim: string
+  readonly node: string
+  /** Empty if a driver keeps the data. */
+  readonly path: string
+  /** Seconds since 1970; 0 if unknown. */
+  readonly createdAt: number
+}
+
+/** How this node's disk differs from the cluster's list. */
+export interface DiskFindings {
+  readonly missing: readonly LocalVolume[]
+  readonly orphaned: readonly LocalVolume[]
+}
+
+interface Requirement {
+  readonly key: string
+  readonly operator: string
+  readonly values?: readonly string[]
+}
+
+interface PersistentVolume {
+  readonly metadata: { readonly name: string; readonly creationTimestamp?: string }
+  readonly spec: {
+    readonly claimRef?: { readonly namespace: string; readonly name: string }
+    readonly local?: { readonly path: string }
+    readonly hostPath?: { readonly path: string }
+    readonly nodeAffinity?: {
+      readonly required?: {
+        readonly nodeSelectorTerms: readonly Partial<
+          Record<'matchExpressions' | 'matchFields', readonly Requirement[]>
+        >[]
+      }
+    }
+  }
+}
+
+const metadata = { name: 'muster-volumes' }
+const configMaps = '/api/v1/namespaces/kube-system/configmaps'
+const configMap = `${configMaps}/${metadata.name}`
+const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system'
+
+/** The directories of local-path: volume, namespace and claim. */
+const directoryName = /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)$/
+
+/** The cluster's local volumes. Only servers may list PersistentVolumes, so they keep a ConfigMap for the workers. */
+export class Volumes {
+  readonly #layout: K3sLayout
+  readonly #api: Pick<KubeApi, 'ask'>
+
+  constructor(layout: K3sLayout, api: Pick<KubeApi, 'ask'>) {
+    this.#layout = layout
+    this.#api = api
+  }
+
+  /** Undefined if the API does not respond, or no server has published the list. */
+  async list(as: 'server' | 'agent'): Promise<readonly LocalVolume[] | undefined> {
+    if (as === 'agent') {
+      const text = await this.#published(as)
+      return text === undefined ? undefined : (JSON.parse(text) as readonly LocalVolume[])
+    }
+    const answer = await this.#api.ask(as, { path: '/api/v1/persistentvolumes' })
+    const { items } = (answer?.body ?? {}) as { readonly items?: readonly PersistentVolume[] }
+    return items?.flatMap((volume) => localVolumeOf(volume) ?? [])
+  }
+
+  /** On a server. Whatever fails is retried by the next call. */
+  async publish(volumes: readonly LocalVolume[]): Promise<void> {
+    const data = { volumes: JSON.stringify(volumes) }
+    const before = await this.#published('server')
+    if (before === data.volumes) return
+    if (before !== undefined)
+      return void (await this.#api.ask('server', { path: configMap, method: 'PATCH', body: { data } }))
+    const rules = [
+      { apiGroups: [''], resources: ['configmaps'], resourceNames: [metadata.name], verbs: ['get'] },
+    ]
+    const binding = {
+      roleRef: { kind: 'Role', ...metadata },
+      subjects: [{ kind: 'Group', name: 'system:nodes' }],
+    }
+    for (const [path, content] of [
+      [`${rbac}/roles`, { rules }],
+      [`${rbac}/rolebindings`, binding],
+      [configMaps, { data }],
+    ] as const) {
+      const answer = await this.#api.ask('server', { path, method: 'POST', body: { metadata, ...content } })
+      if (answer?.status !== 201 && answer?.status !== 409) return
+    }
+  }
+
+  /** Compares the list with the disk of this node, which has this name. */
+  async inspect(volumes: readonly LocalVolume[], node: string): Promise<DiskFindings> {
+    const { root, data } = this.#layout
+    const onDisk = (path: string): string => (path.startsWith(root) ? path : join(root, path))
+    const provisioned = volumes.filter(({ path }) => directoryName.test(basename(path)))
+    const missing: LocalVolume[] = []
+    for (const volume of volumes.filter((one) => one.node === node && one.path !== ''))
+      if (!(await exists(onDisk(volume.path)))) missing.push(volume)
+    const known = new Set(provisioned.map(({ path }) => basename(path)))
+    const orphaned: LocalVolume[] = []
+    const parents = provisioned.filter((one) => one.node === node).map(({ path }) => dirname(onDisk(path)))
+    for (const parent of new Set([join(data, 'storage'), ...parents]))
+      for (const entry of await namesIn(parent)) {
+        const [, name, namespace, claim] = directoryName.exec(entry) ?? []
+        if (name !== undefined && !known.has(entry))
+          orphaned.push({
+            name,
+            claim: `${namespace}/${claim}`,
+            node,
+            path: join(parent, entry),
+            createdAt: 0,
+          })
+      }
+    return { missing, orphaned }
+  }
+
+  async #published(as: 'server' | 'agent'): Promise<string | undefined> {
+    const answer = await this.#api.ask(as, { path: configMap })
+    return (answer?.body as { readonly data?: { readonly volumes?: string } } | undefined)?.data?.volumes
+  }
+}
+
+function localVolumeOf({
+  metadata: { name, creationTimestamp = '' },
+  spec,
+}: PersistentVolume): LocalVolume | undefined {
+  const nodes = (spec.nodeAffinity?.required?.nodeSelectorTerms ?? [])
+    .flatMap(({ matchExpressions = [], matchFields = [] }) => [...matchExpressions, ...matchFields])
+    .filter(
+      ({ key, operator }) => operator === 'In' && ['kubernetes.io/hostname', 'metadata.name'].includes(key),
+    )
+    .flatMap(({ values = [] }) => values)
+  const [node, other] = new Set(nodes)
+  if (node === undefined || other !== undefined) return undefined
+  const { claimRef, local, hostPath } = spec
+  return {
+    name,
+    claim: claimRef === undefined ? '' : `${claimRef.namespace}/${claimRef.name}`,
+    node,
+    path: (local ?? hostPath)?.path ?? '',
+    createdAt: Date.parse(creationTimestamp) / 1_000 || 0,
+  }
+}

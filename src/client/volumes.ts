@@ -1,0 +1,40 @@
+import type { VolumeItem, VolumeList } from '../api/site-resources.ts'
+import { printable } from './review.ts'
+import type { Session } from './session.ts'
+
+// Commands name the volumes that they strand. That never stops one: an agent before 0.4.0 has no list.
+
+/** Warns of the volumes on these nodes; by default, on the node that the client talks to. */
+export async function warnOfStranding(session: Session, nodes?: readonly string[]): Promise<void> {
+  const list = await readVolumes(session)
+  if (list === undefined) return
+  const names = nodes ?? [(await session.call('GET /v1/status')).assignment?.name]
+  const text = volumeNames(list, ({ node }) => names.includes(node))
+  if (text !== '')
+    session.warn(
+      'volumes-stranded',
+      `this strands local volumes, whose data is neither moved nor backed up: ${text}`,
+    )
+  else if (list.source === 'none' && names.some(Boolean))
+    session.warn(
+      'volumes-unknown',
+      'this node has no list of volumes yet, so it cannot tell whether any are stranded',
+    )
+}
+
+export function readVolumes(session: Session): Promise<VolumeList | undefined> {
+  return session.call('GET /v1/volumes').catch(() => void session.signal.throwIfAborted())
+}
+
+/** Empty if none is affected. */
+export function volumeNames(
+  list: VolumeList | undefined,
+  isAffected: (volume: VolumeItem) => boolean,
+): string {
+  const names = (list?.items ?? [])
+    .filter(isAffected)
+    .map(({ name, claim, node }) => `${claim || name} on ${node}`)
+  const caveat =
+    names.length > 0 && list?.source === 'cache' ? ' (as of the last response of the Kubernetes API)' : ''
+  return printable(names.join(', ') + caveat)
+}

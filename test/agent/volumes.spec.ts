@@ -1,0 +1,108 @@
+// Proves that servers and workers name every volume that has lost its node or its data, also without an API.
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import type { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
+import { layoutUnder } from '../../src/adapters/k3s/layout.ts'
+import { Volumes } from '../../src/adapters/k3s/volumes.ts'
+import { volumesAvailable } from '../../src/agent/volumes/condition.ts'
+import { VolumeInventory } from '../../src/agent/volumes/inventory.ts'
+import { defaultSpec } from '../../src/core/model/spec.ts'
+import type { NodeView } from '../../src/core/node.ts'
+import { JsonCache } from '../../src/system/json-cache.ts'
+
+const name = `pvc-${'a'.repeat(36)}`
+const path = `/var/lib/rancher/k3s/storage/${name}_shop_db`
+const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['h2'] }]
+const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } }
+const local = {
+  metadata: { name },
+  spec: { claimRef: { namespace: 'shop', name: 'db' }, local: { path }, nodeAffinity },
+}
+const nfs = { metadata: { name: 'nfs' }, spec: {} }
+
+/** The server h1, and the workers h2 and h3. The volume is on h2. */
+function newSite() {
+  const root = mkdtempSync(join(tmpdir(), 'muster-volumes-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  mkdirSync(join(root, 'h2', path), { recursive: true })
+  const world = { items: [local, nfs], nodes: ['h1', 'h2', 'h3'], banned: [], dead: '', hasApi: true, now: 0 }
+  let configMap: unknown
+  const ask: KubeApi['ask'] = async (as, request) => {
+    if (!world.hasApi) return undefined
+    if (request.path.includes('configmaps'))
+      return { status: 201, body: (configMap = request.body ?? configMap) }
+    return as === 'server' ? { status: 201, body: { items: world.items } } : { status: 403, body: {} }
+  }
+  const start = (self: string) => {
+    const view = (): NodeView => {
+      const assignments = world.nodes.map((id) => ({
+        nodeId: id,
+        name: id,
+        role: id === 'h1' ? 'control-plane' : 'worker',
+      }))
+      const members = world.nodes.map((nodeId) => ({
+        record: { nodeId },
+        liveness: nodeId === world.dead ? 'dead' : 'alive',
+        since: 0,
+      }))
+      const chain = { newest: { plan: { body: { assignments } } } }
+      return {
+        chain,
+        membership: { self, members },
+        door: world,
+        spec: defaultSpec,
+        now: world.now,
+      } as unknown as NodeView
+    }
+    const inventory = new VolumeInventory({
+      volumes: new Volumes(layoutUnder(join(root, self)), { ask }),
+      cache: new JsonCache(join(root, `${self}.json`)),
+      ...{ view, now: () => world.now, logger: { warn: () => undefined } },
+    })
+    // With an aborted signal, it polls once.
+    return () => inventory.run(AbortSignal.abort()).then(() => volumesAvailable(inventory.items(view())))
+  }
+  return { world, start, data: join(root, 'h2', path) }
+}
+
+const naming = (reason: string) => ({
+  status: 'false',
+  reason,
+  message: expect.stringMatching(/^1 volume .*: shop\/db on h2\.$/),
+})
+
+it.each([
+  ['has left', { nodes: ['h1', 'h3'] }, 'VolumesStranded'],
+  ['is banned', { banned: ['h2'] }, 'VolumesStranded'],
+  ['is dead', { dead: 'h2', now: defaultSpec.timers.deadAfterMs }, 'VolumesUnreachable'],
+])('names the volume of a node that %s, even after a restart without an API', async (_, change, reason) => {
+  const { world, start } = newSite()
+  for (const node of ['h1', 'h3']) expect(await start(node)()).toMatchObject({ status: 'true' })
+  Object.assign(world, change, { hasApi: false })
+  for (const node of ['h1', 'h3']) expect(await start(node)()).toMatchObject(naming(reason))
+})
+
+it('names the volume that a reinstalled machine lacks, until its data is back', async () => {
+  const { world, start, data } = newSite()
+  await start('h1')()
+  rmSync(data, { recursive: true })
+  const poll = start('h2')
+  expect(await poll()).toMatchObject({ status: 'true' })
+  world.now = 60_000
+  expect(await poll()).toMatchObject(naming('VolumeDataMissing'))
+  mkdirSync(data)
+  expect(await poll()).toMatchObject({ status: 'true' })
+})
+
+it('names the data that a restored cluster does not know', async () => {
+  const { world, start } = newSite()
+  const [server, worker] = [start('h1'), start('h2')]
+  await server()
+  world.items = []
+  await server()
+  expect(await worker()).toBeUndefined()
+  world.now = 60_000
+  expect(await worker()).toMatchObject(naming('VolumesOrphaned'))
+})
