@@ -108,6 +108,8 @@ export function presentMembers(view: NodeView): MemberList {
     liveness,
     phase: record.phase,
     note: record.note,
+    // No record of a banned node is accepted, so its last one would say ready forever.
+    ...(view.door.banned.includes(record.nodeId) ? ({ phase: '', note: 'banned' } as const) : {}),
     ...placeOf(record.nodeId),
     ...(isWitness(record) ? { witness: true } : {}),
     ...announced(record.facts.version),

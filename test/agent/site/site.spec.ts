@@ -1,6 +1,7 @@
 // Proves with production nodes on a virtual clock what one node shows of the others, when it asks, and what a lying one achieves.
 import { decode, encode } from 'cborg'
 import { describe, expect, it } from 'vitest'
+import { presentMembers } from '../../../src/agent/api/present.ts'
 import { nextHop } from '../../../src/agent/site/exchange.ts'
 import { hopsMax } from '../../../src/agent/site/wire.ts'
 import type { SiteNode, SiteResource } from '../../../src/api/site-resources.ts'
@@ -186,4 +187,11 @@ it('a question reaches any of 1000 nodes that each have only 16 links', () => {
       at = nextHop(viewOf(at), target, hops === 0)
     expect(at).toBe(target)
   }
+})
+
+it('does not list a banned node with the last phase that it reported', () => {
+  const view = ObservedCluster.active({ count: 3 }).view(0)
+  const { items } = presentMembers({ ...view, door: { ...view.door, banned: [virtualId(2)] } })
+  const itemOf = (index: number) => items.find(({ nodeId }) => nodeId === virtualId(index))
+  expect([itemOf(1), itemOf(2)]).toMatchObject([{ phase: 'k3s-ready' }, { phase: '', note: 'banned' }])
 })
