@@ -67,6 +67,7 @@ export function writeLabImage(
     data: Buffer.from(`${JSON.stringify(image)}\n`),
     kernel: Buffer.concat([noise('kernel', kernelBytes / 2), noise(image.version, kernelBytes / 2)]),
     loader: noise('loader', 4_096),
+    hasRecipes: true,
   })
   const encoded = encodeManifest(manifest)
   mkdirSync(directory, { recursive: true })

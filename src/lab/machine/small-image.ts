@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import { levelMax } from '../../core/model/level.ts'
-import { kernelParameters, levelName } from '../../os/model/layout.ts'
+import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
+import { encodeRecipes, recipeOf, recipesSection } from '../../os/netboot/entry-recipes.ts'
 
 // Small images with everything a real one has, except a signature: a hash tree of one level, and unified kernel images as
 // PE files.
@@ -30,6 +31,8 @@ export interface SmallImageParts {
   readonly loader: Uint8Array
   /** The protocol level that it claims to support; by default that of this muster, which lab hosts run. */
   readonly level?: number | undefined
+  /** Whether `installed.efi` says how to rebuild the other boot entries, which network boot needs. */
+  readonly hasRecipes?: boolean
 }
 
 /** An image with this content. The same content always makes the same bytes. */
@@ -43,7 +46,7 @@ export function smallImage(parts: SmallImageParts): SmallImage {
   const tree = treeOf(padded, blocks, salt)
   const imageId = hashBlock(salt, tree).toString('hex')
   const root = Buffer.concat([padded, Buffer.alloc(blockBytes, 'verity superblock'), tree])
-  const entry = (mode: string, name: string): Uint8Array =>
+  const entry = (mode: string, name: string, more: readonly Section[] = []): Buffer =>
     smallUki(
       `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n`,
       [
@@ -54,11 +57,14 @@ export function smallImage(parts: SmallImageParts): SmallImage {
         'panic=5',
       ].join(' '),
       kernel,
+      more,
     )
+  const recovery = entry('recovery', 'muster-recovery')
+  const recipes = parts.hasRecipes === true ? [recipesOf(recovery, entry('live', 'muster'), kernel)] : []
   const files: ImageBytes = {
     'root.img': root,
-    'installed.efi': entry('installed', 'muster'),
-    'recovery.efi': entry('recovery', 'muster-recovery'),
+    'installed.efi': entry('installed', 'muster', recipes),
+    'recovery.efi': recovery,
     'loader.efi': loader,
   }
   const digest = (bytes: Uint8Array): { readonly bytes: number; readonly sha256: string } => ({
@@ -75,12 +81,29 @@ export function smallImage(parts: SmallImageParts): SmallImage {
   return { manifest, files }
 }
 
+interface Section {
+  readonly name: string
+  readonly bytes: Uint8Array
+}
+
+function recipesOf(recovery: Buffer, installer: Buffer, kernel: Uint8Array): Section {
+  const shared = [[{ section: '.linux' }, Buffer.from(kernel)]] as const
+  const recipes = { 'recovery.efi': recipeOf(recovery, shared), [netbootFile]: recipeOf(installer, shared) }
+  return { name: recipesSection, bytes: encodeRecipes(recipes) }
+}
+
 /** A PE file with the sections that matter. */
-function smallUki(release: string, commandLine: string, kernel: Uint8Array): Uint8Array {
+function smallUki(
+  release: string,
+  commandLine: string,
+  kernel: Uint8Array,
+  more: readonly Section[],
+): Buffer {
   const sections = [
     { name: '.osrel', bytes: Buffer.from(release) },
     { name: '.cmdline', bytes: Buffer.from(commandLine) },
     { name: '.linux', bytes: kernel },
+    ...more,
   ]
   const head = Buffer.alloc(1_024)
   head.write('MZ')
