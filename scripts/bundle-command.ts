@@ -5,7 +5,7 @@ import { embedPage, pageLibrary } from './embed-page.ts'
 import { embedTexts } from './embed-texts.ts'
 import { asciiOnly, leanStart } from './lean-bundle.ts'
 
-const entry = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
+const command = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
 
 /**
  * Bundles the command into one minified program, which looks for native modules from the directory of `file`. Returns
@@ -14,6 +14,7 @@ const entry = fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))
 export async function bundleCommand(
   file: string,
   plugins: readonly Plugin[] = [],
+  entry: string = command,
 ): Promise<readonly string[]> {
   const { output } = await build({
     input: entry,

@@ -1,4 +1,4 @@
-// Records for `test/vm/every-prefix.spec.ts` what an emulated machine writes to its disk during an installation and an
+// Records for `test/vm/every-prefix.system.ts` what an emulated machine writes to its disk during an installation and an
 // upgrade: `node scripts/record-disk.ts`. Needs root and QEMU, and without KVM a quarter of an hour.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -12,7 +12,10 @@ import type { Figure } from './figures.ts'
 const giveUpMs = 1_800_000
 
 /** Tests that cut the power after every single write of an installation and an upgrade. */
-const powerCutTests = ['test/os/install/power-cut.spec.ts', 'test/vm/every-prefix.spec.ts']
+const powerCutTests = [
+  ['test/os/install/power-cut.spec.ts'],
+  ['--config', 'vitest.system.config.ts', 'test/vm/every-prefix.system.ts'],
+]
 
 /**
  * Boots the image on emulated machines, `runs` times: one machine that installs itself and starts from its disk, then
@@ -48,7 +51,8 @@ export async function measureMachines(source: string, runs: number): Promise<rea
       })
       await withMachines(iso, 3, async (lab) => void seconds.charter.push(await reach(lab, 'chartered')))
       const begin = performance.now()
-      must(['node_modules/vitest/vitest.mjs', 'run', ...powerCutTests])
+      process.env['MUSTER_TEST_EXHAUSTIVE'] = '1'
+      for (const words of powerCutTests) must(['node_modules/vitest/vitest.mjs', 'run', ...words])
       seconds.cuts.push((performance.now() - begin) / 1_000)
     }
   } finally {

@@ -13,7 +13,7 @@ export interface Alert {
 
 const isFalse = (type: string): string => `muster_condition{type="${type}",status="false"} == 1`
 
-/** test/agent/metrics/alerts.spec.ts has a fault for each. */
+/** test/agent/metrics/alerts.system.ts has a fault for each. */
 export const alerts: readonly Alert[] = [
   {
     alert: 'MusterAgentDown',

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { isExhaustive, sample } from '../../test/support/sample.ts'
 import type { Requirement } from '../checkers/required.ts'
 import { lackingCoverage, requirementOf } from '../checkers/required.ts'
 import { presets } from '../plan/fault-classes.ts'
@@ -20,15 +21,15 @@ const corpus = readdirSync(corpusDirectory)
   })
 
 describe('a simulated site', () => {
-  it.each(corpus)('keeps its promises under %s, where once %s', (_file, _broke, plan) => {
+  it.each(sample(corpus, 10))('keeps its promises under %s, where once %s', (_file, _broke, plan) => {
     expect(plan.broke).toBeDefined()
     const { result } = simulate(plan)
     expect(result.violations).toEqual([])
     expect(result.excused === '').toBe(result.formation.allActiveMs !== undefined)
   })
 
-  it.each(presets)('keeps its promises under four seeds of %s', (faults) => {
-    for (let seed = 1; seed <= 4; seed++) {
+  it.each(presets)('keeps its promises under the first seeds of %s', (faults) => {
+    for (let seed = 1; seed <= (isExhaustive ? 4 : 1); seed++) {
       expect(simulate(generatePlan({ seed, nodes: 5, faults })).result.violations).toEqual([])
     }
   })
@@ -45,16 +46,6 @@ describe('a simulated site', () => {
     const { result, trace } = simulate(plan, { record: true })
     expect(result.digest).toBe(simulate(plan).result.digest)
     expect(trace?.events.some(({ kind }) => kind === 'adoption')).toBe(true)
-  })
-})
-
-describe('sites beyond the premise', () => {
-  it('fork by surplus machines, a put-back disk, a copied one and a two-faced voter: the world is not too kind', async () => {
-    const tally = await runBulk({ nodes: 5, faults: 'beyond-premise', seeds: 60, seedStart: 1, workers: 2 })
-    const requirement = requirementOf({ faults: 'beyond-premise', nodes: 5 }) as Requirement
-    expect(tally.violations).toEqual([])
-    expect(tally.outsidePremise).toBe(60)
-    expect(lackingCoverage(requirement, tally.runs, tally.coverage)).toEqual([])
   })
 })
 

@@ -1,6 +1,7 @@
 // Proves that a run depends on its plan alone, and that sites of other shapes keep their promises too.
 import { describe, expect, it } from 'vitest'
 
+import { isExhaustive } from '../../test/support/sample.ts'
 import type { GenerateOptions } from '../plan/generate.ts'
 import { generatePlan } from '../plan/generate.ts'
 import { planSchema } from '../plan/plan.ts'
@@ -27,7 +28,7 @@ describe('no promise is broken', () => {
     ['by a hostile birth without a number', { seed: 2_085, nodes: 5, faults: 'hostile', expect: 'auto' }, 15],
     ['by a lost question about votes', { seed: 1_040, nodes: 6, faults: 'hostile', expect: 3 }, 1],
   ])('%s', (_, options, count) => {
-    for (let seed = options.seed; seed < options.seed + count; seed++) {
+    for (let seed = options.seed; seed < options.seed + (isExhaustive ? count : 1); seed++) {
       const { violations } = simulate(generatePlan({ ...options, seed })).result
       expect({ seed, violations }).toEqual({ seed, violations: [] })
     }

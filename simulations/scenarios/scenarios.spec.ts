@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { sample } from '../../test/support/sample.ts'
 import { planSchema } from '../plan/plan.ts'
 import type { Claim, HostLook, Look } from './claims.ts'
 import { claimForms, judgeClaim, readClaim, silent } from './claims.ts'
@@ -287,7 +288,7 @@ describe('the guide', () => {
   /** Moments of virtual time differ with every change of the core. */
   const timeless = (text: string): string => text.replaceAll(/\d+\.\ds/g, '…s')
 
-  it.each(examples)('shows %s, and what comes of it', async (name) => {
+  it.each(sample(examples, examples.length))('shows %s, and what comes of it', async (name) => {
     const [, ...yaml] = readFileSync(`${folder}${name}`, 'utf8').split('\n')
     expect(guide).toContain(`\`\`\`yaml\n${yaml.join('\n')}\`\`\`\n`)
     const report = await runScenario(`${folder}${name}`)

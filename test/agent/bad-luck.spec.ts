@@ -13,9 +13,10 @@ import { tokenPrimitives } from '../../src/components/index.ts'
 import { deriveKeys } from '../../src/core/token/key-schedule.ts'
 import { parseToken } from '../../src/core/token/text.ts'
 import { certifiedCharter } from '../core/consensus/decisions.ts'
+import { bundled } from '../support/bundled.ts'
 import { timeFactor } from '../support/time-factor.ts'
 
-const main = join(import.meta.dirname, '../../src/cli/main.ts')
+const main = bundled(join(import.meta.dirname, '../../src/cli/main.ts'))
 const directory = mkdtempSync(join(tmpdir(), 'muster-bad-luck-'))
 const { token } = newNetwork({ name: 'site' })
 const mistyped = `${token.slice(0, 30)}${token[30] === 'a' ? 'b' : 'a'}${token.slice(31)}`

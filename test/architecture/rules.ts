@@ -210,7 +210,11 @@ function checkFile(file: SourceFile): Violation[] {
   const broken = (rule: RuleName, detail: string): void => {
     found.push({ rule, file: file.path, detail })
   }
-  if (!/^[a-z0-9]+(-[a-z0-9]+)*(\.(spec|lab|vm|config|d))?\.tsx?$/.test(file.path.split('/').at(-1) ?? '')) {
+  if (
+    !/^[a-z0-9]+(-[a-z0-9]+)*(\.(spec|system|lab|vm|config|d))?\.tsx?$/.test(
+      file.path.split('/').at(-1) ?? '',
+    )
+  ) {
     broken('file-name', 'file names are kebab-case')
   }
   for (const each of file.imports) {

@@ -1,13 +1,9 @@
-import { existsSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
 import axe from 'axe-core'
 import { type Browser, chromium, type Page } from 'playwright-core'
+import { findProgram } from './tools.ts'
 
 /** Path of Chromium; undefined if it is not installed. */
-export const chromiumPath: string | undefined = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .map((directory) => join(directory, 'chromium'))
-  .find(existsSync)
+export const chromiumPath: string | undefined = findProgram('chromium')
 
 /** Starts a Chromium that makes no requests of its own. */
 export function launchBrowser(): Promise<Browser> {

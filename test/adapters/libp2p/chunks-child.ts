@@ -1,5 +1,5 @@
 // Runs the suite of port PieceExchange on real hosts, all in the network namespace it was started in, and prints one JSON
-// line a case. The child of chunk-exchange.spec.ts.
+// line a case. The child of chunk-exchange.system.ts.
 import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts'
 import type { RealNetwork } from './chunk-site.ts'
 import { startSite } from './chunk-site.ts'

@@ -1,10 +1,11 @@
 // What the specs of this folder share: starting a real host in a namespace and waiting for its events.
 import { fileURLToPath } from 'node:url'
 import type { NetworkEvent, PeerStatus, Reach } from '../../../src/core/ports.ts'
+import { bundled } from '../../support/bundled.ts'
 import type { NetHost, NetProcess } from '../../support/netns.ts'
 import type { ChildInit, Command } from './network-child.ts'
 
-const program = fileURLToPath(new URL('network-child.ts', import.meta.url))
+const program = bundled(fileURLToPath(new URL('network-child.ts', import.meta.url)))
 
 /** A real host under test. */
 export interface TestHost {

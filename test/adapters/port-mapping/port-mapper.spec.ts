@@ -1,4 +1,4 @@
-// Proves with a played router how long ports stay open after a power loss. (test/lab/port-mapping.spec.ts has a real one.)
+// Proves with a played router how long ports stay open after a power loss. (test/lab/port-mapping.system.ts has a real one.)
 import { expect, it, vi } from 'vitest'
 import { PortMapper } from '../../../src/adapters/port-mapping/port-mapper.ts'
 import type { Lease } from '../../../src/adapters/port-mapping/router.ts'

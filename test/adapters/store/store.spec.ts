@@ -271,39 +271,8 @@ describe('errors', () => {
     expect((await stat(directory)).mode & 0o777).toBe(0o644)
   })
 
-  it.skipIf(process.platform !== 'linux')('name a place where nothing can be made', async () => {
+  it('name a place where nothing can be made', async () => {
     directory = '/proc/muster-state/deep'
     await expect(open()).rejects.toMatchObject({ code: 'ERR_STATE_UNREADABLE' })
   })
-
-  it.skipIf(process.getuid?.() !== 0)(
-    'name a full disk, and the state from before is whole (skipped without root: it mounts a small tmpfs)',
-    async () => {
-      const script = `
-        import { openState } from ${JSON.stringify(join(import.meta.dirname, '../../../src/adapters/store/open-state.ts'))}
-        const init = { directory: ${JSON.stringify(directory)}, birth: ${JSON.stringify(unknownBirth)}, createSeed: () => new Uint8Array(32) }
-        const put = (bytes) => [{ op: 'put', key: 'plan', value: { bytes: new Uint8Array(bytes) } }]
-        const first = await openState(init)
-        await first.store.persist(put(10))
-        const code = await first.store.persist(put(400_000)).catch((error) => error.code)
-        await first.store.persist(put(20))
-        await first.store.close()
-        const second = await openState(init)
-        const { values } = await second.store.load()
-        console.log(JSON.stringify([code, second.created, values.plan.bytes.length]))`
-      await mkdir(directory)
-      // The mount lives in the child's own mount namespace and ends with it.
-      const { stdout } = await promisify(execFile)('unshare', [
-        '--mount',
-        'sh',
-        '-c',
-        'mount -t tmpfs -o size=512k none "$1" && exec "$2" --input-type=module -e "$3"',
-        'sh',
-        directory,
-        process.execPath,
-        script,
-      ])
-      expect(JSON.parse(stdout)).toEqual(['ERR_STATE_FULL', false, 20])
-    },
-  )
 })

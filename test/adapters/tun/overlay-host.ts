@@ -1,4 +1,4 @@
-// One node's data plane as a process of its own, driven by JSON lines: the child of overlay-device.spec.ts.
+// One node's data plane as a process of its own, driven by JSON lines: the child of overlay-device.system.ts.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { monitorEventLoopDelay } from 'node:perf_hooks'

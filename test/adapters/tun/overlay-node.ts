@@ -3,10 +3,11 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { DropCounts } from '../../../src/adapters/tun/forwarder.ts'
 import type { OverlayIntent, OverlayPeer, OverlayState } from '../../../src/core/overlay/intent.ts'
+import { bundled } from '../../support/bundled.ts'
 import type { NetHost, NetProcess } from '../../support/netns.ts'
 import type { HostCommand } from './overlay-host.ts'
 
-const hostFile = fileURLToPath(new URL('overlay-host.ts', import.meta.url))
+const hostFile = bundled(fileURLToPath(new URL('overlay-host.ts', import.meta.url)))
 
 export interface Report {
   readonly state: OverlayState

@@ -1,5 +1,5 @@
 // Runs the port's suite on the real device, in whatever network namespace it was started in; prints one JSON
-// line a case. The child of overlay-suite.spec.ts.
+// line a case. The child of overlay-suite.system.ts.
 import { createClock } from '../../../src/adapters/clock.ts'
 import { runProgram } from '../../../src/adapters/exec.ts'
 import { createLinks } from '../../../src/adapters/netlink/links.ts'

@@ -16,7 +16,6 @@ import { performReset, requestReset } from '../../../src/os/install/reset.ts'
 import type { Step } from '../../../src/os/install/steps.ts'
 import type { UpgradeInit } from '../../../src/os/install/upgrade-image.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
-import { losses } from '../../../src/testing/power.ts'
 import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage } from './support/fake-image.ts'
 import { insertMedia, writeMagic } from './support/media.ts'
@@ -31,6 +30,7 @@ import {
   installed,
   modelOf,
   opened,
+  lossesAt,
 } from './support/world.ts'
 
 const one = fakeImage({ version: '1' })
@@ -136,7 +136,7 @@ function expectNoFailure(report: CutReport, operationsMin: number): void {
   expect(report.failures.slice(0, 5)).toEqual([])
   // The check looked at something: a program that writes nothing cannot be cut.
   expect(report.operations).toBeGreaterThanOrEqual(operationsMin)
-  expect(report.cuts).toBe(report.operations * losses.length)
+  expect(report.cuts).toBe(report.operations * lossesAt(1).length)
 }
 
 describe('a power cut', () => {

@@ -7,11 +7,18 @@ import { inspectMachine } from '../../../src/os/install/inspect.ts'
 import { renewRecovery } from '../../../src/os/install/renew-recovery.ts'
 import type { UpgradeInit, UpgradeResult } from '../../../src/os/install/upgrade-image.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
-import { losses } from '../../../src/testing/power.ts'
 import type { FakeImage } from './support/fake-image.ts'
 import { fakeImage } from './support/fake-image.ts'
 import type { MachineContent } from './support/world.ts'
-import { bootOf, bootsOneOf, cutEverywhere, installed, MemoryMachine, opened } from './support/world.ts'
+import {
+  bootOf,
+  bootsOneOf,
+  cutEverywhere,
+  installed,
+  MemoryMachine,
+  opened,
+  lossesAt,
+} from './support/world.ts'
 
 const one = fakeImage({ version: '1' })
 const two = fakeImage({ version: '2' })
@@ -97,7 +104,7 @@ describe('the recovery', () => {
     const report = await cutEverywhere({ content: good, run: renew, judge, resume: renew })
     expect(report.failures).toEqual([])
     expect(report.operations).toBeGreaterThanOrEqual(12)
-    expect(report.cuts).toBe(report.operations * losses.length)
+    expect(report.cuts).toBe(report.operations * lossesAt(1).length)
   })
 
   it('would leave an entry that leads nowhere if that were taken away too late', async () => {

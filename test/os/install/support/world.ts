@@ -20,6 +20,7 @@ import { fileSystemMark, MemoryDiskTarget } from '../../../../src/testing/memory
 import { createMemoryFileSystems, readMemoryFileSystem } from '../../../../src/testing/memory-file-systems.ts'
 import { losses, Power, PowerCut } from '../../../../src/testing/power.ts'
 import type { WriteLoss } from '../../../../src/testing/power.ts'
+import { sample } from '../../../support/sample.ts'
 import type { FakeImage } from './fake-image.ts'
 import { verifiesFully, verifySignature } from './fake-image.ts'
 
@@ -257,6 +258,11 @@ export interface CutReport {
   readonly failures: readonly Failure[]
 }
 
+/** The kinds of loss that are tried at an operation. A sample has one, and the next one at the next operation. */
+export function lossesAt(operation: number): typeof losses {
+  return sample(losses, losses.length, operation)
+}
+
 /**
  * Cuts the power at every operation of a program and leaves each kind of loss behind; judges what is left, and again
  * after `resume`, which has to bring the program to its end.
@@ -279,7 +285,7 @@ export async function cutEverywhere(options: {
   const end = await judgeEnd(whole.content)
   if (end !== undefined) failures.push({ operation: operations, loss: 'kept', detail: `uncut: ${end}` })
   for (let operation = 1; operation <= operations; operation++) {
-    for (const loss of losses) {
+    for (const loss of options.stopAtFirst === true ? losses : lossesAt(operation)) {
       if (options.stopAtFirst === true && failures.length > 0) break
       const machine = new MemoryMachine(options.content, operation)
       await options.run(machine).then(

@@ -1,6 +1,6 @@
 // Proves the operator's side through the real API: saving, verifying and uploading backups, what a node can do with the key
 // that it is given, and one clear error for every bad file.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
@@ -106,8 +106,7 @@ describe('a backup', () => {
     const end = plain.indexOf('\n')
     expect(JSON.parse(plain.subarray(0, end).toString())).toMatchObject({ secrets, siteConfig })
     expect(plain.subarray(end + 1).equals(snapshotOf(site.database))).toBe(true)
-    // The reference implementation, where it is installed.
-    if (spawnSync('age', ['--version']).status !== 0) return
+    // The reference implementation.
     writeFileSync(fileAt('identity'), identity)
     expect(execFileSync('age', ['-d', '-i', fileAt('identity'), file]).equals(compressed)).toBe(true)
   })

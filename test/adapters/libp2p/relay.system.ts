@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { bundled } from '../../support/bundled.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
 import type { NetHost, NetProcess } from '../../support/netns.ts'
 import { only, startHost } from './host.ts'
@@ -12,7 +13,7 @@ import type { TestHost } from './host.ts'
 import { relayKeyNamed } from './keys.ts'
 import type { ChildInit } from './network-child.ts'
 
-const command = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
+const command = bundled(fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url)))
 const relay = { host: '127.0.0.1', port: 443 }
 const ping = { kind: 'ping', nonce: 7, claims: [] } as const
 

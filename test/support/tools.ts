@@ -1,0 +1,84 @@
+// The Debian packages that system, lab and machine tests need. `npm test` needs none.
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { installDebianPackages } from '../../src/system/debian-packages.ts'
+
+/** Packages, each with a program or a file by which it is recognised. */
+type Packages = Readonly<Record<string, string>>
+
+export const testPackages: Packages = {
+  age: 'age',
+  binutils: 'objcopy',
+  'busybox-static': '/usr/share/doc/busybox-static',
+  chromium: 'chromium',
+  conntrack: 'conntrack',
+  'cryptsetup-bin': 'veritysetup',
+  curl: 'curl',
+  'docker-registry': 'docker-registry',
+  dosfstools: 'mkfs.vfat',
+  e2fsprogs: 'mke2fs',
+  'etcd-client': 'etcdctl',
+  'etcd-server': 'etcd',
+  fdisk: 'sfdisk',
+  fish: 'fish',
+  git: 'git',
+  iproute2: 'ip',
+  'iputils-ping': 'ping',
+  keepalived: 'keepalived',
+  kmod: 'depmod',
+  libfaketime: '/usr/share/doc/libfaketime',
+  'miniupnpd-nftables': 'miniupnpd',
+  mmdebstrap: 'mmdebstrap',
+  mtools: 'mcopy',
+  nftables: 'nft',
+  'openssh-client': 'ssh',
+  'openssh-server': 'sshd',
+  openssl: 'openssl',
+  ovmf: '/usr/share/OVMF/OVMF_CODE_4M.fd',
+  procps: 'sysctl',
+  prometheus: 'prometheus',
+  'qemu-system-x86': 'qemu-system-x86_64',
+  'qemu-utils': 'qemu-io',
+  sbsigntool: 'sbverify',
+  shellcheck: 'shellcheck',
+  'squashfs-tools': 'mksquashfs',
+  sudo: 'sudo',
+  swtpm: 'swtpm',
+  systemd: 'systemd-analyze',
+  'systemd-boot-efi': '/usr/lib/systemd/boot/efi',
+  tcsh: 'tcsh',
+  'tpm2-tools': 'tpm2',
+  'util-linux-extra': 'fincore',
+  xorriso: 'xorriso',
+  'xz-utils': 'xz',
+  zsh: 'zsh',
+  zstd: 'zstd',
+}
+
+/** Only for tests that CI leaves out. */
+export const longTestPackages: Packages = {
+  buildah: 'buildah',
+  'qemu-efi-aarch64': '/usr/share/AAVMF',
+  'qemu-system-arm': 'qemu-system-aarch64',
+  skopeo: 'skopeo',
+  socat: 'socat',
+}
+
+/** Path of a program in the PATH; undefined if there is none. */
+export function findProgram(name: string): string | undefined {
+  return (process.env['PATH'] ?? '')
+    .split(delimiter)
+    .map((directory) => join(directory, name))
+    .find(existsSync)
+}
+
+/** Installs the packages that are missing. Throws with their names if it cannot. */
+export async function providePackages(packages: Packages): Promise<void> {
+  const missing = Object.entries(packages)
+    .filter(([, mark]) => (mark.startsWith('/') ? !existsSync(mark) : findProgram(mark) === undefined))
+    .map(([name]) => name)
+  if (missing.length === 0) return
+  console.log(`installing Debian packages: ${missing.join(' ')}`)
+  const failure = await installDebianPackages(missing, console.log)
+  if (failure !== '') throw new Error(`These tests need the Debian packages ${missing.join(' ')}: ${failure}`)
+}
