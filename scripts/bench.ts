@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|pieces|roll-out|backups|recovery|registry|image|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|pieces|roll-out|backups|recovery|application|registry|image|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups` and `recovery`, which alone uses `--k3s`; `image`,
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `pieces`, `roll-out`, `backups`; `recovery` and `application`, which alone use `--k3s`; `image`,
 // `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
@@ -12,6 +12,7 @@ import { spawnSync } from 'node:child_process'
 import os from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { measureApplication } from './bench/application.ts'
 import { measureArm64 } from './bench/arm64.ts'
 import { measureBackups } from './bench/backups.ts'
 import { ClusterFigures } from './bench/cluster.ts'
@@ -44,6 +45,7 @@ const measurements = [
   'roll-out',
   'backups',
   'recovery',
+  'application',
   'registry',
   'image',
   'arm64',
@@ -91,6 +93,7 @@ if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
+if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('arm64')) figures.push(...(await measureArm64(runs, 'cached')))
 if (isWanted('arm64-first')) figures.push(...(await measureArm64(1, 'empty')))

@@ -3,7 +3,8 @@
 //
 //   MUSTER_TEST_NODES=5 MUSTER_TEST_SEED=7 npm run test:lab -- test/lab/life.lab.ts
 //
-// Any three seeds in a row cover every command. MUSTER_TEST_EXTRA_STEPS makes a life longer.
+// Any three seeds in a row cover every command. MUSTER_TEST_EXTRA_STEPS makes a life longer. With MUSTER_TEST_PODS=1 or
+// `--k3s PATH`, the site runs the shop of application.lab.ts, which is checked each time too.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,8 +13,10 @@ import { voucherFor } from '../../src/client/admission.ts'
 import { KeyFile, newNetwork } from '../../src/client/operator.ts'
 import { labCloudConfig } from '../../src/lab/cloud-config.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { withLab } from '../support/site.ts'
+import { realK3s, type Said, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
+import { withShop } from './application/manifest.ts'
+import { checkShop, startClient, volumeHost } from './application/shop.ts'
 import { settled } from './life/checks.ts'
 import { play, restartAll } from './life/commands.ts'
 import { lifeScript, randomOf } from './life/script.ts'
@@ -26,6 +29,9 @@ const nodes = numberOf('MUSTER_TEST_NODES', 3)
 const seed = numberOf('MUSTER_TEST_SEED', 2_952)
 const script = lifeScript(nodes, seed, numberOf('MUSTER_TEST_EXTRA_STEPS', 2))
 const promoteAfterMs = 10_000
+const hasShop = realK3s !== undefined || numberOf('MUSTER_TEST_PODS', 0) === 1
+if (hasShop && nodes < 3)
+  throw new Error('a life with pods needs three nodes, to have one without volumes to lose')
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-life-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -51,10 +57,21 @@ async function newSite(): Promise<{ readonly file: string; readonly token: strin
   const lines = [
     'log_level: info',
     `timers: {promote_after: ${promoteAfterMs / 1_000}s, dead_after: 60s, boot_grace: 20s}`,
-    ...(script.isApiClosed ? ['k3s: {api_from: [members]}'] : []),
+    `k3s: {disable: [metrics-server]${script.isApiClosed ? ', api_from: [members]' : ''}}`,
   ]
   const start = labCloudConfig(script.admission === 'open' ? wishes : { ...wishes, voucher })
-  return { file: `${start}${lines.map((line) => `  ${line}\n`).join('')}`, token, key }
+  const file = `${start}${lines.map((line) => `  ${line}\n`).join('')}`
+  return { file: hasShop ? withShop(file) : file, token, key }
+}
+
+/** Waits until the site has settled, and checks the shop. */
+async function checked(site: Site, seconds?: number): Promise<Said> {
+  const said = await settled(site, seconds)
+  if (hasShop) {
+    await checkShop(site.lab, [...said.keys()])
+    site.volumeHost ??= await volumeHost(site.lab, [...said.keys()])
+  }
+  return said
 }
 
 it.skipIf(isSkipped)(
@@ -69,7 +86,8 @@ it.skipIf(isSkipped)(
     log(JSON.stringify(script))
     const { file, token, key } = await newSite()
     const image = script.hasImages ? { image: imageIn(directory, '1'), healthSeconds: 120 * timeFactor } : {}
-    await withLab({ name: `life-${nodes}-${seed}`, nodes, config: file, ...image }, async (lab) => {
+    const pods = hasShop && realK3s === undefined
+    await withLab({ name: `life-${nodes}-${seed}`, nodes, config: file, pods, ...image }, async (lab) => {
       writeFileSync(operatorKeyOf(lab.state), key, { mode: 0o600 })
       const site: Site = {
         lab,
@@ -87,17 +105,19 @@ it.skipIf(isSkipped)(
         version: 1,
         clusterId: undefined,
         etcdId: undefined,
+        volumeHost: undefined,
       }
-      let said = await settled(site)
+      if (hasShop) await startClient(lab)
+      let said = await checked(site)
       log('bootstrapped')
       for (const command of script.steps) {
         log(`${command}: ${await play[command](site, said)}`)
         // A rollout, also to a new member, restarts one node after another.
-        said = await settled(site, 120 + 60 * site.members.size)
+        said = await checked(site, 120 + 60 * site.members.size)
         if (command === 'power cut of all') continue
         log('  all holds; every machine restarts')
         await restartAll(site)
-        said = await settled(site)
+        said = await checked(site)
       }
       log('all holds')
     })

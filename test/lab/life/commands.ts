@@ -78,9 +78,13 @@ function install({ lab }: Site, file: string): Promise<string> {
   return lab.add()
 }
 
-/** A member that the site can lose: any but the only server. */
+/** A member that the site can lose: any but the only server, and the one with the volumes. */
 function dispensable(site: Site, said: Said): string {
-  return pick(site, site.script.servers === 1 ? hostsOf(said, 'worker') : said.keys())
+  const hosts = site.script.servers === 1 ? hostsOf(said, 'worker') : [...said.keys()]
+  return pick(
+    site,
+    hosts.filter((host) => host !== site.volumeHost),
+  )
 }
 
 function dropMember(site: Site, host: string, why: Outside): void {

@@ -29,6 +29,8 @@ export interface Site {
   version: number
   clusterId: string | undefined
   etcdId: string | undefined
+  /** The member with the shop's volumes, which the operator never gives up. Undefined: hosts run no pods. */
+  volumeHost: string | undefined
 }
 
 /** Whether the site has fewer machines than servers, after it lost one without a spare. */

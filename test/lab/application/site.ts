@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { bundleCommand } from '../../../scripts/bundle-command.ts'
+import { newNetwork, writeOperatorKey } from '../../../src/client/operator.ts'
+import { labCloudConfig } from '../../../src/lab/cloud-config.ts'
+import { createLab, type Lab } from '../../../src/lab/lab.ts'
+import { operatorKeyOf } from '../../../src/lab/operator.ts'
+import { timeFactor } from '../../support/time-factor.ts'
+import { imageIn } from '../support/rollout.ts'
+import { withShop } from './manifest.ts'
+import { startClient } from './shop.ts'
+
+/** Boots three servers from an image, with default timers, the shop, and its client. @param k3s default: as `--pods` */
+export async function createShopSite(name: string, k3s: string | undefined): Promise<Lab> {
+  const { token, operatorKey } = newNetwork({ name: 'shop' })
+  const more = '  k3s: {disable: [metrics-server]}\n'
+  const images = mkdtempSync(join(tmpdir(), 'muster-shop-'))
+  try {
+    const lab = await createLab({
+      name,
+      nodes: 3,
+      config: withShop(labCloudConfig({ token, expect: 3, controlPlane: 3, mdns: true, peers: [], more })),
+      image: imageIn(images, '1'),
+      healthSeconds: 120 * timeFactor,
+      program: [process.execPath, await bundleWithEarlyTrials(name)],
+      ...(k3s === undefined ? { pods: true } : { k3s }),
+    })
+    await writeOperatorKey(operatorKeyOf(lab.state), operatorKey)
+    await startClient(lab)
+    return lab
+  } finally {
+    rmSync(images, { recursive: true, force: true })
+  }
+}
+
+/** A server's first trial restore is due after an hour. In this bundle, one also follows each `muster backup`. */
+async function bundleWithEarlyTrials(name: string): Promise<string> {
+  const path = fileURLToPath(new URL(`../../../.cache/lab/${name}.js`, import.meta.url))
+  const transform = (code: string, id: string): string | undefined => {
+    if (!id.endsWith('src/agent/backups/taker.ts')) return undefined
+    assert.ok(code.includes('if (isTrialDue('), `${id} no longer asks isTrialDue`)
+    return code.replace('if (isTrialDue(', "if (reason === 'request' || isTrialDue(")
+  }
+  await bundleCommand(path, [{ name: 'early-trials', transform }])
+  return path
+}

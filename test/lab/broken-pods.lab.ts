@@ -1,0 +1,5 @@
+// Proves that an image with which k3s runs, but pods do not work, halts its rollout after one node. Needs root.
+import { shopScenario } from './application/scenario.ts'
+import { rollOutBrokenImage, steps } from './application/steps.ts'
+
+shopScenario('broken-pods', { bootstrap: steps.bootstrap, 'an image that breaks pods': rollOutBrokenImage })
