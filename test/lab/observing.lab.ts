@@ -1,6 +1,5 @@
 // Proves with three real agents and a real Prometheus that any node shows the site, that the events tell a kill, a partition
-// and a power cut in their order although the clocks differ by years. The same site then shows the dashboard, and admits
-// and bans a machine.
+// and a power cut in their order although the clocks differ by years.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -10,12 +9,10 @@ import type { EventList, SiteEvent } from '../../src/api/site-resources.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { Background } from '../../src/lab/background.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { admitHost, operatorKeyOf } from '../../src/lab/operator.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { hostOf } from '../../src/lab/state.ts'
 import { bundle, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { checkDashboard } from './steps/dashboard.ts'
-import { order, tiesOf } from './support/door.ts'
 import { isReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
 
@@ -114,7 +111,6 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       name: 'observing',
       nodes: 3,
       expect: 3,
-      admission: 'approve',
       program: [writeFakedNode(), bundle],
       startAgents: false,
     })
@@ -130,7 +126,6 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
         writeFileSync(pathOn(lab, host, 'etc/muster/more.yaml'), moreConfig, { mode: 0o600 })
       }
       await Promise.all(hosts.map((host) => lab.start(host)))
-      await Promise.all(lab.hosts.map((host) => admitHost(lab.state, host)))
       await until(lab, 'all are ready', 120, (said) => said.size === 3 && [...said.values()].every(isReady))
       for (const host of hosts) {
         const site = await soon(async () => {
@@ -228,18 +223,6 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       expect(streamed.filter(({ code }) => code === 'Bootstrapped')).toHaveLength(1)
       ending.abort()
       await stream
-    })
-
-    scenario('the dashboard shows a loss and a partition, and admits a machine', async (lab) => {
-      for (const host of hosts) setOffset(lab, host, 0)
-      await checkDashboard(lab)
-    })
-
-    scenario('a banned machine reaches neither the overlay nor the API', async (lab) => {
-      const said = await until(lab, 'all four answer', 60, (all) => all.size === 4)
-      expect(await tiesOf(lab, said, ['h4'])).not.toEqual([])
-      await order(lab, 'h1', ['ban', 'h4'])
-      await soon(async () => expect(await tiesOf(lab, said, ['h4'])).toEqual([]))
     })
 
     scenario('a signed request is in the audit log', async (lab) => {

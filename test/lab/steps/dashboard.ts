@@ -8,14 +8,15 @@ import { expect } from 'vitest'
 import { fingerprint } from '../../../src/client/admission.ts'
 import { MusterClient } from '../../../src/client/client.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { operatorKeyOf } from '../../../src/lab/operator.ts'
+import { admitHost, operatorKeyOf } from '../../../src/lab/operator.ts'
 import { openPage, picture, untilHeadline } from '../../dashboard/open-page.ts'
 import { accessibilityViolations } from '../../support/browser.ts'
 import { bundle } from '../../support/site.ts'
 
-/** The page of the bundled command sees three servers lose one and heal, admits h4, and survives a lost connection. */
+/** The page of the bundled command sees a site bootstrap, lose a server and heal, admits h4, and survives a lost connection. */
 export async function checkDashboard(lab: Lab): Promise<void> {
   const page = await openPage()
+  await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
   const click = (name: string): Promise<void> => page.getByRole('button', { name, exact: true }).click()
   const command = spawn(process.execPath, [bundle, 'lab', 'dashboard', '--name', lab.name], {
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -25,6 +26,8 @@ export async function checkDashboard(lab: Lab): Promise<void> {
     const [link] = (await once(createInterface({ input: command.stdout }), 'line')) as [string]
     const streamed = await recordStream(page)
     await page.goto(link)
+    await Promise.all(lab.hosts.map((host) => admitHost(lab.state, host)))
+    await untilHeadline(page, /discovering|bootstrapping/, 'lab-bootstrap')
     await untilHeadline(page, /All 3 nodes are ready/, 'lab-ready')
     expect(await page.locator('.map .path.direct').count()).toBe(3)
 
