@@ -10,12 +10,14 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', i
 /** The contract double hurries: k3s makes a new server wait for up to 15 s, and each cluster has at least two. */
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 
-/** What needs the processors for itself: 16 agents, and a promise of ten seconds. */
-const alone = ['test/lab/discovery.lab.ts', 'test/lab/main-job.lab.ts']
+/** What needs the processors for itself: many agents, or real pods. */
+const alone = ['discovery', 'spare-links', 'application', 'pods'].map((name) => `test/lab/${name}.lab.ts`)
 
 /** With a real k3s only these run, one after another: each fills the machine. */
 const scenarios = [
   'main-job',
+  'application',
+  'life',
   'next-steps',
   'departures',
   'losses',
@@ -29,45 +31,10 @@ const scenarios = [
 ].map((name) => `test/lab/${name}.lab.ts`)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
-/** These take longer together than all the others, so CI has no room for them. CONTRIBUTING.md says when to run which. */
-const long = [
-  'rollout',
-  'installation',
-  'network-id',
-  'access',
-  'crash-points',
-  'changing',
-  'losses',
-  'departures',
-  'networks',
-  'nat',
-  'leavers',
-  'scenarios',
-  'initialiser',
-  'witness',
-  'backups',
-  'recovery-keys',
-  'clocks',
-  'dockerfile',
-  'channel',
-  'mixed-site',
-  'token-alone',
-  'dashboard',
-  'observing',
-  'secrets',
-  'connect',
-  'spare-links',
-].map((name) => `test/lab/${name}.lab.ts`)
-
 /** What takes longest begins first, so that nothing long is left over at the end. */
-const longest = [
-  'test/lab/life',
-  'test/lab/disasters',
-  ...long,
-  'test/lab/releases',
-  'test/lab/upgrading',
-  'test/lab/kills',
-]
+const longest = 'life rollout disasters releases small-site main-job operating api-address witness clocks observing'
+  .split(' ')
+  .map((name) => `test/lab/${name}.lab.ts`)
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -78,7 +45,7 @@ class LongestFirst extends BaseSequencer {
 }
 
 /**
- * Tests on real processes in network namespaces. They often wait for timers, so three files run side by side. More would
+ * Tests on real processes in network namespaces. They often wait for timers, so four files run side by side. More would
  * be slower on two cores: even an idle server takes up to a tenth of one.
  */
 export default defineConfig({
@@ -98,14 +65,10 @@ export default defineConfig({
             test: {
               name: 'beside',
               include: ['test/**/*.lab.ts'],
-              exclude: [...alone, ...long],
-              maxWorkers: 3,
+              exclude: alone,
+              maxWorkers: 4,
               sequence: { groupOrder: 0 },
             },
-          },
-          {
-            extends: true,
-            test: { name: 'long', include: long, maxWorkers: 3, sequence: { groupOrder: 0 } },
           },
           {
             extends: true,

@@ -16,7 +16,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 
 /**
  * Without those that build a real image, that go to other sites, that are for machines of muster 0.1.0, and that need a
- * registry: channel.lab.ts has these.
+ * registry: steps/channel.ts has these.
  */
 const commands = commandsOfPage('docs/upgrading.md').filter(
   (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),

@@ -1,0 +1,90 @@
+import { globSync } from 'node:fs'
+import { type Preset, presets } from '../../simulations/plan/generate.ts'
+import { features } from '../../test/features.ts'
+
+/** One command of a run. */
+export interface Part {
+  readonly name: string
+  readonly argv: readonly string[]
+  /** For vitest: the files that it runs, whose tests are counted. Any other command counts as one test. */
+  readonly files?: readonly string[]
+}
+
+/** Lanes run side by side, and the parts of a lane one after another. A stage begins when the previous one has ended. */
+export type Stage = readonly (readonly Part[])[]
+
+const filesOf = (tier: string): string[] => globSync(`{test,simulations}/**/*.${tier}.ts`)
+const isInCi = (file: string): boolean => Object.values(features).some(([named]) => named === file)
+const isLeftOut = (file: string): boolean => !isInCi(file)
+const application = 'test/lab/application.lab.ts'
+const exhaustive = ['env', 'MUSTER_TEST_EXHAUSTIVE=1']
+
+function tests(name: string, script: string, files: readonly string[], before: readonly string[] = []): Part {
+  return { name, argv: [...before, 'npm', 'run', script, '--', ...files], files }
+}
+
+/** Always the same seeds. */
+function seeds(faults: Preset, count: number, nodes = 5): Part {
+  const flags = ['--faults', faults, '--seeds', `${count}`, '--nodes', `${nodes}`]
+  return { name: `sim-${faults}`, argv: ['node', 'simulations/run/main.ts', ...flags] }
+}
+
+/** Linux shares the processors between sessions first, so `nice` alone would not yield to a lab's agents. */
+function whenIdle(part: Part): Part {
+  const script = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"'
+  return { ...part, argv: ['sh', '-c', script, 'sh', ...part.argv, '--workers', '1'] }
+}
+
+/** What `.ci/run` runs. An emulated machine needs a core to keep up with its own timers, so no lab runs beside it. */
+export const ciStages: readonly Stage[] = [
+  [[{ name: 'tools', argv: ['node', 'scripts/install-test-tools.ts'] }]],
+  [
+    [
+      { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'] },
+      tests('vm', 'test:vm', filesOf('vm').filter(isInCi)),
+    ],
+    [
+      { name: 'check', argv: ['npm', 'run', 'check'] },
+      { name: 'test', argv: [...exhaustive, 'npm', 'test', '--'], files: filesOf('spec') },
+    ],
+  ],
+  [[{ name: 'system', argv: [...exhaustive, 'npm', 'run', 'test:system', '--'], files: filesOf('system') }]],
+  [
+    [
+      tests(
+        'lab',
+        'test:lab',
+        filesOf('lab').filter((file) => isInCi(file) && file !== application),
+      ),
+    ],
+  ],
+  [[tests('application', 'test:lab', [application])]],
+]
+
+/** These only compute, so they run beside all stages of CI, and get the time that those leave. */
+export const ciSearches: readonly Part[] = [
+  seeds('hostile', 500),
+  seeds('beyond-premise', 60),
+  seeds('disasters', 60, 3),
+  seeds('clocks', 60, 3),
+  seeds('nat', 100),
+].map(whenIdle)
+
+/** What CI leaves out. The seeds are enough for every rule of simulations/checkers/required.ts. */
+export const longParts: readonly Part[] = [
+  { name: 'long-tools', argv: ['node', 'scripts/install-test-tools.ts', '--long'] },
+  { name: 'explorer', argv: ['npm', 'run', 'explore'] },
+  { name: 'mutants', argv: ['npm', 'run', 'sim', '--', '--mutants'] },
+  ...presets.map((faults) => ({
+    ...seeds(faults, faults === 'hostile' ? 2_000 : 300),
+    name: `long-sim-${faults}`,
+  })),
+  tests('long-lab', 'test:lab', filesOf('lab').filter(isLeftOut)),
+  tests('life-with-pods', 'test:lab', ['test/lab/life.lab.ts'], ['env', 'MUSTER_TEST_PODS=1']),
+  tests('long-vm', 'test:vm', filesOf('vm').filter(isLeftOut)),
+]
+
+/** The lab scenarios with a real k3s. */
+export function realK3sPart(path: string): Part {
+  return { name: 'k3s', argv: ['npm', 'run', 'test:lab', '--', '--k3s', path], files: [] }
+}

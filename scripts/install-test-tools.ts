@@ -1,0 +1,6 @@
+// Installs what the tests of CI need, as root on Debian. With `--long`, also for those of `npm run test:long`.
+import { providePodTools } from '../src/lab/pod-tools.ts'
+import { longTestPackages, providePackages, testPackages } from '../test/support/tools.ts'
+
+await providePackages({ ...testPackages, ...(process.argv.includes('--long') ? longTestPackages : {}) })
+await providePodTools(console.log)
