@@ -1,5 +1,5 @@
 import { globSync } from 'node:fs'
-import { type Preset, presets } from '../../simulations/plan/generate.ts'
+import { type Preset, presets } from '../../simulations/plan/fault-classes.ts'
 import { features } from '../../test/features.ts'
 
 /** One command of a run. */

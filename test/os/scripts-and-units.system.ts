@@ -1,5 +1,5 @@
 // Proves that shellcheck accepts every shell script of the repository, that `systemd-analyze verify` accepts every unit,
-// and that a bundle carries the files that it needs. Without the two tools these tests are skipped, except in CI.
+// and that a bundle carries the files that it needs.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,11 +18,6 @@ afterAll(() => {
   rmSync(directory, { recursive: true })
 })
 
-/** In CI a missing tool is a failure: the test runs, and cannot start it. */
-function isSkipped(tool: string): boolean {
-  return process.env['CI'] !== 'true' && spawnSync(tool, ['--version']).status !== 0
-}
-
 /** Everything that a tool prints, line by line. Throws if it is not installed. */
 function outputOf(tool: string, args: readonly string[], env = process.env): string[] {
   const { stdout, stderr, error } = spawnSync(tool, args, { cwd: top, env, encoding: 'utf8' })
@@ -31,7 +26,7 @@ function outputOf(tool: string, args: readonly string[], env = process.env): str
 }
 
 describe('shell scripts', () => {
-  it.skipIf(isSkipped('shellcheck'))(
+  it(
     'pass shellcheck (needs shellcheck)',
     () => {
       const scripts = outputOf('git', ['ls-files', '--cached', '--others', '--exclude-standard']).filter(
@@ -67,7 +62,7 @@ describe('systemd units', () => {
     ],
   }
 
-  it.skipIf(isSkipped('systemd-analyze')).each(Object.entries(sets))(
+  it.each(Object.entries(sets))(
     'of %s pass systemd-analyze verify, without an ordering cycle (needs systemd-analyze)',
     (_, files) => {
       const own = mkdtempSync(join(directory, 'system-'))
