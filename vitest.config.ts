@@ -14,7 +14,7 @@ export const common: TestUserConfig = {
   pool: 'forks',
   setupFiles: ['test/setup/each-file.ts'],
   // More than there are processors: tests with real processes often wait.
-  maxWorkers: availableParallelism() + 1,
+  maxWorkers: availableParallelism() + 2,
 }
 
 /** Node's own module loader is faster than Vite's, and is what runs the product. */

@@ -11,12 +11,13 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', i
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 
 /** What needs the processors for itself: many agents, or real pods. */
-const alone = ['discovery', 'spare-links', 'application', 'pods'].map((name) => `test/lab/${name}.lab.ts`)
+const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods'].map((name) => `test/lab/${name}.lab.ts`)
 
 /** With a real k3s only these run, one after another: each fills the machine. */
 const scenarios = [
   'main-job',
   'application',
+  'broken-pods',
   'life',
   'next-steps',
   'departures',

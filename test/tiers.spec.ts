@@ -16,7 +16,7 @@ it('runs without the tools of this machine', () => {
 })
 
 it('skips nothing: a test that needs root or a tool belongs in a *.system.ts file', () => {
-  expect(filesWith('{test,simulations}/**/*.spec.ts', /\b(skip|skipIf|runIf)\(/)).toEqual([])
+  expect(filesWith('{test,simulations}/**/*.spec.ts', /\b(skip|skipIf|runIf)[(.]/)).toEqual([])
 })
 
 it('reads the time factor in one module, and stretches no sleep by it', () => {

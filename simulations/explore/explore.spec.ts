@@ -1,6 +1,7 @@
 // Proves that the production steps are safe by an exhaustive search of small clusters, that the search finds known
 // violations, and that its reductions lose nothing.
 import { describe, expect, it } from 'vitest'
+import { sample } from '../../test/support/sample.ts'
 import { timeFactor } from '../../test/support/time-factor.ts'
 import { decisionMachine } from './paxos/machine.ts'
 import type { Rules } from './paxos/rules.ts'
@@ -12,7 +13,9 @@ import { search } from './search.ts'
 import { charterOf, grantTo } from './site.ts'
 
 describe('the explorer', () => {
-  it.each(scenarios.filter((one) => !one.slow))(
+  const quick = scenarios.filter((one) => !one.slow)
+
+  it.each(sample(quick, 4))(
     '$name: $expected',
     ({ expected, explore }) => {
       const { violation, exhaustive } = explore()

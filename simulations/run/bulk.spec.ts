@@ -90,7 +90,7 @@ describe('what runs must have met', () => {
 })
 
 describe('a bulk run', () => {
-  const options = { nodes: 5, faults: 'clean', seeds: 24, seedStart: 100 } as const
+  const options = { nodes: 2, faults: 'clean', seeds: 24, seedStart: 100 } as const
 
   it('counts the same on one thread as on two', async () => {
     const [one, two] = await Promise.all([

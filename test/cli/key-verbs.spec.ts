@@ -11,9 +11,10 @@ import type { SpecResource } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
+import { bundled } from '../support/bundled.ts'
 import { FakeAgent, muster } from './fake-agent.ts'
 
-const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
+const main = bundled(fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url)))
 const [first, second] = ['correct horse', 'battery staple']
 
 let directory: string

@@ -26,28 +26,21 @@ function outputOf(tool: string, args: readonly string[], env = process.env): str
 }
 
 describe('shell scripts', () => {
-  it(
-    'pass shellcheck (needs shellcheck)',
-    () => {
-      const scripts = outputOf('git', ['ls-files', '--cached', '--others', '--exclude-standard']).filter(
-        (path) => {
-          const file = join(top, path)
-          if (!existsSync(file) || !statSync(file).isFile()) return false
-          // Debian's maintainer scripts and the programs of the image have no extension.
-          const mayBeScript = !basename(path).includes('.')
-          return path.endsWith('.sh') || (mayBeScript && /^#!.*\b(ba)?sh\n/.test(readFileSync(file, 'utf8')))
-        },
-      )
-      expect(scripts).toEqual(
-        expect.arrayContaining([
-          'src/os/image/initrd/init.sh',
-          'src/os/rootfs/usr/lib/muster/early/systemctl',
-        ]),
-      )
-      expect(outputOf('shellcheck', ['--format=gcc', ...scripts])).toEqual([])
-    },
-    120_000,
-  )
+  it('pass shellcheck (needs shellcheck)', () => {
+    const scripts = outputOf('git', ['ls-files', '--cached', '--others', '--exclude-standard']).filter(
+      (path) => {
+        const file = join(top, path)
+        if (!existsSync(file) || !statSync(file).isFile()) return false
+        // Debian's maintainer scripts and the programs of the image have no extension.
+        const mayBeScript = !basename(path).includes('.')
+        return path.endsWith('.sh') || (mayBeScript && /^#!.*\b(ba)?sh\n/.test(readFileSync(file, 'utf8')))
+      },
+    )
+    expect(scripts).toEqual(
+      expect.arrayContaining(['src/os/image/initrd/init.sh', 'src/os/rootfs/usr/lib/muster/early/systemctl']),
+    )
+    expect(outputOf('shellcheck', ['--format=gcc', ...scripts])).toEqual([])
+  }, 120_000)
 })
 
 describe('systemd units', () => {
