@@ -136,9 +136,9 @@ describe.skipIf(!isRoot)('a server and a worker with pods (needs root)', () => {
     dismiss()
   })
 
-  it('opens the port of a load balancer on every node', async () => {
+  it('opens the port of a load balancer on every node, and prefers external addresses', async () => {
     await soon(() => Promise.all([server, worker].map(pageAt))).toEqual(['started\n', 'started\n'])
-    await soon(() => kubectl('get service shop')).toMatch(/ 10\.144\.[\d.]+,10\.144\.[\d.]+ /)
+    await soon(() => kubectl('get service shop')).toContain(` ${address4Of(1)},${address4Of(2)} `)
   })
 
   it('resolves the name of a Service in a pod', async () => {
@@ -155,10 +155,9 @@ describe.skipIf(!isRoot)('a server and a worker with pods (needs root)', () => {
     expect(stdout.trim()).toBe(pathOn(server, '/etc/rancher/k3s/k3s.yaml'))
   })
 
-  it('keeps pods through a restart of k3s, and prefers external addresses', async () => {
-    const address = address4Of(hostOf(lab.state, worker).index)
-    restartK3s(worker, `node-external-ip: ${address}`)
-    await soon(() => kubectl('get service shop -o jsonpath={..ingress[*].ip}')).toBe(address)
+  it('keeps pods through a restart of k3s', async () => {
+    restartK3s(worker, 'kubelet-arg+: [max-pods=43]')
+    await soon(() => kubectl(`get node ${worker} -o jsonpath={..capacity.pods}`)).toBe('43')
     await soon(() => kubectl('exec deployment/web -- cat /www/index.html')).toBe('started\n')
   })
 
