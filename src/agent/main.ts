@@ -218,6 +218,7 @@ async function run(
       chunks: backups.sharedChunks(),
       origin: (chunk) => poller.fetch(chunk),
       backups,
+      pods: { watch: () => nodeController.podHealth.watch() },
       run: components.run,
       node: {
         restart: (limitMs) => nodeController.own.restart(limitMs),
@@ -242,7 +243,7 @@ async function run(
     )
     const nodeController = new NodeController({
       nodes: kubeNodes,
-      pods: createPodPorts(options.root),
+      pods: createPodPorts(options.root, config),
       checksPods: config.k3s.checksPods !== false,
       agent,
       demotions,

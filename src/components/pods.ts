@@ -1,8 +1,9 @@
 import { readAddons } from '../adapters/k3s/addons.ts'
 import { readK3sFiles } from '../adapters/k3s/disk.ts'
+import { ExternalIp, readLinks } from '../adapters/k3s/external-ip.ts'
+import { failoverFlags } from '../adapters/k3s/failover-flags.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
-import { nodeFlags, readLinks } from '../adapters/k3s/node-flags.ts'
 import { StaticProbePod } from '../adapters/k3s/probe-pod.ts'
 import { defaults } from '../config/defaults.ts'
 import { k3sValuesIn } from '../config/foreign-k3s.ts'
@@ -14,14 +15,21 @@ import type { ProbePod, ReadAddons } from '../core/model/pod-ports.ts'
 export interface PodPorts {
   readonly probe: ProbePod
   readonly addons: ReadAddons
+  readonly externalIp: ExternalIp
 }
 
 /** @param root prefix of all paths; empty on a machine */
-export function createPodPorts(root: string): PodPorts {
+export function createPodPorts(root: string, { k3s }: AgentConfig): PodPorts {
   const layout = layoutUnder(root)
   const api = new KubeApi(layout, '127.0.0.1')
   return {
     probe: new StaticProbePod({ layout, api, readFlags: () => readFlags(root) }),
+    externalIp: new ExternalIp({
+      api,
+      readLinks,
+      configured: k3s.externalIp,
+      sharedAddress: k3s.apiAddress?.address,
+    }),
     addons: async () => {
       // A Deployment with the name of a disabled component is the user's own.
       const disabled = (await readFlags(root))('disable').flatMap((names) => names.split(','))
@@ -33,15 +41,17 @@ export function createPodPorts(root: string): PodPorts {
   }
 }
 
-/** The flags of k3s that follow from this machine as it is now. */
+/** The flags of k3s that follow from this node's configuration, not from the plan. */
 export async function readNodeFlags(
   root: string,
   { k3s }: AgentConfig,
   role: K3sRole,
 ): Promise<readonly string[]> {
-  const { externalIp, apiAddress, evictAfterMs = defaults.evictAfterMs } = k3s
-  const settings = { externalIp, sharedAddress: apiAddress?.address, evictAfterMs }
-  return nodeFlags(role, settings, await readFlags(root), await readLinks())
+  const { externalIp, evictAfterMs = defaults.evictAfterMs } = k3s
+  return [
+    ...(externalIp === '' || externalIp === 'none' ? [] : ['--node-external-ip', externalIp]),
+    ...(role === 'agent' ? [] : failoverFlags(evictAfterMs, await readFlags(root))),
+  ]
 }
 
 async function readFlags(root: string): Promise<(flag: string) => readonly string[]> {

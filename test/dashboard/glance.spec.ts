@@ -11,7 +11,7 @@ function statusOf(alive: number, known: number): StatusResource {
     plan: { phase: 'active', generation: 2 },
     conditions: [],
     members: { alive, known },
-  } as StatusResource
+  } as unknown as StatusResource
 }
 
 it('looks once a minute, sooner after a change, and never at a large site', async () => {

@@ -1,11 +1,18 @@
 import { join } from 'node:path'
 import { apiPort } from '../../core/k3s/files.ts'
-import { readIfThere } from '../../system/files.ts'
+import { exists, readIfThere } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
 
 /** Port of the load balancer that every agent and every witness runs on the loopback address. */
 export const agentProxyPort = 6444
+
+export interface KubeRequest {
+  readonly path: string
+  readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
+  /** A PATCH is a JSON merge patch. */
+  readonly body?: object
+}
 
 /** An answer of the Kubernetes API. `body` is undefined if it is not JSON. */
 export interface KubeAnswer {
@@ -57,16 +64,17 @@ export class KubeApi {
     return named ?? balancer
   }
 
-  /** Resolves with undefined if no API answers, or this machine has no certificate for it yet. */
-  async ask(
-    as: keyof typeof certificates,
-    request: {
-      readonly path: string
-      readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
-      /** A PATCH is a JSON merge patch. */
-      readonly body?: object
-    },
+  /** As the administrator on a server. A worker has no such certificate: any from an earlier role went with the data. */
+  async askAsNode(
+    request: KubeRequest,
+    onWorker: 'agent' | 'observer' = 'agent',
   ): Promise<KubeAnswer | undefined> {
+    const isServer = await exists(join(this.#layout.tls, `${certificates.server}.crt`))
+    return this.ask(isServer ? 'server' : onWorker, request)
+  }
+
+  /** Resolves with undefined if no API answers, or this machine has no certificate for it yet. */
+  async ask(as: keyof typeof certificates, request: KubeRequest): Promise<KubeAnswer | undefined> {
     const directory = as === 'server' ? this.#layout.tls : this.#layout.agent
     const own = certificates[as]
     const paths = ['server-ca.crt', `${own}.crt`, `${own}.key`].map((name) => join(directory, name))

@@ -1,7 +1,5 @@
-import { join } from 'node:path'
 import { witnessTaint } from '../../core/k3s/files.ts'
 import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../core/ports.ts'
-import { exists } from '../../system/files.ts'
 import type { KubeAnswer } from './kube-api.ts'
 import { KubeApi } from './kube-api.ts'
 import type { KubeObject, Taint } from './kube-objects.ts'
@@ -27,12 +25,9 @@ export function createKubeNodes(root: string, loopback = '127.0.0.1'): KubeNodes
 
 class KubeNodesOfK3s implements KubeNodes {
   readonly #api: KubeApi
-  readonly #adminPath: string
 
   constructor(root: string, loopback: string) {
-    const layout = layoutUnder(root)
-    this.#api = new KubeApi(layout, loopback)
-    this.#adminPath = join(layout.tls, 'client-admin.crt')
+    this.#api = new KubeApi(layoutUnder(root), loopback)
   }
 
   async all(): Promise<readonly KubeNode[] | undefined> {
@@ -151,9 +146,8 @@ class KubeNodesOfK3s implements KubeNodes {
   }
 
   /** Lists what a kubelet may not. */
-  async #observe(list: string): Promise<readonly KubeObject[] | undefined> {
-    const as = (await this.#isServer()) ? 'server' : 'observer'
-    return listAll((path) => this.#api.ask(as, { path }), list)
+  #observe(list: string): Promise<readonly KubeObject[] | undefined> {
+    return listAll((path) => this.#api.askAsNode({ path }, 'observer'), list)
   }
 
   async #patch(node: string, body: object, part = ''): Promise<boolean> {
@@ -161,18 +155,12 @@ class KubeNodesOfK3s implements KubeNodes {
     return answer?.status === 200
   }
 
-  async #ask(
+  #ask(
     path: string,
     method: 'GET' | 'POST' | 'PATCH' | 'DELETE' = 'GET',
     body?: object,
   ): Promise<KubeAnswer | undefined> {
-    const as = (await this.#isServer()) ? 'server' : 'agent'
-    return this.#api.ask(as, { path, method, ...(body === undefined ? {} : { body }) })
-  }
-
-  /** A worker has no admin certificate: any from an earlier role was removed with the data. */
-  #isServer(): Promise<boolean> {
-    return exists(this.#adminPath)
+    return this.#api.askAsNode({ path, method, ...(body === undefined ? {} : { body }) })
   }
 }
 

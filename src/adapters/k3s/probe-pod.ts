@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatAddress } from '../../core/addresses/ip.ts'
 import { parsePrefix } from '../../core/addresses/prefix.ts'
-import type { PodFinding, ProbePod } from '../../core/model/pod-ports.ts'
+import type { PodFinding, ProbePod, ReadyNode } from '../../core/model/pod-ports.ts'
 import type { K3sSpec } from '../../core/model/spec.ts'
 import { exists, readIfThere, writeDurably } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
@@ -21,10 +21,23 @@ const bootKey = 'muster/boot-id'
 /** A Service may still list a pod of a node that has just died. */
 const attempts = 3
 
+const dnsEndpoints =
+  '/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=kubernetes.io/service-name=kube-dns'
+
+interface EndpointSlices {
+  readonly items?: readonly { readonly endpoints?: readonly Endpoint[] | null }[]
+}
+
+interface Endpoint {
+  readonly addresses: readonly [string]
+  readonly nodeName?: string
+  readonly conditions?: { readonly ready?: boolean }
+}
+
 /** What `StaticProbePod` needs. */
 export interface ProbePodInit {
   readonly layout: K3sLayout
-  readonly api: Pick<KubeApi, 'ask'>
+  readonly api: Pick<KubeApi, 'askAsNode'>
   /** Reads the configuration files of k3s, and gives all values of a flag in them. */
   readonly readFlags: () => Promise<(flag: string) => readonly string[]>
 }
@@ -63,7 +76,7 @@ export class StaticProbePod implements ProbePod {
     return rm(this.#path, { force: true })
   }
 
-  async check(name: string, spec: K3sSpec): Promise<PodFinding> {
+  async check({ name, spec, peers }: ReadyNode): Promise<PodFinding> {
     const notRunning = (detail: string): PodFinding => ({ kind: 'failed', check: 'PodsStart', detail })
     const node = await this.#get(`/api/v1/nodes/${name}`)
     if (node === undefined) return notRunning('the Kubernetes API is not responding')
@@ -79,11 +92,11 @@ export class StaticProbePod implements ProbePod {
     if (podIP === undefined || containerStatuses?.[0]?.state?.running === undefined)
       return notRunning(`its status is ${waitingReason(pod) ?? phase}`)
     if (!hasAddress(this.#namespace, podIP)) this.#namespace = await namespaceWith(podIP)
-    return this.#checkNetwork(spec)
+    return this.#checkNetwork(spec, peers)
   }
 
   /** From the pod's network namespace or, if that cannot be entered, from the node's. */
-  async #checkNetwork(spec: K3sSpec): Promise<PodFinding> {
+  async #checkNetwork(spec: K3sSpec, peers: readonly string[]): Promise<PodFinding> {
     const network = parsePrefix(spec.serviceCidr.split(',')[0] ?? '')
     const service = network === undefined ? '' : formatAddress({ ...network, value: network.value + 1n })
     const unreachable = await failureOf(() => tryConnect(this.#namespace, service, 443))
@@ -92,15 +105,30 @@ export class StaticProbePod implements ProbePod {
       return { kind: 'failed', check: 'ServicesReachable', detail }
     }
     if (await this.#isCoreDnsDisabled(spec)) return { kind: 'no-dns' }
-    const [server = ''] = spec.clusterDns.split(',')
-    const name = `kubernetes.default.svc.${spec.clusterDomain}`
-    const unresolved = await failureOf(() => tryResolve(this.#namespace, server, name))
-    if (unresolved === undefined) return { kind: 'working' }
-    return {
-      kind: 'failed',
-      check: 'DnsResolves',
-      detail: `looking up ${name} at ${server} failed (${unresolved})`,
+    const detail = await this.#checkDns(spec, peers)
+    return detail === undefined ? { kind: 'working' } : { kind: 'failed', check: 'DnsResolves', detail }
+  }
+
+  /** Returns what failed. A replica on this node would hide that no packet reaches the pods of other nodes. */
+  async #checkDns(
+    { clusterDns, clusterDomain }: K3sSpec,
+    peers: readonly string[],
+  ): Promise<string | undefined> {
+    const name = `kubernetes.default.svc.${clusterDomain}`
+    const lookUp = async (server: string, where = ''): Promise<string | undefined> => {
+      const failure = await tryResolve(this.#namespace, server, name)
+      return failure && `looking up ${name} at ${server}${where} failed (${failure})`
     }
+    const failure = await failureOf(() => lookUp(clusterDns.split(',')[0] ?? ''))
+    if (failure !== undefined || peers.length === 0) return failure
+    const answer = await this.#init.api.askAsNode({ path: dnsEndpoints }, 'observer')
+    const remote = ((answer?.body as EndpointSlices | undefined)?.items ?? [])
+      .flatMap(({ endpoints }) => endpoints ?? [])
+      .filter(({ conditions, nodeName = '' }) => conditions?.ready === true && peers.includes(nodeName))
+    return failureOf(async (attempt) => {
+      const replica = remote[attempt % remote.length]
+      return replica && lookUp(replica.addresses[0], `, a pod on ${replica.nodeName},`)
+    })
   }
 
   async #isCoreDnsDisabled({ disable }: K3sSpec): Promise<boolean> {
@@ -113,17 +141,17 @@ export class StaticProbePod implements ProbePod {
   }
 
   async #get(path: string): Promise<KubeObject | undefined> {
-    const { api, layout } = this.#init
-    const as = (await exists(join(layout.tls, 'client-admin.crt'))) ? 'server' : 'agent'
-    const answer = await api.ask(as, { path })
+    const answer = await this.#init.api.askAsNode({ path })
     return answer?.status === 200 ? (answer.body as KubeObject) : undefined
   }
 }
 
 /** Why the last attempt failed; undefined as soon as one succeeds. */
-async function failureOf(attempt: () => Promise<string | undefined>): Promise<string | undefined> {
-  let failure = await attempt()
-  for (let made = 1; failure !== undefined && made < attempts; made++) failure = await attempt()
+async function failureOf(
+  attempt: (made: number) => Promise<string | undefined>,
+): Promise<string | undefined> {
+  let failure = await attempt(0)
+  for (let made = 1; failure !== undefined && made < attempts; made++) failure = await attempt(made)
   return failure
 }
 

@@ -5,13 +5,14 @@ import type { KubeNodes } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
 import type { Agent } from '../agent.ts'
 import { AddonSpreader } from '../pods/addons.ts'
-import { PodHealth } from '../pods/health.ts'
+import { PodHealth, readyNodeOf } from '../pods/health.ts'
 import { NodeReconciler } from './reconciler.ts'
 import type { Demotions } from './demotion.ts'
 import type { Drain } from './drain.ts'
 import { OwnNode } from './own-node.ts'
 
 const tickIntervalMs = 2_000
+const externalIpIntervalMs = 15_000
 
 /** What `NodeController` needs. */
 export interface NodeControllerInit {
@@ -34,6 +35,7 @@ export class NodeController {
   readonly #init: NodeControllerInit
   readonly #reconciler: NodeReconciler
   readonly #timers = new Set<NodeJS.Timeout>()
+  #publishAt = 0
   #isStopped = false
 
   constructor(init: NodeControllerInit) {
@@ -57,11 +59,20 @@ export class NodeController {
     void this.#repeat(() => this.#reconciler.tick())
     void this.#repeat(() => this.podHealth.tick())
     void this.#repeat(() => this.#spreader.tick())
+    void this.#repeat(() => this.#publishExternalIp())
   }
 
   stop(): void {
     this.#isStopped = true
     for (const timer of this.#timers) clearTimeout(timer)
+  }
+
+  async #publishExternalIp(): Promise<void> {
+    const { agent, pods, now } = this.#init
+    const node = now() < this.#publishAt ? undefined : readyNodeOf(agent.view())
+    if (node === undefined) return
+    this.#publishAt = now() + externalIpIntervalMs
+    await pods.externalIp.publish(node.name, node.spec)
   }
 
   async #repeat(tick: () => Promise<void>): Promise<void> {

@@ -1,7 +1,6 @@
-import { isWitness } from '../../core/model/member.ts'
+import { isWitness, membersById } from '../../core/model/member.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
-import type { PodFinding, ProbePod } from '../../core/model/pod-ports.ts'
-import type { K3sSpec } from '../../core/model/spec.ts'
+import type { PodFinding, ProbePod, ReadyNode } from '../../core/model/pod-ports.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { ConditionDraft } from '../../core/status/condition-log.ts'
 import { podConditions } from '../../core/status/pods.ts'
@@ -18,7 +17,7 @@ const startingMs = 120_000
 
 const pending: PodFinding = { kind: 'failed', check: 'PodsStart', detail: 'it has not been checked' }
 
-type View = Pick<NodeView, 'self' | 'own' | 'chain' | 'k3sObservation'>
+type View = Pick<NodeView, 'self' | 'own' | 'chain' | 'membership' | 'k3sObservation'>
 
 /** What `PodHealth` needs. */
 export interface PodHealthInit {
@@ -35,6 +34,7 @@ export class PodHealth {
   readonly #init: PodHealthInit
   #finding = pending
   #checkAt = 0
+  #passedChecks = 0
   #failingSince: number | undefined
   #startingUntil: number
 
@@ -44,20 +44,28 @@ export class PodHealth {
   }
 
   conditions(view: View): readonly ConditionDraft[] {
-    return podConditions(targetOf(view) && this.#finding, this.#init.now() < this.#startingUntil)
+    return podConditions(readyNodeOf(view) && this.#finding, this.#init.now() < this.#startingUntil)
+  }
+
+  /** Returns a function that says why pods fail, provided that they work now or have worked since. */
+  watch(): () => string | undefined {
+    const [wasWorking, passedBefore] = [isWorking(this.#finding), this.#passedChecks]
+    return () => {
+      const failed = this.conditions(this.#init.view()).find(({ status }) => status === 'false')
+      return wasWorking || this.#passedChecks > passedBefore ? failed?.message.replace(/\.$/, '') : undefined
+    }
   }
 
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
   async tick(): Promise<void> {
     const { probe, view, now } = this.#init
-    const target = targetOf(view())
+    const target = readyNodeOf(view())
     if (target === undefined) {
       this.#checkAt = 0
       this.#startingUntil = now() + startingMs
       this.#finding = (await this.#prepare().catch(failureOf)) ?? pending
     } else if (now() >= this.#checkAt) {
-      const check = async (): Promise<PodFinding> =>
-        (await this.#prepare()) ?? probe.check(target.node, target.spec)
+      const check = async (): Promise<PodFinding> => (await this.#prepare()) ?? probe.check(target)
       this.#record(await check().catch(failureOf))
     }
   }
@@ -80,6 +88,7 @@ export class PodHealth {
       this.#failingSince ??= now
       if (isWorking(this.#finding) && now - this.#failingSince < graceMs) return
     } else {
+      if (isWorking(finding)) this.#passedChecks += 1
       this.#failingSince = undefined
       this.#checkAt = now + intervalMs
       this.#startingUntil = isWorking(finding) ? 0 : now + startingMs
@@ -89,11 +98,15 @@ export class PodHealth {
 }
 
 /** Undefined unless k3s is ready on this node. */
-function targetOf({ self, chain, k3sObservation }: View): { node: string; spec: K3sSpec } | undefined {
+export function readyNodeOf({ self, chain, membership, k3sObservation }: View): ReadyNode | undefined {
   const body = chain.newest?.plan.body
   const assignment = body && assignmentOf(body, self)
   if (body === undefined || assignment === undefined || k3sObservation?.ready !== true) return undefined
-  return { node: assignment.name, spec: body.spec.k3s }
+  const members = membersById(membership)
+  const peers = body.assignments.filter(
+    ({ nodeId }) => nodeId !== self && members.get(nodeId)?.liveness === 'alive',
+  )
+  return { name: assignment.name, spec: body.spec.k3s, peers: peers.map(({ name }) => name) }
 }
 
 function isWorking({ kind }: PodFinding): boolean {

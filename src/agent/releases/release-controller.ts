@@ -15,6 +15,7 @@ import type {
 import { errorText, MusterError } from '../../errors/index.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
+import type { PodHealth } from '../pods/health.ts'
 import { failureOf, reasonOf, retryMs } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from './chunk-fetcher.ts'
@@ -37,6 +38,9 @@ const pollIntervalMs: Readonly<Record<ReleaseState, number>> = {
 /** Delay after the disk could not be read. Nothing is reported meanwhile, so the node keeps its turn. */
 const unreadableRetryMs = 30_000
 
+/** How often a node that does not reboot because its pods fail checks them again. */
+const podsRetryMs = 5_000
+
 /** How long an upload is kept waiting for its signed request: the operator may need to enter a passphrase. */
 const uploadHoldMs = 10 * 60_000
 
@@ -57,6 +61,7 @@ export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> 
   /** Transfers etcd leadership to another server before a reboot. */
   readonly distribution?: Pick<Distribution, 'handOver'>
   readonly backups?: { readonly isRolloutWaiting: boolean }
+  readonly pods?: Pick<PodHealth, 'watch'>
   readonly run: RunProgram
   readonly logger: Logger
   readonly time: Time
@@ -86,6 +91,8 @@ export class ReleaseController implements MachineSystem {
   #onReport: (report: SystemReport) => void = () => undefined
   /** Why the last download from peers failed; empty if it did not. */
   #downloadError = ''
+  /** Why pods have stopped working during this rollout. One that began without them may be the repair. */
+  #podFailure: (() => string | undefined) | undefined
   #attempts = 0
   /** When the next attempt may begin. */
   #retryAt = 0
@@ -121,6 +128,7 @@ export class ReleaseController implements MachineSystem {
     this.#check.request(intent.check)
     const isSame = before !== undefined && sameData(releasesOf(before), releasesOf(intent))
     if (!isSame) {
+      this.#podFailure = this.#init.pods?.watch()
       this.#status = undefined
       this.#attempts = this.#retryAt = this.#failedRestarts = this.#backoffUntil = 0
       if (this.#heldUntil !== Number.POSITIVE_INFINITY) this.#heldUntil = 0
@@ -214,6 +222,11 @@ export class ReleaseController implements MachineSystem {
     if (found.state === 'getting') return this.#prepare(releases)
     this.#attempts = this.#retryAt = 0
     this.#downloadError = ''
+    const podFailure = found.state === 'ready' ? this.#podFailure?.() : undefined
+    if (podFailure !== undefined) {
+      this.#setStatus({ state: 'unable', detail: podFailure })
+      return podsRetryMs
+    }
     const delayMs = this.#setStatus(found)
     const turn = this.#intent?.turn ?? null
     return found.state === 'ready' && turn !== null ? this.#restart(releases, turn) : delayMs

@@ -205,6 +205,11 @@ async function review(session: Session, site: RecoveryResource, intent: Intent):
       'Unreachable',
       `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
     ],
+    absent.length > 0 &&
+      source !== 'running' && [
+        'Their pods',
+        'They start elsewhere, also those of StatefulSets. Power off any of these nodes that can still write to shared storage.',
+      ],
     ...describeSource(site, intent),
     ...(await describeVolumes(session, site, intent)),
     isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],

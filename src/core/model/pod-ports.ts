@@ -12,12 +12,20 @@ export type PodFinding =
   /** The checks before this one passed. */
   | { readonly kind: 'failed'; readonly check: PodConditionType; readonly detail: string }
 
+/** This node, once its k3s is ready. */
+export interface ReadyNode {
+  readonly name: string
+  readonly spec: K3sSpec
+  /** Names of the other nodes that are alive. */
+  readonly peers: readonly string[]
+}
+
 /** Port: a pod of muster's own on this node, from which the pod network is checked. */
 export interface ProbePod {
   /** Gives the pod to the kubelet, which need not run yet. Returns why there can be none; undefined if there can. */
   install(): Promise<string | undefined>
   remove(): Promise<void>
-  check(node: string, spec: K3sSpec): Promise<PodFinding>
+  check(node: ReadyNode): Promise<PodFinding>
 }
 
 /** A pod of a packaged component. Those that have ended or are terminating are left out. */

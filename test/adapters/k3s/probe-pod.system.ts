@@ -31,12 +31,14 @@ it('finds the first thing that does not work, from the Node to DNS', async () =>
   const ready = { type: 'Ready', status: 'False', message }
   const running = { podIP, containerStatuses: [{ state: { running: {} } }] }
   let pod: object = { metadata: { annotations: { 'muster/boot-id': 'the last boot' } }, status: running }
-  const ask = async (_: string, { path }: { path: string }) => ({
+  const items = [{ endpoints: [{ addresses: ['127.42.1.2'], nodeName: 'h2', conditions: { ready: true } }] }]
+  const askAsNode = async ({ path }: { path: string }) => ({
     status: 200,
-    body: path.includes('/pods/') ? pod : { status: { conditions: [ready] } },
+    body: path.includes('/pods/') ? pod : { items, status: { conditions: [ready] } },
   })
-  const probe = new StaticProbePod({ layout, api: { ask }, readFlags: async () => () => [] })
-  const check = (change = {}) => probe.check('h1', { ...spec, ...change })
+  const probe = new StaticProbePod({ layout, api: { askAsNode }, readFlags: async () => () => [] })
+  const check = (change = {}, peers = ['h3']) =>
+    probe.check({ name: 'h1', spec: { ...spec, ...change }, peers })
   const soon = () => expect.poll(() => check(), { timeout: 30_000 * timeFactor })
   const ownNamespace = readlinkSync('/proc/thread-self/ns/net')
 
@@ -66,6 +68,9 @@ it('finds the first thing that does not work, from the Node to DNS', async () =>
   expect(await check({ disable: ['coredns'] })).toEqual({ kind: 'no-dns' })
   serve('dns')
   await soon().toEqual({ kind: 'working' })
+  expect(await check({}, ['h2'])).toMatchObject({
+    detail: expect.stringContaining('at 127.42.1.2, a pod on h2, failed'),
+  })
 
   const descriptors = readdirSync('/proc/self/fd').length
   for (let round = 0; round < 50; round++) await check()

@@ -21,9 +21,9 @@ let done: string[]
 let now: number
 let spreader: AddonSpreader
 
-async function ask(_: string, { path, body }: { path: string; body?: any }) {
+async function ask(_: string, { path, body }: { path: string; body?: object }) {
   const { replicas, annotations, template, values, nodes, pods } = site
-  if (body !== undefined) done.push(`scale to ${body.spec.replicas}`)
+  if (body !== undefined) done.push(`scale to ${(body as { spec: typeof usual }).spec.replicas}`)
   if (path.includes('/helmchartconfigs/'))
     return { status: values ? 200 : 404, body: { spec: { valuesContent: values } } }
   if (!path.includes('/deployments/'))

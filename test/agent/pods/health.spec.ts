@@ -48,7 +48,14 @@ function node({ isEnabled = true, obstacle = undefined as string | undefined } =
         events.push(`${code} ${fields?.['type'] ?? ''}`.trim())
     }
   }
-  return { pass, events, isReady: () => status().ready, why: () => why(status(), now), hasPod: () => hasPod }
+  return {
+    health,
+    pass,
+    events,
+    isReady: () => status().ready,
+    why: () => why(status(), now),
+    hasPod: () => hasPod,
+  }
 }
 
 it.each(podConditionTypes)('a node stops being ready while %s fails, and says so once', async (check) => {
@@ -99,6 +106,16 @@ it('what was found before k3s went down no longer counts', async () => {
   expect(isReady()).toBe(false)
   await pass(2)
   expect(isReady()).toBe(true)
+})
+
+it('a failure holds up only a rollout during which pods have worked', async () => {
+  const { pass, health } = node()
+  await pass(2)
+  const running = health.watch()
+  found = noDns
+  await pass(30)
+  const repair = health.watch()
+  expect([running(), repair()]).toEqual(['Pods cannot resolve names: SERVFAIL', undefined])
 })
 
 it('a check that throws is a failure', async () => {

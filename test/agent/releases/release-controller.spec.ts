@@ -308,3 +308,15 @@ describe('a reboot', () => {
     expect(rig.restarts).toEqual([{ id: image.id, isAllowed: true }])
   })
 })
+
+it('a node whose pods have stopped working reboots only once they work again', async () => {
+  const rig = new Rig()
+  rig.podFailure = 'Pods cannot resolve names'
+  rig.want({ turn: 1 })
+  await rig.time.pass(600_000)
+  expect([rig.drained, rig.restarts]).toEqual([0, []])
+  expect(rig.reports.at(-1)).toMatchObject({ state: 'unable', detail: rig.podFailure, turn: null })
+  rig.podFailure = undefined
+  await rig.time.pass(30_000)
+  expect(rig.restarts).toHaveLength(1)
+})

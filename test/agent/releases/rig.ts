@@ -62,6 +62,7 @@ export class Rig implements Installations, ChunkExchange {
   restartFault: Error | undefined
   /** The cluster has no backup from before the rollout yet. */
   isRolloutWaiting = false
+  podFailure: string | undefined
   drainMs = 3_000
   drained = 0
   stays = 0
@@ -85,6 +86,7 @@ export class Rig implements Installations, ChunkExchange {
       installations: this,
       chunks: this,
       backups: this,
+      pods: { watch: () => () => this.podFailure },
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,
       time: this.time,
