@@ -13,7 +13,10 @@ export function setup(): () => void {
   return () => rmSync(directory, { recursive: true })
 }
 
-/** Path of a program's bundle, which is built at its first use in a run. Without the setup, the source itself. */
+/**
+ * Path of a program's bundle, which is built at its first use in a run. Without the setup, the source itself. The bundle
+ * lacks the parts of libp2p that muster does not use, so it does not suit a program that assembles its own host.
+ */
 export function bundled(source: string): string {
   const directory = process.env['MUSTER_TEST_BUNDLES']
   if (directory === undefined) return source

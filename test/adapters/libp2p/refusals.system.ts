@@ -5,12 +5,11 @@ import { fileURLToPath } from 'node:url'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { hostKey } from '../../../src/adapters/libp2p/host-key.ts'
-import { bundled } from '../../support/bundled.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
 import type { NetLab } from '../../support/netns.ts'
 import { only, startHost } from './host.ts'
 
-const rogue = bundled(fileURLToPath(new URL('rogue-child.ts', import.meta.url)))
+const rogue = fileURLToPath(new URL('rogue-child.ts', import.meta.url))
 const hoarder = fileURLToPath(new URL('hoard-child.ts', import.meta.url))
 /** Who hangs up during the handshake is given some time to prove that it is a member. */
 const untilToldMs = 6_000

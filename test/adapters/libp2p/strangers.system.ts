@@ -2,13 +2,12 @@
 import { fileURLToPath } from 'node:url'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { bundled } from '../../support/bundled.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
 import type { NetLab, NetProcess } from '../../support/netns.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { only, startHost } from './host.ts'
 
-const program = bundled(fileURLToPath(new URL('stranger-child.ts', import.meta.url)))
+const program = fileURLToPath(new URL('stranger-child.ts', import.meta.url))
 const dialProgram = fileURLToPath(new URL('dial-child.ts', import.meta.url))
 const victim = '10.9.0.1'
 
