@@ -34,11 +34,21 @@ export function createLabGroups(labDirectory: string): readonly string[] {
     if (parents.length === 0) throw new Error(`there are none in ${mountPoint}`)
     const groups = parents.map((parent) => createGroup(parent, nameOf(labDirectory)))
     groups.forEach(delegateControllers)
+    groups.forEach(weigh)
     return groups
   } catch (error) {
     const detail = `cannot create cgroups: ${(error as Error).message}`
     throw new MusterError('ERR_LAB_RIGHTS', { detail }, { cause: error })
   }
+}
+
+/**
+ * By default, a busy machine gives a whole lab as much processor time as one other session, and Kubernetes loses its
+ * leases. Without a group, each agent and each k3s is a session, so five hosts weigh ten times that.
+ */
+function weigh(group: string): void {
+  const [file, standard] = hasOneTree() ? ['cpu.weight', 100] : ['cpu.shares', 1_024]
+  if (existsSync(join(group, file))) writeFileSync(join(group, file), String(10 * standard))
 }
 
 /** Creates the groups of a host that is being switched on. */
