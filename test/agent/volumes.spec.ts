@@ -6,10 +6,12 @@ import { expect, it, onTestFinished } from 'vitest'
 import type { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../../src/adapters/k3s/layout.ts'
 import { Volumes } from '../../src/adapters/k3s/volumes.ts'
+import { StatusEvents } from '../../src/agent/events/status-events.ts'
 import { volumesAvailable } from '../../src/agent/volumes/condition.ts'
 import { VolumeInventory } from '../../src/agent/volumes/inventory.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { NodeView } from '../../src/core/node.ts'
+import type { NodeStatus } from '../../src/core/status/types.ts'
 import { JsonCache } from '../../src/system/json-cache.ts'
 
 const name = `pvc-${'a'.repeat(36)}`
@@ -105,4 +107,25 @@ it('names the data that a restored cluster does not know', async () => {
   expect(await worker()).toBeUndefined()
   world.now = 60_000
   expect(await worker()).toMatchObject(naming('VolumesOrphaned'))
+})
+
+it('records an event for each further volume that is stranded', () => {
+  const events = new StatusEvents()
+  const texts = [['a'], ['a'], ['a'], ['a', 'b'], ['a', 'b']].flatMap((names, minute) => {
+    const items = names.map((claim) => ({
+      name,
+      claim,
+      node: 'h2',
+      path,
+      createdAt: 0,
+      state: 'stranded' as const,
+    }))
+    const view = { now: minute * 60_000, door: { guests: [] } } as unknown as NodeView
+    const drafts = events.observe(view, {
+      ready: true,
+      conditions: [volumesAvailable(items)],
+    } as unknown as NodeStatus)
+    return drafts.flatMap(({ code, text }) => (code === 'ConditionFailed' ? text : []))
+  })
+  expect(texts).toEqual([expect.stringContaining('a on h2.'), expect.stringContaining('b on h2.')])
 })

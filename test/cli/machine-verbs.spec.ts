@@ -59,7 +59,11 @@ describe('leave', () => {
       stderr: 'it is done\nthis node has left the cluster\n',
     })
     const body = '{"cancel":false,"drainMs":300000}'
-    expect(agent.requests[0]).toMatchObject({ method: 'POST', url: '/v1/leave', body })
+    expect(agent.requests.find(({ method }) => method === 'POST')).toMatchObject({
+      method: 'POST',
+      url: '/v1/leave',
+      body,
+    })
   })
 
   it('gives up with exit code 3 and says what is awaited', async () => {
@@ -122,6 +126,21 @@ describe('remove', () => {
   const replacement = { nodeId, hostname: 'edge-3', name: 'edge-3-kk4cew5x', incarnation: 7 }
   const dead = { nodeId: silent, hostname: 'edge-3', name: 'edge-3', incarnation: 3, lastHeard: -12_000 }
   const members = { kind: 'MemberList', now: 0, items: [replacement, dead] }
+
+  it('names the volumes of the dead node, also while the API is down', async () => {
+    const items = [dead, replacement].map(({ name }) => ({ claim: 'shop/db', node: name }))
+    agent.answer({
+      '/v1/spec': spec,
+      '/v1/members': members,
+      '/v1/order': accepted,
+      '/v1/status': { conditions: [] },
+      '/v1/volumes': { source: 'cache', items },
+    })
+    expect(await agent.run('remove', silent, '--key', key)).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^warning: this strands .*: shop\/db on edge-3 \(as of/),
+    })
+  })
 
   it.each(['edge-3', silent, silent.slice(-8)])(
     'finds %s, signs an order for its last life alone, and says what is left to do',

@@ -71,8 +71,10 @@ export class StatusEvents {
       const known = this.#failed.get(type)
       const failure = known?.reason === reason ? known : { reason, since: now, reported: known?.reported }
       this.#failed.set(type, failure)
-      if (failure.reported === reason || now - failure.since < lastingMs) continue
-      failure.reported = reason
+      // Every further volume is news.
+      const news = type === 'VolumesAvailable' ? message : reason
+      if (failure.reported === news || now - failure.since < lastingMs) continue
+      failure.reported = news
       drafts.push({
         code: 'ConditionFailed',
         text: `: ${message}`,
