@@ -31,10 +31,12 @@ function serverOf(applied: string, configured = ['apps/shop.yaml']) {
   const directory = join(layout.server, 'manifests')
   const file = join(directory, 'apps/shop.yaml')
   mkdirSync(join(directory, 'apps'), { recursive: true })
-  const world = { applied, config: 'unknown' as ConfigState, hasApi: true }
+  const world = { applied, config: 'unknown' as ConfigState, hasApi: true, isRejected: false }
   const deploy = (): void => void (existsSync(file) && (world.applied = readFileSync(file, 'utf8')))
   const ask = async () => {
-    const spec = { checksum: createHash('sha256').update(world.applied).digest('hex') }
+    const spec = world.isRejected
+      ? {}
+      : { checksum: createHash('sha256').update(world.applied).digest('hex') }
     const items = world.applied === '' ? [] : [{ metadata: { name: 'shop' }, spec }]
     return world.hasApi ? { status: 200, body: { items } } : { status: 503, body: {} }
   }
@@ -117,6 +119,33 @@ it.each(['bootstrap', 'unknown'] as const)(
     expect(world.applied).toBe('v1')
   },
 )
+
+it('withholds a manifest of which the cluster has applied an unknown version in part', async () => {
+  const { world, boot } = serverOf('v2')
+  world.isRejected = true
+  await boot('v1', 'unknown')
+  expect(world.applied).toBe('v2')
+})
+
+it.each(['bootstrap', 'unknown'] as const)(
+  'lets k3s retry a manifest that this server introduced: %s',
+  async (config) => {
+    const { world, boot } = serverOf('')
+    world.isRejected = true
+    await boot('v1', config)
+    expect((await boot('v1', 'unknown')).condition?.status).toBe('true')
+  },
+)
+
+it('applies an edit on a running server, also one that is undone', async () => {
+  const { world, boot, deploy, directory } = serverOf('v1')
+  const guard = await boot('v1', 'unknown')
+  for (const version of ['v2', 'v1']) {
+    writeFileSync(join(directory, 'apps/shop.yaml'), version)
+    for (const _ of ['compares', 'sees the result']) await guard.reconcile().then(deploy)
+    expect(world.applied).toBe(version)
+  }
+})
 
 it("leaves k3s' own files alone, and those that it ignores", async () => {
   const { world, boot, directory } = serverOf('')

@@ -8,9 +8,8 @@ import type { K3sLayout } from './layout.ts'
 /** k3s ignores a file with this ending, and keeps the objects of a file that disappears (k3s pkg/deploy). */
 const withheld = '.withheld'
 
-/** What k3s and muster write themselves at each start. */
-const generated =
-  /^((ccm|coredns|local-storage|rolebindings|runtimes|traefik)\.yaml|metrics-server|muster-.*)$/
+/** What k3s writes itself at each start. */
+const generated = /^((ccm|coredns|local-storage|rolebindings|runtimes|traefik)\.yaml|metrics-server)$/
 
 export interface Manifest {
   /** Relative to the manifests directory. */
@@ -58,7 +57,10 @@ export class Manifests {
     if (isWithheld !== wasWithheld) await rename(fileOf(wasWithheld), fileOf(isWithheld))
   }
 
-  /** The checksum of what the cluster last applied, by Addon; undefined if the API is not ready. */
+  /**
+   * The checksum of what the cluster last applied, by Addon; undefined if the API is not ready. `partial`: no attempt has
+   * succeeded for all objects.
+   */
   async applied(): Promise<ReadonlyMap<string, string> | undefined> {
     const answer = await this.#api.ask('server', {
       path: '/apis/k3s.cattle.io/v1/namespaces/kube-system/addons',
@@ -66,7 +68,7 @@ export class Manifests {
     // A new cluster has no such resource yet. An API server that is still loading its resources responds with 503.
     if (answer?.status === 404) return new Map()
     const { items } = (answer?.body ?? {}) as AddonList
-    return items && new Map(items.map(({ metadata, spec }) => [metadata.name, spec?.checksum ?? '']))
+    return items && new Map(items.map(({ metadata, spec }) => [metadata.name, spec?.checksum || 'partial']))
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Logger } from '../../components/index.ts'
-import type { Manifests } from '../../components/manifests.ts'
+import type { Manifest, Manifests } from '../../components/manifests.ts'
 import type { Distribution } from '../../core/ports.ts'
 import type { ConditionDraft } from '../../core/status/condition-log.ts'
 import { draft } from '../../core/status/condition-log.ts'
@@ -26,6 +26,8 @@ export class ManifestGuard {
   readonly #init: ManifestGuardInit
   #versions: Record<string, Versions> | undefined
   #verdicts: ReadonlyMap<string, Verdict> = new Map()
+  /** The files of the last round, if the API responded. */
+  #compared: readonly Manifest[] = []
   #queue: Promise<unknown> = Promise.resolve()
 
   constructor(init: ManifestGuardInit) {
@@ -67,12 +69,14 @@ export class ManifestGuard {
     const state = await configState()
     const known = (this.#versions ??= (await memory.load()) ?? {})
     const verdicts = new Map<string, Verdict>()
-    for (const manifest of await manifests.list()) {
+    const found = await manifests.list()
+    for (const manifest of found) {
       const { path, addon, checksum } = manifest
       const applied = addons && (addons.get(addon) ?? '')
-      const versions = (known[path] = observeVersions(known[path], checksum, applied))
       const config = state === 'bootstrap' || configured.has(path) ? state : 'unknown'
-      const verdict = verdictOf(config, checksum, applied, versions)
+      const isEdited = this.#compared.some((one) => one.path === path && one.checksum !== checksum)
+      const observation = { config, checksum, applied, isEdited }
+      const verdict = verdictOf(observation, (known[path] = observeVersions(known[path], observation)))
       const isWithheld = verdict !== 'Apply'
       await manifests.setWithheld(manifest, isWithheld)
       if (isWithheld !== manifest.isWithheld)
@@ -83,6 +87,7 @@ export class ManifestGuard {
       verdicts.set(path, verdict)
     }
     this.#verdicts = verdicts
+    this.#compared = addons === undefined ? [] : found
     await memory.save(known)
   }
 }

@@ -19,33 +19,47 @@ export interface Versions {
   readonly applied?: string | undefined
   /** One that first appeared on this node while the cluster had `applied`, and is therefore newer. */
   readonly edit?: string | undefined
+  /** The one that it had when the cluster had none. k3s must be able to retry it, for example until a CRD exists. */
+  readonly introduced?: string | undefined
 }
 
 /** A rollback goes back by one or two versions. */
 const seenMax = 16
 
-/** @param applied empty: the cluster has never applied the file; undefined: the API did not respond */
+/** What a server finds for one manifest. */
+export interface Observation {
+  readonly config: ConfigState
+  readonly checksum: string
+  /** The cluster's checksum, or `partial`. Empty: it has never applied the file. Undefined: the API did not respond. */
+  readonly applied: string | undefined
+  /** The file has changed on a serving node. At a boot, an earlier version would mean a rollback. */
+  readonly isEdited: boolean
+}
+
 export function observeVersions(
   before: Versions | undefined,
-  checksum: string,
-  applied: string | undefined,
+  { config, checksum, applied, isEdited }: Observation,
 ): Versions {
-  const known = before ?? { seen: [] }
-  const next = known.seen.includes(checksum)
-    ? known
-    : { ...known, seen: [...known.seen, checksum].slice(-seenMax), edit: checksum }
-  return applied === undefined || applied === next.applied ? next : { seen: next.seen, applied }
+  const { seen, ...known }: Versions = before ?? { seen: [] }
+  const isNew = !seen.includes(checksum)
+  const isOvertaken = applied !== undefined && applied !== known.applied
+  const isFirst = config === 'bootstrap' || applied === ''
+  return {
+    seen: isNew ? [...seen, checksum].slice(-seenMax) : seen,
+    applied: applied ?? known.applied,
+    edit: isOvertaken ? undefined : isNew || isEdited ? checksum : known.edit,
+    introduced: config === 'outdated' ? undefined : isFirst ? checksum : known.introduced,
+  }
 }
 
 export function verdictOf(
-  config: ConfigState,
-  checksum: string,
-  applied: string | undefined,
-  { edit }: Versions,
+  { config, checksum, applied }: Observation,
+  { edit, introduced }: Versions,
 ): Verdict {
   if (config === 'bootstrap') return 'Apply'
   if (config === 'outdated') return 'ConfigOutdated'
   if (applied === undefined) return 'Unverified'
-  const isSafe = config === 'current' || applied === '' || checksum === applied || checksum === edit
+  const inCluster = applied === 'partial' ? introduced : applied
+  const isSafe = config === 'current' || applied === '' || checksum === inCluster || checksum === edit
   return isSafe ? 'Apply' : 'DiffersFromCluster'
 }

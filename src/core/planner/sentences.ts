@@ -196,7 +196,7 @@ export function waitSentence(wait: Wait): string {
     case 'no-successor':
       return `${wait.names.join(', ')} is unreachable, and no healthy node can replace it.`
     case 'config-first':
-      return `${wait.names.join(', ')} must reboot into the site's current configuration before becoming a server: see \`muster rollout status\`.`
+      return `${wait.names.join(', ')} must reboot into the site's current configuration before becoming a server. See \`muster rollout status\`; \`muster rollout resume --without NODE\` continues without a dead node.`
     case 'servers-halted':
       return `k3s has halted on ${wait.names.join(', ')}: no node can join etcd until that is fixed.`
     case 'leavers-stay':

@@ -290,14 +290,26 @@ describe('the judge', () => {
 
 describe('a worker with an outdated configuration', () => {
   /** A server dies outside the maintenance window. All nodes have the configuration, except for one worker. */
-  function afterDeath({ count = 4, index = 0, change = {}, state = 'ready', detail = '', ofDead = 'done' }) {
+  function afterDeath({
+    count = 4,
+    index = 0,
+    change = {},
+    state = 'ready',
+    detail = '',
+    ofDead = 'done',
+    version = '0.4.0',
+  }) {
     const site = new UpgradedSite(count)
     const from = (Math.floor(site.clock / 60) + 600) % 1_440
     const pace = { ...settings.pace, window: { from, until: (from + 60) % 1_440 } }
     site.orderRollout({ image: null, config: image, pace, ...change })
     const [worker, dead] = [site.workers[index]!, site.servers().find((id) => id !== site.view().self)!]
     for (const id of nodes(count)) site.show(id, 'done')
-    site.show(worker, state as ReleaseState, detail)
+    const rollout = writeShown({ serial: 1, state: state as ReleaseState, detail })
+    site.set(worker, {
+      facts: { version: announce(version, levelMax) },
+      specKeys: { rollout, image: '1.0.0 aa bb 1' },
+    })
     site.show(dead, ofDead as ReleaseState)
     site.kill(dead)
     site.settle()
@@ -317,6 +329,11 @@ describe('a worker with an outdated configuration', () => {
       expect(site.servers()).toContain(worker)
     },
   )
+
+  it('is never promoted if its muster cannot withhold manifests', () => {
+    const { site, worker } = afterDeath({ change: { isPaused: true }, version: '0.3.0' })
+    expect(site.servers()).not.toContain(worker)
+  })
 
   it.each([0, 1])('is passed over for one that is up to date: %i', (index) => {
     const { site, worker, dead } = afterDeath({ count: 5, index })
