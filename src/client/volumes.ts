@@ -23,7 +23,9 @@ export async function warnOfStranding(session: Session, nodes?: readonly string[
 }
 
 export function readVolumes(session: Session): Promise<VolumeList | undefined> {
-  return session.call('GET /v1/volumes').catch(() => void session.signal.throwIfAborted())
+  return session.call('GET /v1/volumes').catch((): undefined => {
+    session.signal.throwIfAborted()
+  })
 }
 
 /** Empty if none is affected. */
