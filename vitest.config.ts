@@ -44,7 +44,10 @@ export default defineConfig({
     projects: [
       { extends: false, test: { ...shared, name: 'unit', include: unit } },
       { extends: false, test: { ...common, name: 'mocking', include: mocking } },
-      { extends: false, test: { ...shared, name: 'all others', include: all, exclude: [...unit, ...mocking] } },
+      {
+        extends: false,
+        test: { ...shared, name: 'all others', include: all, exclude: [...unit, ...mocking] },
+      },
     ],
   },
 })

@@ -3,15 +3,16 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { timeFactor } from './test/support/time-factor.ts'
 
-
 // The tests start Node thousands of times. With the cache, each start takes half the time.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
 
 /** The contract double hurries: k3s makes a new server wait for up to 15 s, and each cluster has at least two. */
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 
+const fileOf = (name: string): string => `test/lab/${name}.lab.ts`
+
 /** What needs the processors for itself: many agents, or real pods. */
-const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods'].map((name) => `test/lab/${name}.lab.ts`)
+const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods'].map(fileOf)
 
 /** With a real k3s only these run, one after another: each fills the machine. */
 const scenarios = [
@@ -29,13 +30,21 @@ const scenarios = [
   'two-machines',
   'two-places',
   'witness',
-].map((name) => `test/lab/${name}.lab.ts`)
+].map(fileOf)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
-const longest = 'life rollout disasters releases small-site main-job operating api-address witness clocks observing'
-  .split(' ')
-  .map((name) => `test/lab/${name}.lab.ts`)
+const longest = [
+  'life',
+  'rollout',
+  'disasters',
+  'small-site',
+  'releases',
+  'main-job',
+  'operating',
+  'api-address',
+  'clocks',
+].map(fileOf)
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

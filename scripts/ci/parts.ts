@@ -1,4 +1,4 @@
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { type Preset, presets } from '../../simulations/plan/fault-classes.ts'
 import { features } from '../../test/features.ts'
 
@@ -16,6 +16,7 @@ export type Stage = readonly (readonly Part[])[]
 const filesOf = (tier: string): string[] => globSync(`{test,simulations}/**/*.${tier}.ts`)
 const isInCi = (file: string): boolean => Object.values(features).some(([named]) => named === file)
 const isLeftOut = (file: string): boolean => !isInCi(file)
+const isSampled = (file: string): boolean => /\/sample\.ts'|cutEverywhere/.test(readFileSync(file, 'utf8'))
 const application = 'test/lab/application.lab.ts'
 const exhaustive = ['env', 'MUSTER_TEST_EXHAUSTIVE=1']
 
@@ -32,7 +33,7 @@ function seeds(faults: Preset, count: number, nodes = 5): Part {
 /** Linux shares the processors between sessions first, so `nice` alone would not yield to a lab's agents. */
 function whenIdle(part: Part): Part {
   const script = '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"'
-  return { ...part, argv: ['sh', '-c', script, 'sh', ...part.argv, '--workers', '1'] }
+  return { ...part, argv: ['sh', '-c', script, 'sh', ...part.argv] }
 }
 
 /** What `.ci/run` runs. An emulated machine needs a core to keep up with its own timers, so no lab runs beside it. */
@@ -45,7 +46,7 @@ export const ciStages: readonly Stage[] = [
     ],
     [
       { name: 'check', argv: ['npm', 'run', 'check'] },
-      { name: 'test', argv: [...exhaustive, 'npm', 'test', '--'], files: filesOf('spec') },
+      { name: 'test', argv: ['npm', 'test', '--'], files: filesOf('spec') },
     ],
   ],
   [[{ name: 'system', argv: [...exhaustive, 'npm', 'run', 'test:system', '--'], files: filesOf('system') }]],
@@ -68,6 +69,11 @@ export const ciSearches: readonly Part[] = [
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
   seeds('nat', 100),
+  // A test may wait for a processor throughout a stage.
+  tests('all-cases', 'test', filesOf('spec').filter(isSampled), [
+    ...exhaustive,
+    'MUSTER_TEST_TIME_FACTOR=20',
+  ]),
 ].map(whenIdle)
 
 /** What CI leaves out. The seeds are enough for every rule of simulations/checkers/required.ts. */
