@@ -112,7 +112,7 @@ describe('a bulk run', () => {
       signal: stop.signal,
       onProgress: () => stop.abort(),
     })
-    expect(tally).toMatchObject({ interrupted: true, runs: 20 })
+    expect(tally).toMatchObject({ interrupted: true, runs: 50 })
   })
 })
 

@@ -39,7 +39,8 @@ beforeEach(async () => {
     'ssh',
     `echo "$@" >>${agent.directory}/calls; for last; do :; done; echo Welcome; PATH=${there} exec sh -c "$last"`,
   )
-  for (const name of ['sh', 'id', 'sleep'])
+  program(there, 'id', 'echo 0')
+  for (const name of ['sh', 'sleep'])
     symlinkSync(spawnSync('which', [name]).stdout.toString().trim(), join(there, name))
   symlinkSync(process.execPath, join(there, 'node'))
   vi.stubEnv('PATH', [here, process.env['PATH']].join(delimiter))
@@ -187,10 +188,7 @@ describe('a command about an agent', () => {
       },
     ],
   ]
-  const becomeUser = (): void => {
-    rmSync(join(there, 'id'))
-    program(there, 'id', 'echo 1000')
-  }
+  const becomeUser = (): void => program(there, 'id', 'echo 1000')
 
   it.each(troubles)('says why it does not work: %s, %s', async (code, message, make) => {
     make()

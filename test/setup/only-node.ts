@@ -7,7 +7,7 @@ import { findProgram } from '../support/tools.ts'
 const essential =
   `awk base64 basename bash cat chmod cmp cp cut date dd df dirname du echo env false find grep gzip head id
 ln ls mkdir mkfifo mktemp mv nice od printf readlink rm rmdir script sed seq setsid sh sha256sum sleep sort stat stty sync
-tail tar tee test timeout touch tr true uname wc which xargs`.split(/\s/)
+tail tar tee test timeout touch tr true uname wc which xargs yes`.split(/\s/)
 
 /** Gives `npm test` the PATH of a minimal Debian, so that a test which needs more fails on every machine. */
 export function setup(): () => void {

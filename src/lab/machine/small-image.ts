@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
+import { encodeRecipes, recipeOf, recipesSection } from '../../components/entry-recipes.ts'
 import { levelMax } from '../../core/model/level.ts'
 import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
-import { encodeRecipes, recipeOf, recipesSection } from '../../os/netboot/entry-recipes.ts'
 
 // Small images with everything a real one has, except a signature: a hash tree of one level, and unified kernel images as
 // PE files.

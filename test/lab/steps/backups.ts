@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect } from 'vitest'
 import { MusterClient } from '../../../src/client/client.ts'
 import { newOperatorKey, writeOperatorKey } from '../../../src/client/operator.ts'
 import {
