@@ -21,6 +21,8 @@ export interface NodeInit {
   readonly api: string
 }
 
+const externalIpKey = 'k3s.io/external-ip'
+
 /** Runs pods on this node until `signal` aborts (k3s pkg/agent/run.go, pkg/daemons/agent). */
 export async function runNode(init: NodeInit, signal: AbortSignal): Promise<void> {
   const { nodeName, data, options, settings, components } = init
@@ -112,19 +114,25 @@ function startProxy(init: NodeInit): void {
 /** Gives the Node the addresses and labels of this start, and opens it for pods (k3s pkg/cloudprovider/instances.go). */
 async function describeNode(client: Client, { nodeName, options }: NodeInit): Promise<void> {
   const path = `/api/v1/nodes/${nodeName}`
+  const { metadata, spec } = await client.send<KubeObject>('GET', path)
+  // Without the flag, an annotation that is there stays.
+  const external = options.all('node-external-ip').join() || metadata.annotations?.[externalIpKey]
   const addresses = [
     ...options.all('node-ip').map((address) => ({ type: 'InternalIP', address })),
-    ...options.all('node-external-ip').map((address) => ({ type: 'ExternalIP', address })),
+    ...(external?.split(',') ?? []).map((address) => ({ type: 'ExternalIP', address })),
     { type: 'Hostname', address: nodeName },
   ]
-  await client.patch(`${path}/status`, { status: { addresses } })
-  const { metadata, spec } = await client.send<KubeObject>('GET', path)
   const taints = spec?.taints?.filter(({ key }) => key !== 'node.cloudprovider.kubernetes.io/uninitialized')
   const labels = Object.fromEntries(
     options.all('node-label').map((label) => label.split('=') as [string, string]),
   )
   await client.patch(path, {
-    metadata: { resourceVersion: metadata.resourceVersion, labels },
+    metadata: {
+      resourceVersion: metadata.resourceVersion,
+      labels,
+      annotations: { [externalIpKey]: external },
+    },
     spec: { taints },
   })
+  await client.patch(`${path}/status`, { status: { addresses } })
 }
