@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { createReadStream, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
@@ -8,6 +10,7 @@ import { run } from './components.ts'
 import { cniDirectory, forgetStaleSubnet } from './flannel.ts'
 
 const state = '/run/k3s/containerd'
+const streamPort = 10_010
 export const containerdSocket: string = `${state}/containerd.sock`
 export const ctr: readonly string[] = ['ctr', '--address', containerdSocket, '--namespace', 'k8s.io']
 
@@ -25,7 +28,7 @@ export async function startContainerd(init: ContainerdInit, signal: AbortSignal)
   write(config, configOf(init))
   forgetStaleSubnet(data)
   components.start('containerd', { config })
-  await untilDone('Waiting for containerd startup', () => run([...ctr, 'version']), signal)
+  await untilDone('Waiting for containerd startup', reachCri, signal)
   const images = join(data, 'agent/images')
   mkdirSync(images, { recursive: true })
   for (const name of readdirSync(images).filter((each) => /\.(tar|tar\.gz|tgz|tar\.zst|tzst)$/.test(each))) {
@@ -34,6 +37,14 @@ export async function startContainerd(init: ContainerdInit, signal: AbortSignal)
       (error: unknown) => log('error', `Failed to import ${name}: ${String(error)}`),
     )
   }
+}
+
+/** The socket answers while CRI still recovers its containers, and the kubelet would exit. This port opens after that. */
+async function reachCri(): Promise<void> {
+  const socket = connect(streamPort, '127.0.0.1')
+  await once(socket, 'connect')
+  socket.destroy()
+  await run([...ctr, 'version'])
 }
 
 async function importOnce(archive: string, mark: string): Promise<void> {
@@ -62,6 +73,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
 
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "${sandboxImage}"
+  stream_server_port = "${streamPort}"
   enable_unprivileged_ports = true
   disable_apparmor = true
   restrict_oom_score_adj = true
