@@ -76,7 +76,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'components',
   ],
   agent: ['core', 'config', 'api', 'site-config', 'components', 'agent'],
-  lab: ['core', 'config', 'components', 'api', 'client', 'os/model', 'lab'],
+  lab: ['core', 'config', 'components', 'api', 'client', 'os/model', 'os/boot', 'os/image', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
   'os/secure': ['core', 'os/model', 'os/ports', 'os/secure'],
