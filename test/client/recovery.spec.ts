@@ -247,7 +247,7 @@ describe('muster recover', () => {
     const session = new Reporter(siteOf(majorityLost), false)
     await expect(recover(session, { lost })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
     expect(session.reviews[0]?.text).toMatch(
-      /Unreachable: b, c\..*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z.*If a was off/,
+      /Unreachable: b, c\..*\nTheir pods: .*\nSource: +The database of a, revision 50\nLost: .*1970-01-01T00:00:01Z.*If a was off/,
     )
     expect(session.requests).toEqual([])
   })
