@@ -15,7 +15,7 @@ import { charterOf, grantTo } from './site.ts'
 describe('the explorer', () => {
   const quick = scenarios.filter((one) => !one.slow)
 
-  it.each(sample(quick, 4))(
+  it.each(sample(quick, 4, 1))(
     '$name: $expected',
     ({ expected, explore }) => {
       const { violation, exhaustive } = explore()

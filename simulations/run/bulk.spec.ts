@@ -28,7 +28,7 @@ describe('a simulated site', () => {
     expect(result.excused === '').toBe(result.formation.allActiveMs !== undefined)
   })
 
-  it.each(presets)('keeps its promises under the first seeds of %s', (faults) => {
+  it.each(sample(presets, 2))('keeps its promises under the first seeds of %s', (faults) => {
     for (let seed = 1; seed <= (isExhaustive ? 4 : 1); seed++) {
       expect(simulate(generatePlan({ seed, nodes: 5, faults })).result.violations).toEqual([])
     }

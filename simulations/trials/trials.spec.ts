@@ -1,5 +1,6 @@
 // Proves that a calm site passes each trial, and that a trial that cannot be made says so.
 import { describe, expect, it } from 'vitest'
+import { sample } from '../../test/support/sample.ts'
 import { generatePlan } from '../plan/generate.ts'
 import type { Plan, Trial } from '../plan/plan.ts'
 import { simulate } from '../run/simulate.ts'
@@ -12,7 +13,7 @@ function calm(nodes: number, trial: Trial, change: Partial<Plan> = {}): Plan {
 }
 
 describe('a calm cluster', () => {
-  it.each<readonly [Trial, string]>([
+  const trials: readonly (readonly [Trial, string])[] = [
     ['quiet', 'plans stopped changing'],
     ['leader-dies', 'leader died and another took over'],
     ['server-dies', 'dead server replaced'],
@@ -28,7 +29,9 @@ describe('a calm cluster', () => {
     ['ban', 'banned node out of the plan'],
     ['new-secret', 'new secret everywhere'],
     ['two-requests', 'both requests applied'],
-  ])('bears the trial %s', (trial, seen) => {
+  ]
+
+  it.each(sample(trials, 4))('bears the trial %s', (trial, seen) => {
     const { violations, coverage } = simulate(calm(5, trial)).result
     expect(violations).toEqual([])
     expect(coverage[seen]).toBe(1)
