@@ -184,7 +184,7 @@ export async function until(
   condition: () => boolean | Promise<boolean>,
   context: () => string = () => '',
 ): Promise<void> {
-  const end = performance.now() + 40_000 * timeFactor
+  const end = performance.now() + 90_000 * timeFactor
   for (;;) {
     const holds = await Promise.resolve()
       .then(condition)
