@@ -18,6 +18,7 @@ import type { LegacyUpgrade } from '../../../src/client/legacy/upgrade.ts'
 import { upgradeLegacySite } from '../../../src/client/legacy/upgrade.ts'
 import { encodeManifest, type ImageManifest, manifestFiles } from '../../../src/os/model/manifest.ts'
 import { FakeAgent } from '../../cli/fake-agent.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { unsignedSession } from './session.ts'
 
 const imageId = 'ab'.repeat(32)
@@ -154,7 +155,7 @@ interface Ran {
 
 async function upgrade(
   change: Partial<LegacyUpgrade['change']> = {},
-  abort = AbortSignal.timeout(30_000),
+  abort = AbortSignal.timeout(120_000 * timeFactor),
   onLine = (_line: string): void => undefined,
 ): Promise<Ran> {
   let said = ''
