@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { address4Of } from '../../../src/lab/addresses.ts'
 import { startInBackground } from '../../../src/lab/background.ts'
 import { switchOf } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
@@ -38,6 +39,7 @@ export function samplesSince(lab: Lab, since: number): readonly Sample[] {
 export async function checkShop(lab: Lab, members: readonly string[], since = 0): Promise<void> {
   await shopAnswers(lab, members)
   await isRedundant(lab, members)
+  await showsLanAddresses(lab, members)
   const samples = samplesSince(lab, 0)
   for (const volume of new Set(samples.flatMap(({ volumes }) => volumes))) {
     const file = await kubectl(lab, members, `exec ledger-0 -- cat /volumes/${volume}/orders`)
@@ -86,6 +88,21 @@ async function isRedundant(lab: Lab, members: readonly string[]): Promise<void> 
       },
     )
   }
+}
+
+/** Waits until the load balancer shows the addresses at which the client reaches the members, and no others. */
+async function showsLanAddresses(lab: Lab, members: readonly string[]): Promise<void> {
+  const wanted = lab.hosts.filter(({ name }) => members.includes(name)).map(({ index }) => address4Of(index))
+  let shown = ''
+  await eventually(
+    lab,
+    () => `the Service web shows [${shown}], not [${wanted.join(' ')}]`,
+    60,
+    async () => {
+      shown = await kubectl(lab, members, 'get service web --output jsonpath={.status..ip}')
+      return shown.split(' ').toSorted().join() === wanted.toSorted().join() ? true : undefined
+    },
+  )
 }
 
 /** The member whose disk has the shop's volumes. */
