@@ -10,6 +10,8 @@ isBusy() { set -- /proc/[0-9]*; [ $# -gt 3 ]; } # more than the first process, i
 forgetPods() { # what they have left in the kernel and in memory
   cut -d' ' -f2 /proc/mounts | grep -E '^/(run/(k3s|netns)|var/lib/kubelet)/' | sort -r | xargs -r umount --lazy
   rm -rf --one-file-system /run/k3s /run/containerd /run/flannel /run/netns/*
+  # A starting kubelet spends three seconds on each control group whose container is gone.
+  find /sys/fs/cgroup -depth -type d -path '*/kubepods*' -delete
   nft 'flush ruleset ip; flush ruleset ip6'
   conntrack --flush 2>/dev/null
   ln -s /run/flannel /run/k3s "$root/run/"
