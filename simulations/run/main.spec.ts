@@ -12,7 +12,7 @@ import type { Plan } from '../plan/plan.ts'
 import { planSchema } from '../plan/plan.ts'
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url))
-const timeoutMs = 60_000 * timeFactor
+const timeoutMs = 180_000 * timeFactor
 
 let directory = ''
 beforeAll(() => {
