@@ -11,6 +11,7 @@ import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { run } from '../../src/lab/run.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
+import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const dummy = fileURLToPath(new URL('fixtures/dummy-agent.ts', import.meta.url))
@@ -91,6 +92,7 @@ describe('a lab with a real k3s', () => {
       const command = ['unshare', '--mount', 'sh', '-ec', script, 'sh', process.execPath, main]
       const { code, stdout, stderr } = await run(command, {
         environment: { ...process.env, RELEASE: makeRelease() },
+        timeoutMs: 60_000 * timeFactor,
       })
       expect(code, stderr).toBe(0)
       expect(stdout).toContain('0::/init.scope\n')
