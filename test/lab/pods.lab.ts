@@ -7,6 +7,7 @@ import { clearLab } from '../../src/lab/down.ts'
 import { switchOf } from '../../src/lab/hosts.ts'
 import { createLab, type Lab } from '../../src/lab/lab.ts'
 import { runInside } from '../../src/lab/namespaces.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { commandLineOf, descendantsOf, signal } from '../../src/lab/processes.ts'
 import { mustRun } from '../../src/lab/run.ts'
 import { hostOf, labHome } from '../../src/lab/state.ts'
@@ -58,10 +59,7 @@ spec:
     metadata: { labels: { app: web } }
     spec:
       terminationGracePeriodSeconds: 1
-      affinity:
-        nodeAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            nodeSelectorTerms: [{ matchExpressions: [{ key: node-role.kubernetes.io/etcd, operator: DoesNotExist }] }]
+      nodeSelector: { runs: web }
       containers:
         - name: web
           image: busybox:lab
@@ -72,9 +70,10 @@ spec:
 
 const files = {
   [`${data}/server/manifests/web.yaml`]: manifest,
-  [`${data}/server/manifests/extra.yaml`]: '{ apiVersion: v1, kind: ConfigMap, metadata: { name: extra } }',
+  [`${data}/server/manifests/extra.yaml`]:
+    '---\n{ apiVersion: v1, kind: ConfigMap, metadata: { name: extra } }',
   [`${data}/agent/pod-manifests/idle.yaml`]:
-    '{ apiVersion: v1, kind: Pod, metadata: { name: idle }, spec: { containers: [{ name: idle, image: "pause:lab" }] } }',
+    '---\n{ apiVersion: v1, kind: Pod, metadata: { name: idle }, spec: { containers: [{ name: idle, image: "pause:lab" }] } }',
   '/etc/rancher/k3s/config.yaml.d/60-site.yaml': 'kubelet-arg+: [max-pods=42]',
 }
 
@@ -137,6 +136,7 @@ describe.skipIf(!isRoot)('a server and a worker with pods (needs root)', () => {
   })
 
   it('opens the port of a load balancer on every node, and prefers external addresses', async () => {
+    await soon(() => kubectl(`label node ${worker} runs=web`)).toContain('labeled')
     await soon(() => Promise.all([server, worker].map(pageAt))).toEqual(['started\n', 'started\n'])
     await soon(() => kubectl('get service shop')).toContain(` ${address4Of(1)},${address4Of(2)} `)
   })
@@ -184,5 +184,17 @@ describe.skipIf(!isRoot)('a server and a worker with pods (needs root)', () => {
     await soon(() => readdirSync(manifests)).not.toContain('extra.yaml')
     await soon(() => kubectl('get configmaps')).not.toContain('extra')
     expect(await kubectl('get services -A')).toMatch(/shop[^]*kube-dns/)
+  })
+
+  it('restores the objects of a backup', async () => {
+    const muster = (...words: readonly string[]): Promise<object> =>
+      lab.exec(server, ['muster', ...words], '', { timeoutMs: 180_000 * timeFactor })
+    const backup = join(lab.state.directory, 'site.age')
+    await soon(() => muster('backup', backup, '--force')).toMatchObject({ code: 0 })
+    await kubectl('delete service shop')
+    expect(await muster('restore', backup, '--yes', '--key', operatorKeyOf(lab.state))).toMatchObject({
+      code: 0,
+    })
+    await soon(() => kubectl('get services')).toContain('shop')
   })
 })
