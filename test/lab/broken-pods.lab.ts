@@ -2,4 +2,7 @@
 import { shopScenario } from './application/scenario.ts'
 import { rollOutBrokenImage, steps } from './application/steps.ts'
 
-shopScenario('broken-pods', { bootstrap: steps.bootstrap, 'an image that breaks pods': rollOutBrokenImage })
+/** The test waits for this to expire, so no time factor applies. */
+const healthSeconds = 120
+
+shopScenario('broken-pods', { bootstrap: steps.bootstrap, 'an image that breaks pods': rollOutBrokenImage }, healthSeconds)

@@ -13,6 +13,7 @@ import { playStep } from './steps.ts'
 export function shopScenario(
   name: string,
   steps: Readonly<Record<string, (lab: Lab) => Promise<void>>>,
+  healthSeconds?: number,
 ): void {
   const kept = process.env['MUSTER_TEST_KEEP']
   let lab: Lab
@@ -21,7 +22,7 @@ export function shopScenario(
   beforeAll(async () => {
     if (kept === undefined) dismiss = reapAfterThisProcess(labHome.directoryOf(name))
     const exists = kept !== undefined && labHome.load(kept) !== undefined
-    lab = exists ? openLab(kept) : await createShopSite(kept ?? name, realK3s)
+    lab = exists ? openLab(kept) : await createShopSite(kept ?? name, realK3s, healthSeconds)
   })
   afterAll(async () => {
     if (kept !== undefined || lab === undefined) return

@@ -14,7 +14,7 @@ import { withShop } from './manifest.ts'
 import { startClient } from './shop.ts'
 
 /** Boots three servers from an image, with default timers, the shop, and its client. @param k3s default: as `--pods` */
-export async function createShopSite(name: string, k3s: string | undefined): Promise<Lab> {
+export async function createShopSite(name: string, k3s: string | undefined, healthSeconds: number = 120 * timeFactor): Promise<Lab> {
   const { token, operatorKey } = newNetwork({ name: 'shop' })
   const more = '  k3s: {disable: [metrics-server]}\n'
   const images = mkdtempSync(join(tmpdir(), 'muster-shop-'))
@@ -24,7 +24,7 @@ export async function createShopSite(name: string, k3s: string | undefined): Pro
       nodes: 3,
       config: withShop(labCloudConfig({ token, expect: 3, controlPlane: 3, mdns: true, peers: [], more })),
       image: imageIn(images, '1'),
-      healthSeconds: 120 * timeFactor,
+      healthSeconds,
       program: [process.execPath, await bundleWithEarlyTrials(name)],
       ...(k3s === undefined ? { pods: true } : { k3s }),
     })
