@@ -34,7 +34,7 @@ export async function measureApplication(runs: number, k3s?: string): Promise<re
     return [
       { what: `${kind}: the page is down`, unit: 's', goal, values: outages.map(({ page }) => page) },
       { what: `${kind}: DNS is down`, unit: 's', goal, values: outages.map(({ dns }) => dns) },
-      { what: `${kind}: orders fail`, unit: 's', values: outages.map(({ orders }) => orders) },
+      { what: `${kind}: writes fail`, unit: 's', values: outages.map(({ orders }) => orders) },
     ]
   })
 }

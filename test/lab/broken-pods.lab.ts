@@ -5,4 +5,8 @@ import { rollOutBrokenImage, steps } from './application/steps.ts'
 /** The test waits for this to expire, so no time factor applies. */
 const healthSeconds = 120
 
-shopScenario('broken-pods', { bootstrap: steps.bootstrap, 'an image that breaks pods': rollOutBrokenImage }, healthSeconds)
+shopScenario(
+  'broken-pods',
+  { bootstrap: steps.bootstrap, 'an image that breaks pods': rollOutBrokenImage },
+  healthSeconds,
+)

@@ -36,7 +36,7 @@ export function shopScenario(
       const startedAt = performance.now()
       const { page, dns, orders } = await playStep(lab, step)
       const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
-      process.stdout.write(`${seconds} s  ${title}; down: page ${page} s, DNS ${dns} s, orders ${orders} s\n`)
+      process.stdout.write(`${seconds} s  ${title}; down: page ${page} s, DNS ${dns} s, writes ${orders} s\n`)
       unfinished = ''
     })
   }

@@ -14,7 +14,11 @@ import { withShop } from './manifest.ts'
 import { startClient } from './shop.ts'
 
 /** Boots three servers from an image, with default timers, the shop, and its client. @param k3s default: as `--pods` */
-export async function createShopSite(name: string, k3s: string | undefined, healthSeconds: number = 120 * timeFactor): Promise<Lab> {
+export async function createShopSite(
+  name: string,
+  k3s: string | undefined,
+  healthSeconds: number = 120 * timeFactor,
+): Promise<Lab> {
   const { token, operatorKey } = newNetwork({ name: 'shop' })
   const more = '  k3s: {disable: [metrics-server]}\n'
   const images = mkdtempSync(join(tmpdir(), 'muster-shop-'))
