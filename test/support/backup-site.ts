@@ -219,11 +219,11 @@ export class BackupSite implements AsyncDisposable {
   }
 
   /** Plays a disk of 100 GB. */
-  setFreeShare({ files: { store } }: SiteNode, share: number): void {
+  setFreeShare({ files: { store } }: SiteNode, share: number, totalBytes = 1e11): void {
     const spy = vi.spyOn(store, 'space')
     spy.mockImplementation(async () => {
       await Object.getPrototypeOf(store).space.call(store)
-      return { totalBytes: 1e11, freeBytes: share * 1e11 }
+      return { totalBytes, freeBytes: share * totalBytes }
     })
   }
 

@@ -5,6 +5,7 @@ import type { KnownBackup } from '../../core/backups/manifest.ts'
 import type { RetentionContext } from '../../core/backups/retention.ts'
 import { expired, heirsOf } from '../../core/backups/retention.ts'
 import type { Hash } from '../../core/model/ids.ts'
+import { exists } from '../../system/files.ts'
 
 const dayMs: number = 24 * 3_600_000
 
@@ -78,11 +79,12 @@ export class Holdings {
     return this.#store.readChunk(chunk)
   }
 
-  /** Hashes the backups whose last check was a day ago. */
+  /** Hashes the backups whose last check was a day ago. One whose file is gone stops counting immediately. */
   async checkDue(signal: AbortSignal): Promise<void> {
     for (const backup of this.#store.all) {
       const checkedAt = this.#checkedAt.get(backup) ?? this.#startedAt + firstCheckMs - dayMs
-      if (!signal.aborted && this.#now() - checkedAt >= dayMs) await this.#check(backup)
+      const isDue = this.#now() - checkedAt >= dayMs || !(await exists(backup.path))
+      if (!signal.aborted && isDue) await this.#check(backup)
     }
   }
 
@@ -91,12 +93,10 @@ export class Holdings {
     return (await this.#store.spareBytes().catch(() => -1)) >= this.#usualBytes
   }
 
-  /** Deletes what has expired, and more if the next backup would not fit otherwise. */
+  /** Deletes what has expired. Never to make room: whatever fills the disk would take that room too. */
   async prune(context: RetentionContext): Promise<void> {
     const { totalBytes } = await this.#store.space()
-    const usedBytes = this.own.reduce((sum, { manifest }) => sum + manifest.bytes, 0)
-    const roomBytes = usedBytes + (await this.#store.spareBytes()) - 2 * this.#usualBytes
-    const budgetBytes = Math.min(totalBytes * diskShare, roomBytes)
+    const budgetBytes = totalBytes * diskShare
     const isIdle = (backup: StoredBackup): boolean => !this.#isWithin(this.#readAt.get(backup), inUseMs)
     for (const backup of this.#store.all) {
       const isRecent = this.#isWithin(this.#addedAt.get(backup) ?? this.#startedAt, dayMs)

@@ -10,7 +10,7 @@ const lastKept = 3
 const hoursKept = 12
 const daysKept = 7
 const pinnedKept = 3
-/** Earlier epochs and clusters of which the newest backup is kept, besides the previous epoch. */
+/** Earlier epochs and clusters of which the newest backup is kept at any age. */
 const formerKept = 3
 
 const hourSeconds = 3_600
@@ -44,12 +44,13 @@ export function expired(
 ): readonly KnownBackup[] {
   const untouchable = essential(held, context)
   const { current, former } = byEpoch(held, context)
-  // For a day, an operator who restored the wrong backup can still choose another one.
-  const isYoung = current.every(({ manifest }) => manifest.elapsedSeconds < daySeconds)
+  const since = (backup: KnownBackup): number => secondsSinceEpochOf(backup, current, former)
   const kept = new Set([
     ...untouchable,
     ...bySigner(current, context).flatMap(spaced),
-    ...former.slice(0, formerKept).flatMap(isYoung ? spaced : newestOf),
+    ...former.slice(0, formerKept).flatMap(newestOf),
+    ...former.flatMap((epoch) => ofEndedEpoch(epoch, since(epoch[0]!))),
+    ...held.filter((backup) => backup.manifest.isPinned && since(backup) < daysKept * daySeconds),
   ])
   while (bytesOf([...kept]) > budgetBytes) {
     const spare = [...kept].filter((backup) => !untouchable.has(backup))
@@ -85,7 +86,10 @@ export function isCurrent(manifest: BackupManifest, context: Omit<RetentionConte
   return !manifest.isPinned && manifest.epoch === context.epoch && historyOf(manifest) === historyOf(context)
 }
 
-function isEarlierEpoch(manifest: BackupManifest, { clusterId, epoch }: RetentionContext): boolean {
+function isEarlierEpoch(
+  manifest: BackupManifest,
+  { clusterId, epoch }: Pick<RetentionContext, 'clusterId' | 'epoch'>,
+): boolean {
   return manifest.clusterId === clusterId && manifest.epoch < epoch
 }
 
@@ -112,17 +116,34 @@ function newestOf(group: Group): Group {
 }
 
 function spaced(group: Group): Group {
-  const sorted = group.toSorted(latestFirst)
-  const firstOfEach = (seconds: number, count: number): Group =>
-    [...Map.groupBy(sorted, ({ manifest }) => Math.floor(manifest.elapsedSeconds / seconds)).values()]
-      .slice(0, count)
-      .map((period) => period.at(-1)!)
   return [
     ...newestOf(group),
-    ...sorted.slice(0, lastKept),
-    ...firstOfEach(hourSeconds, hoursKept),
-    ...firstOfEach(daySeconds, daysKept),
+    ...group.toSorted(latestFirst).slice(0, lastKept),
+    ...firstOfEach(group, hourSeconds, hoursKept),
+    ...firstOfEach(group, daySeconds, daysKept),
   ]
+}
+
+/** For a day, an operator who restored the wrong backup can still choose any other. The daily ones last their week. */
+function ofEndedEpoch(group: Group, sinceSeconds: number): Group {
+  const daysLeft = daysKept - Math.floor(sinceSeconds / daySeconds)
+  if (daysLeft === daysKept) return group
+  return daysLeft > 0 ? [...newestOf(group), ...firstOfEach(group, daySeconds, daysLeft)] : []
+}
+
+/** How long the cluster has run since the epoch of a backup ended: the lengths of all later epochs. */
+function secondsSinceEpochOf({ manifest }: KnownBackup, current: Group, former: readonly Group[]): number {
+  const later = former.filter(([first]) => isEarlierEpoch(manifest, first!.manifest))
+  const lengthOf = (epoch: Group): number => Math.max(0, ...epoch.map((one) => one.manifest.elapsedSeconds))
+  return [current, ...later].reduce((sum, epoch) => sum + lengthOf(epoch), 0)
+}
+
+/** The first backup of each of the last periods. */
+function firstOfEach(group: Group, seconds: number, count: number): Group {
+  const periodOf = ({ manifest }: KnownBackup): number => Math.floor(manifest.elapsedSeconds / seconds)
+  return [...Map.groupBy(group.toSorted(latestFirst), periodOf).values()]
+    .slice(0, count)
+    .map((period) => period.at(-1)!)
 }
 
 function bytesOf(backups: Group): number {

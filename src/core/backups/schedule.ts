@@ -19,6 +19,9 @@ export const stepInMs = 20_000
 /** A server that has been taking a backup for this long is not waited for. */
 export const takingMsMax: number = 15 * 60_000
 
+/** A worker that claims a higher serial could make the count overflow. */
+const believedSerialMax: number = 2 ** 40
+
 const trialIntervalSeconds: number = 7 * 24 * 3_600
 const trialRetrySeconds: number = 6 * 3_600
 
@@ -94,10 +97,13 @@ export function isOwnTurn({ servers, self }: Survey, dueForMs: number): boolean 
 
 /** The counters of the next backup. A pause counts as one interval at most, so that a wrong clock expires nothing. */
 export function nextCounters(survey: Survey, ageMs: number): Pick<ShownBackup, 'serial' | 'elapsedSeconds'> {
-  const { latest } = survey
-  if (latest === undefined) return { serial: 1, elapsedSeconds: 0 }
+  const { latest, nodes } = survey
+  // If the servers have lost their files, only the workers know how far the count was.
+  const shown = nodes.map((node) => node.shown.latest?.serial ?? 0).filter((one) => one < believedSerialMax)
+  const serial = Math.max(latest?.serial ?? 0, ...shown) + 1
+  if (latest === undefined) return { serial, elapsedSeconds: 0 }
   const passedSeconds = Math.floor(Math.min(ageMs, backupIntervalMs(survey)) / 1_000)
-  return { serial: latest.serial + 1, elapsedSeconds: latest.elapsedSeconds + passedSeconds }
+  return { serial, elapsedSeconds: latest.elapsedSeconds + passedSeconds }
 }
 
 /**

@@ -1,7 +1,7 @@
 // Proves what the nodes of a cluster do together: who takes a backup and when, where the copies go, and that a damaged copy
 // never counts.
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { BackupItem } from '../../../src/api/resources.ts'
@@ -190,11 +190,29 @@ describe('a damaged copy', () => {
     site.revision = 2
     await site.pass(4 * minuteMs)
     spoil(node!.files.store.find((await newestOf(site)).id)!.path, -1)
-    site.setFreeShare(node!, 0.01)
+    site.setFreeShare(node!, 0.01, 1_000)
     await site.pass(2 * minuteMs)
     expect(await listOf(site)).toMatchObject([{ id: older.id }])
   })
 })
+
+it.each(['restarts', 'keeps running'])(
+  'a server that loses its files and %s gets new backups to its worker',
+  async (then) => {
+    await using site = await started(2, 1)
+    for (site.revision = 2; site.revision < 6; site.revision++) await site.pass(4 * minuteMs)
+    rmSync(site.node(0).files.store.directory, { recursive: true })
+    if (then === 'restarts') {
+      await site.stop(site.node(0))
+      site.start(site.node(0))
+      await site.pass()
+    }
+    await site.pass(minuteMs)
+    const [newest, previous] = await listOf(site)
+    expect(newest).toMatchObject({ revision: 6, holders: { length: 2 } })
+    expect(previous?.holders).toEqual([site.node(1).id])
+  },
+)
 
 describe('a disk that is almost full', () => {
   it('gets no copy, and the condition says so after a while', async () => {
@@ -209,8 +227,9 @@ describe('a disk that is almost full', () => {
     })
   })
 
-  it('refuses a new backup with one error, and keeps the newest', async () => {
+  it('refuses a new backup with one error, and keeps all that it has', async () => {
     await using site = await started(1, 1)
+    await site.pass(4 * minuteMs)
     const before = await listOf(site)
     site.setFreeShare(site.node(0), 0.09)
     await expect(site.node(0).backups.take(() => undefined, never)).rejects.toMatchObject({
@@ -218,12 +237,12 @@ describe('a disk that is almost full', () => {
     })
     await site.pass(hourMs)
     expect(await listOf(site)).toEqual(before)
-    expect(readdirSync(site.node(0).files.store.directory)).toHaveLength(2)
+    expect(readdirSync(site.node(0).files.store.directory)).toHaveLength(4)
   })
 })
 
 describe('a pinned backup', () => {
-  it('stays on its node, is never the newest, and only the last three are kept', async () => {
+  it('stays on its node, is never the newest, and is not displaced by later ones', async () => {
     await using site = await started(2, 1)
     const { backups } = site.node(1)
     const about = { clusterId: site.clusterId, epoch: 0, secrets }
@@ -234,10 +253,7 @@ describe('a pinned backup', () => {
     const [first, ...pinned] = await listOf(site)
     expect(first?.isPinned).toBe(false)
     expect(pinned).toMatchObject(
-      ids
-        .slice(1)
-        .toReversed()
-        .map((id) => ({ id, isPinned: true, holders: [site.node(1).id] })),
+      ids.toReversed().map((id) => ({ id, isPinned: true, holders: [site.node(1).id] })),
     )
     await expect(backups.sealAside(inParts(randomBytes(99)), about)).rejects.toMatchObject({
       code: 'ERR_BACKUP_FAILED',

@@ -71,7 +71,7 @@ describe('pruning', () => {
         expect(needed.filter((backup) => !kept.includes(backup))).toEqual([])
         const count = (some: readonly KnownBackup[], isPinned: boolean): number =>
           some.filter(({ manifest }) => manifest.isPinned === isPinned).length
-        expect(count(kept, true)).toBe(Math.min(3, count(held, true)))
+        expect(count(kept, true)).toBeGreaterThanOrEqual(Math.min(3, count(held, true)))
         expect(count(kept, false) > 0).toBe(count(held, false) > 0)
       }),
     )
@@ -85,6 +85,23 @@ describe('pruning', () => {
         expect(bytes <= budget || kept.length === keptOf(held, 0).length).toBe(true)
       }),
     )
+  })
+
+  it.each([
+    [0, ['first', 'middle', 'last', 'pinned']],
+    [25, ['first', 'last', 'pinned']],
+    [169, []],
+  ])('goes by age, not by the number of restores: after %i hours', (hours, expected) => {
+    const before = ['first', 'middle', 'last'].map((id, serial) =>
+      backupOf(id, { epoch: 0, serial, elapsedSeconds: serial }),
+    )
+    before.push(backupOf('pinned', { epoch: 0, serial: 0, isPinned: true }))
+    const restores = [1, 2, 3, 4, 5, 6].flatMap((epoch) => [
+      backupOf(`b${epoch}`, { epoch, serial: 1, elapsedSeconds: (hours * hour) / 6 }),
+      backupOf(`p${epoch}`, { epoch, serial: epoch, isPinned: true }),
+    ])
+    const gone = expired([...before, ...restores], { ...context, epoch: 6 }, Number.POSITIVE_INFINITY)
+    expect(before.filter((one) => !gone.includes(one)).map(({ id }) => id)).toEqual(expected)
   })
 
   it('reads no date', () => {
