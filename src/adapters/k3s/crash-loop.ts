@@ -7,8 +7,8 @@ const startsMax = 3
 const goodMs = 60_000
 
 /**
- * Detects a k3s crash loop by counting starts since the last good run, whether by the service manager, by muster or
- * after a reboot. The count is kept in a file.
+ * Detects a k3s crash loop by counting starts since the last good run, whether by the service manager or by muster.
+ * The count is kept in a file, so a reboot neither resets it nor adds to it.
  */
 export class CrashLoop {
   readonly #path: string
@@ -25,7 +25,8 @@ export class CrashLoop {
     const before = this.#starts ?? (Number(await readIfThere(this.#path)) || 0)
     const last = this.#last ?? { pid, restarts }
     const isNew = pid !== undefined && pid !== last.pid
-    const starts = before + Math.max(restarts - last.restarts, isNew ? 1 : 0)
+    const isAfterReboot = last.pid === undefined && before > 0
+    const starts = before + Math.max(restarts - last.restarts, isNew && !isAfterReboot ? 1 : 0)
     this.#last = { pid: pid ?? last.pid, restarts }
     this.#readySince = ready && !isNew ? (this.#readySince ?? nowMs) : undefined
     const isGood = this.#readySince !== undefined && nowMs - this.#readySince >= goodMs

@@ -38,12 +38,13 @@ it('counts starts of a unit that is made anew each time, as muster does it', asy
   expect(starts).toEqual([0, 1, 1, 2, 3, 4])
 })
 
-it('counts on after a restart of the machine, and does not take the k3s that runs for a new one', async () => {
+it('counts on after a power cut, which is no crash, and does not take the k3s that runs for a new one', async () => {
   await observe(undefined, 0)
   for (const pid of [1, 2]) await observe(pid, 0)
   loop = new CrashLoop(join(directory, 'starts'))
   expect(await observe(undefined, 0)).toBe(2)
-  expect(await observe(1, 0)).toBe(3)
+  expect(await observe(1, 0)).toBe(2)
+  expect(await observe(2, 0)).toBe(3)
   loop = new CrashLoop(join(directory, 'starts'))
   expect(await observe(1, 0)).toBe(3)
 })
