@@ -118,6 +118,8 @@ export type WarningCode =
   | 'k3s-flag'
   | 'invalid-config'
   | 'rollout-replaced'
+  | 'rollout-joined'
+  | 'machines-missing'
   | 'channel-ended'
   | 'failed-release-dropped'
 
@@ -167,12 +169,16 @@ export interface EpochOptions extends WaitOptions {
 
 /** Options of `restore`. */
 export interface RestoreOptions extends EpochOptions {
+  /** Path of a key that only decrypts the backup, such as one that was removed since. Default: the client's key. */
+  readonly backupKey?: string | undefined
   /** Also replace k3s' keys. This happens anyway if the cluster's were replaced after the backup was taken. */
   readonly rekey?: boolean | undefined
 }
 
 /** Options of `recover`. */
 export interface RecoverOptions extends EpochOptions {
+  /** As for `restore`. */
+  readonly backupKey?: string | undefined
   /** The id of a backup that a surviving node holds, or its beginning. Default: the newest database or backup. */
   readonly backup?: string | undefined
   /** Uses the newest database of a server, even if a backup is newer or is being restored. */

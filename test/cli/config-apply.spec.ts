@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
 import { digestOf, networkOf } from '../../src/site-config/site-config.ts'
+import { rolloutOf } from '../../src/core/model/rollout.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { Installations } from '../../src/core/ports.ts'
 import type { Ran } from './fake-agent.ts'
@@ -57,6 +58,23 @@ it('brings the file to one machine, orders it for all, and keeps the image', asy
   expect(JSON.parse(again.stdout)).toMatchObject({ kind: 'Rollout', config: { id: digestOf(text) } })
   expect(site.orders).toHaveLength(1)
 })
+
+it.each([true, false])(
+  'keeps the settings of an image that is being rolled out (paused: %s)',
+  async (isPaused) => {
+    const system = { version: '0.2.0', imageId: 'a1'.repeat(8), configId: '', roomBytes: 1 }
+    const items = [
+      machine('h1', { progress: 'ready', system }),
+      machine('h2', { progress: 'left-out', system }),
+    ]
+    const pace = { ...rolloutOf({}).pace, window: { from: 120, until: 240 } }
+    const settings = { image: release, isPaused, pace, without: [items[1]!.nodeId] }
+    site.change({ ...settings, state: isPaused ? 'paused' : 'going', items })
+    const { stderr } = await apply(`${before}# A comment.\n`, '--max-unavailable', '2')
+    expect(site.orders).toMatchObject([{ ...settings, pace: { ...pace, workers: 2 } }])
+    expect(stderr.includes('muster rollout resume')).toBe(isPaused)
+  },
+)
 
 it('warns of a token that was rotated, in the file that it prints and in one that it applies', async () => {
   const warnings = async () =>

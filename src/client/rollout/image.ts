@@ -80,7 +80,7 @@ async function withCheckedImage<T>(
   const { keys } = await session.call('GET /v1/image-keys')
   const firstNode = current.items.find(({ self }) => self)
   if (keys.length === 0 || firstNode?.system === null) throw new MusterError('ERR_SITE_ENTRY')
-  const settings = startSettings(current, options)
+  const settings = startSettings(current, 'image', options)
   const architecture = architectureNamed(firstNode?.arch) ?? 'x86_64'
   const site = {
     keys,

@@ -12,10 +12,13 @@ import { signedSettings } from '../operator.ts'
 import { hasCode, requireOperator, type Session } from '../session.ts'
 import type { StrategyOptions } from '../types.ts'
 import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
-import { runsRelease } from '../../api/site-architectures.ts'
+import { isImageSet } from '../../system/image-set-id.ts'
+import { isMixed, runsRelease } from '../../api/site-architectures.ts'
 
 // A rollout request always contains all settings, so each one starts from the previous one: a new image keeps the
 // configuration that is being rolled out, and vice versa.
+
+export type Kind = 'image' | 'config'
 
 export function pauseRollout(session: Session): Promise<RolloutResource> {
   return changeRollout(session, () => ({ isPaused: true }))
@@ -63,13 +66,38 @@ export type StartSettings = Pick<RolloutSettings, 'pace' | 'without' | 'isPaused
  */
 export function startSettings(
   current: RolloutResource,
+  kind: Kind,
   { strategy, without }: StrategyOptions,
 ): StartSettings {
+  const inherited = joinsRollout(current, kind) ? current : rolloutOf({})
   return {
-    pace: { ...(current.channel ? current : rolloutOf({})).pace, ...strategy },
-    without: excludedIds(current, without),
-    isPaused: false,
+    pace: { ...(current.channel ? current : inherited).pace, ...strategy },
+    without: sortedIds([...new Set([...inherited.without, ...excludedIds(current, without)])]),
+    isPaused: inherited.isPaused,
   }
+}
+
+/** Whether a new release carries along an unfinished one of the other kind, or a paused channel, whose settings must stay. */
+export function joinsRollout(current: RolloutResource, kind: Kind): boolean {
+  if (kind === 'config' && current.channel !== undefined && current.isPaused) return true
+  const other = kind === 'image' ? 'config' : 'image'
+  const { items, state, [other]: release } = current
+  if (release === null || state === 'done' || faultOf(other, current, current) !== undefined) return false
+  return items.some(
+    (item) => !['done', 'foreign', 'off'].includes(item.progress) && !runsRelease(item, other, release),
+  )
+}
+
+/** Why a new request must not carry the current release along: it would spread a failure, or never finish. */
+export function faultOf(
+  kind: Kind,
+  { items, [kind]: release }: RolloutResource,
+  { without }: StartSettings,
+): 'failed' | 'is for only one of the two architectures' | undefined {
+  if (release === null) return undefined
+  if (items.some((item) => item.progress === 'refused' && !runsRelease(item, kind, release))) return 'failed'
+  const isPartial = kind === 'image' && !isImageSet(release.id) && isMixed(items, without)
+  return isPartial ? 'is for only one of the two architectures' : undefined
 }
 
 function excludedIds({ items }: RolloutResource, without: readonly string[] = []): readonly NodeId[] {
@@ -141,7 +169,7 @@ export function abortedRollout({
 }: RolloutResource): Omit<RolloutSettings, 'pace'> {
   // The nodes' progress refers to the last request that was applied.
   const over: readonly RolloutProgress[] = serial === applied ? ['foreign', 'done'] : ['foreign']
-  const ifOnEveryNode = (kind: 'image' | 'config', release: Release | null): Release | null => {
+  const ifOnEveryNode = (kind: Kind, release: Release | null): Release | null => {
     const isMissing = items.some(
       (item) => !over.includes(item.progress) && !(release && runsRelease(item, kind, release)),
     )

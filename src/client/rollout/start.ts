@@ -1,4 +1,3 @@
-import type { RolloutResource } from '../../api/resources.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
@@ -7,11 +6,7 @@ import { MusterError } from '../../errors/index.ts'
 import { hasCode, type Session } from '../session.ts'
 import type { RolloutOptions, RolloutResult } from '../types.ts'
 import { awaitApplied, followRollout, readRollout, type SubmittedRollout } from './follow.ts'
-import { type StartSettings, submitRollout } from './requests.ts'
-import { isImageSet } from '../../system/image-set-id.ts'
-import { isMixed, runsRelease } from '../../api/site-architectures.ts'
-
-type Kind = 'image' | 'config'
+import { faultOf, joinsRollout, type Kind, type StartSettings, submitRollout } from './requests.ts'
 
 /** An image or a configuration for every node. */
 export interface NewRelease {
@@ -54,7 +49,13 @@ async function start(
     session.emit({ type: 'rollout-started', release: requested, isNew: false })
     return before
   }
-  if (hasTarget(before) && before.state !== 'done')
+  if (joinsRollout(before, kind)) {
+    const pause = settings.isPaused ? ', and stays paused until `muster rollout resume`' : ''
+    session.warn(
+      'rollout-joined',
+      `this joins the rollout of ${targetText(before) || 'the channel'}, which keeps its strategy and its excluded nodes${pause}`,
+    )
+  } else if (hasTarget(before) && before.state !== 'done')
     session.warn('rollout-replaced', `this replaces the unfinished rollout of ${targetText(before)}`)
   if (before.channel !== undefined && channel === undefined)
     session.warn('channel-ended', `the site will no longer follow ${before.channel.reference}`)
@@ -84,16 +85,4 @@ async function start(
 /** A node that is downloading the release from its peers does not need the upload. */
 function ignoreBusy(error: unknown): void {
   if (!hasCode(error, 'ERR_IMAGES_BUSY')) throw error
-}
-
-/** Why a new request must not carry the current release along: it would spread a failure, or never finish. */
-function faultOf(
-  kind: Kind,
-  { items, [kind]: release }: RolloutResource,
-  { without }: StartSettings,
-): 'failed' | 'is for only one of the two architectures' | undefined {
-  if (release === null) return undefined
-  if (items.some((item) => item.progress === 'refused' && !runsRelease(item, kind, release))) return 'failed'
-  const isPartial = kind === 'image' && !isImageSet(release.id) && isMixed(items, without)
-  return isPartial ? 'is for only one of the two architectures' : undefined
 }
