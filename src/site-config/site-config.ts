@@ -14,7 +14,7 @@ import type { Hash } from '../core/model/ids.ts'
 import type { Release } from '../core/model/rollout.ts'
 import type { Installed } from '../core/ports.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
-import { parseToken } from '../core/token/text.ts'
+import { formatToken, parseToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
 import { MusterError } from '../errors/index.ts'
 import { isCode, isMissing, namesIn } from '../system/files.ts'
@@ -98,6 +98,19 @@ export class SiteConfig {
     const own = await this.own()
     const { present } = await this.records()
     return own !== undefined && digestOf(own.text) === present ? tokenIn(own.text) : undefined
+  }
+
+  /** Writes a later token of the same network into the site's file. Returns whether that changed it. */
+  async replaceToken(token: string): Promise<boolean> {
+    const own = await this.own()
+    const before = own && tokenIn(own.text)
+    if (own === undefined || before === undefined) return false
+    const isLater =
+      keysOf(before, tokenPrimitives).networkId === networkOf(token) &&
+      formatToken(before, tokenPrimitives) !== token
+    const text = isLater ? withToken(own.text, token) : own.text
+    if (text !== own.text) await this.#places.open(own.path).save(text)
+    return text !== own.text
   }
 
   async records(): Promise<ConfigRecords> {
@@ -271,6 +284,12 @@ export function tokenIn(text: string): NetworkToken | undefined {
   const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token
   const parsed = written === undefined ? undefined : parseToken(written, tokenPrimitives)
   return parsed?.ok === true ? parsed.token : undefined
+}
+
+/** A site's file with another token. Unchanged if it has none, or one that spans several lines. */
+export function withToken(text: string, token: string): string {
+  const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token?.trim()
+  return written === undefined ? text : text.replaceAll(written, token)
 }
 
 /** Id of the network of a token; undefined: it cannot be read. */

@@ -88,14 +88,19 @@ export interface Ran {
 export async function muster(
   words: readonly string[],
   environment: Readonly<Record<string, string>> = {},
-  stdin = '',
+  stdin: string | { readonly isTTY: true } = '',
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Ran> {
   const stdout = new Sink()
   const stderr = new Sink()
   const code = await runCommandLine(
     words,
-    { stdin: Readable.from([stdin]), stdout, stderr, environment },
+    {
+      stdin: typeof stdin === 'string' ? Readable.from([stdin]) : Object.assign(Readable.from([]), stdin),
+      stdout,
+      stderr,
+      environment,
+    },
     signal,
   )
   return { code, stdout: stdout.text, stderr: stderr.text }

@@ -3,6 +3,12 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { tokenOf } from '../../src/client/admission.ts'
+import { newNetwork } from '../../src/client/operator.ts'
+import { newSecret, tokenPrimitives } from '../../src/components/keys.ts'
+import { rotated } from '../../src/core/token/key-schedule.ts'
+import { formatToken } from '../../src/core/token/text.ts'
+import { configPaths } from '../../src/os/model/layout.ts'
 import { DirectoryMachine } from '../os/boot/directory-machine.ts'
 import { statusFixture } from '../support/status-fixture.ts'
 import { type Answer, FakeAgent, muster } from './fake-agent.ts'
@@ -37,6 +43,32 @@ describe('a worker', () => {
     agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
     expect(await agent.run(...words('--level', 'factory'))).toMatchObject({ code: 0 })
     expect(ordered()).toEqual({ format: 1, level: 'factory', left: true })
+  })
+
+  it('keeps the current token, which only its state had', async () => {
+    const { token: first } = newNetwork({ name: 'site' })
+    const token = formatToken(rotated(tokenOf(first), newSecret(), tokenPrimitives), tokenPrimitives)
+    const path = `/config/${configPaths.cloudConfig}/20_medium.yaml`
+    machine.file(path, `#cloud-config\nmuster: { token: ${first} }\n`)
+    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true'), '/v1/token': { token } })
+    expect(await agent.run(...words('--level', 'factory'))).toMatchObject({ code: 0 })
+    expect(readFileSync(join(machine.root, path), 'utf8')).toBe(
+      `#cloud-config\nmuster: { token: ${token} }\n`,
+    )
+  })
+
+  it('is not reset if a person at a terminal cancels in time', async () => {
+    const run = (signal: AbortSignal | undefined, ...more: string[]) =>
+      muster(words('--level', 'data', ...more), { MUSTER_SOCKET: agent.socket }, { isTTY: true }, signal)
+    expect(await run(AbortSignal.timeout(500))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('Ctrl-C'),
+    })
+    expect(ordered()).toBeUndefined()
+    expect(await run(undefined, '--yes')).toMatchObject({
+      code: 0,
+      stderr: expect.not.stringContaining('Ctrl-C'),
+    })
   })
 
   it('leaves the cluster also before its disk is erased', async () => {

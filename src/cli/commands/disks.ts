@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { StatusResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
@@ -16,6 +17,9 @@ import { drainFlags, drainMsOf, restartDrained } from './draining.ts'
 import { Departure, isDeparting } from './leaving.ts'
 import { passphraseFlag } from '../operator-key.ts'
 import { siteFlags } from '../rollout/flags.ts'
+
+/** How long a person has to read what a reset deletes. */
+const cancelSeconds = 10
 
 const keyFlag: Readonly<Record<'key', Flag>> = {
   key: {
@@ -206,6 +210,11 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
         summary: 'reset even if the node cannot leave or no install media is attached',
       },
       'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
+      yes: {
+        type: 'boolean',
+        short: 'y',
+        summary: `at a terminal, do not wait ${cancelSeconds} seconds first`,
+      },
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
       timeout: {
         type: 'string',
@@ -402,6 +411,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   terminal.stderr.write(`${lines.join('\n')}\n`)
   if (level !== 'soft') await printOwnVolumes(invocation).catch(() => undefined)
   if (flags.isSet('dry-run')) return 0
+  if (level !== 'soft' && !(await leaveTimeToCancel(invocation))) return 1
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
@@ -414,6 +424,8 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     const { hasIdentity } = await import('../../os/install/reset.ts')
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
+    // A node that could not leave may have missed a rotation, and its file may have the newer token.
+    if (level === 'factory' && left) await keepCurrentToken(invocation)
     await runReset({ root, level, left, force, dataDisks })
     isScheduled = true
   } finally {
@@ -422,6 +434,22 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
+}
+
+/** A pause, since a question would stall the scripts that run in a terminal. Returns false if it was interrupted. */
+async function leaveTimeToCancel({ flags, terminal, signal }: Invocation): Promise<boolean> {
+  if (terminal.stdin.isTTY !== true || flags.isSet('yes')) return true
+  terminal.stderr.write(`Continuing in ${cancelSeconds} seconds. Press Ctrl-C to cancel.\n`)
+  return sleep(cancelSeconds * 1_000, true, { signal }).catch(() => false)
+}
+
+async function keepCurrentToken(invocation: Invocation): Promise<void> {
+  const { keepToken } = await import('../../os/boot/keep-token.ts')
+  const token = await (await clientOf(invocation)).token(optionsOf(invocation)).catch(() => undefined)
+  if (token !== undefined && (await keepToken(rootOf(invocation), token)))
+    invocation.terminal.stderr.write(
+      "wrote the current token into this machine's configuration, so that it can join again\n",
+    )
 }
 
 /** Throws if the agent is unreachable, or too old to know them. */
