@@ -120,6 +120,9 @@ export async function createVoucher(
   if (!Number.isInteger(machines) || machines < 1 || Number.isNaN(until.getTime()))
     throw usage('a voucher needs a whole number of machines, at least 1, and a valid date')
   const site = token === undefined ? await session.call('GET /v1/access') : { token }
+  // A new machine would not trust the nodes that another key admitted, and could bootstrap a cluster beside them.
+  if ('operators' in site && !(await isTokenKey(await session.key(), site)))
+    throw new MusterError('ERR_NOT_TOKEN_KEY', { key: site.tokenKey?.slice(0, 12) ?? '' })
   const voucher = await voucherFor(await session.key(), site, machines, until)
   if ('admission' in site && site.clusterId !== '' && site.admission !== 'voucher')
     session.warn('vouchers-disabled', 'the cluster accepts vouchers only after `muster admission voucher`')

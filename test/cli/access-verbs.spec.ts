@@ -240,6 +240,7 @@ describe('one command after another', () => {
       stderr: expect.stringContaining('ERR_NOT_TOKEN_KEY'),
     })
     expect(orders()).toEqual([])
+    expect((await sign('voucher', 'new', '--machines', '1')).stderr).toContain('ERR_NOT_TOKEN_KEY')
     expect((await sign('admit', print)).stderr).toContain('trusts only the key in its token, abababababab')
   })
 
