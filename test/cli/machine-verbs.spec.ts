@@ -178,7 +178,8 @@ describe('remove', () => {
       '/v1/order': accepted,
       '/v1/status': { conditions: [lost] },
     })
-    const { stderr } = await agent.run('remove', 'edge-3', '--key', key)
+    const { code, stderr } = await agent.run('remove', 'edge-3', '--key', key)
+    expect(code).toBe(3)
     expect(stderr).toMatch(/Pending: .* Only 1 of 3\.\nRecover\.\n$/)
     expect(stderr).not.toContain('retire')
   })

@@ -38,7 +38,8 @@ data stays. The servers delete its Kubernetes Node object. The command waits unt
     description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for
 \`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live node,
 run \`muster leave\` on it instead. A node that comes back before it is removed stays, and the request is dropped; one
-that comes back later rejoins. If the node is still listed much later, run the command again. Needs the operator key.`,
+that comes back later rejoins. If the node is still listed much later, run the command again. Needs the operator key.
+The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
     positionals: [{ name: 'NODE' }],
     flags: { ...signingFlags, ...agentFlags },
     examples: ['muster remove edge-3 --key muster-operator.key'],
@@ -46,6 +47,7 @@ that comes back later rejoins. If the node is still listed much later, run the c
       const client = await clientOf(invocation)
       const result = await client.remove(invocation.words[0] ?? '', optionsOf(invocation))
       invocation.terminal.stderr.write(`${noQuorumText(result) ?? removalText(result)}\n`)
+      return result.noQuorum === undefined ? 0 : 3
     },
   },
   {
