@@ -76,16 +76,17 @@ export async function uploadBackup(session: Session, path: string): Promise<stri
   return id
 }
 
-/** Decrypts a backup with the session's operator key, and verifies all of it. A file needs no agent. */
+/** Decrypts a backup with the session's operator key or another one, and verifies all of it. A file needs no agent. */
 export async function openBackup(
   session: Session,
   source: { readonly path: string } | { readonly id: string },
+  keyPath?: string,
 ): Promise<OpenedBackup> {
   const { name, wanted, parts } =
     'path' in source
       ? { name: source.path, wanted: undefined, parts: fileParts(source.path, session.signal) }
       : { name: nameOf(source.id), wanted: source.id, parts: remoteParts(session, source.id) }
-  const keyFile = await session.key()
+  const keyFile = await session.key(keyPath)
   const { publicKey } = await readOperatorKey(keyFile.path)
   const {
     id,
@@ -139,13 +140,6 @@ export async function verifyBackup(session: Session, path: string): Promise<Back
   const signerName = assignmentOf(plan.body, signer)?.name ?? signer
   const hasSiteConfig = siteConfig !== undefined
   return { apiVersion, kind: 'BackupReport', ...item, signerName, snapshotBytes, hasSiteConfig }
-}
-
-/** The site's configuration in a backup file. It contains the token. Throws ERR_USAGE if there is none. */
-export async function backupConfig(session: Session, path: string): Promise<string> {
-  const { siteConfig } = await openBackup(session, { path })
-  if (siteConfig === undefined) throw usage(`${path} has no configuration: its server had no site file`)
-  return siteConfig
 }
 
 /** The session's operator key as an identity for the `age` tool. It is a secret. */

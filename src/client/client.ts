@@ -86,7 +86,7 @@ export class MusterClient {
         socket ??
         '/run/muster/agent.sock',
       destination,
-      key: () => (this.#key ??= this.#loadKey()),
+      key: (path) => (path === undefined ? (this.#key ??= this.#loadKey()) : this.#loadKey(path)),
       confirm: (review) => this.#confirm(review),
     }
   }
@@ -435,10 +435,13 @@ export class MusterClient {
     return verifyBackup(this.#session(options), path)
   }
 
-  /** The site's configuration in a backup file. It contains the token, and needs no agent. */
-  async backupConfig(path: string, options?: RequestOptions): Promise<string> {
-    const { backupConfig } = await import('./backups.ts')
-    return backupConfig(this.#session(options), path)
+  /** The site's configuration in a backup file, with a token for a new cluster of `machines`, or of as many as before. It needs no agent. */
+  async backupConfig(
+    path: string,
+    options?: RequestOptions & { readonly machines?: number | undefined },
+  ): Promise<string> {
+    const { backupConfig } = await import('./recovery/site-file.ts')
+    return backupConfig(this.#session(options), path, options?.machines)
   }
 
   /** The operator key as an identity for the `age` tool. It is a secret, and needs no agent. */
@@ -514,8 +517,8 @@ export class MusterClient {
     return new Session(this.#connection, options)
   }
 
-  async #loadKey(): Promise<KeyFile> {
-    const { key, passphrase } = this.#options
+  async #loadKey(key = this.#options.key): Promise<KeyFile> {
+    const { passphrase } = this.#options
     if (key === undefined) throw usage('this request must be signed: give the client an operator `key`')
     const path = typeof key === 'string' ? key : key()
     const [{ KeyFile }, { reviewSettings }] = await Promise.all([

@@ -13,8 +13,8 @@ export interface Connection {
   readonly socket: AgentSocket
   /** Undefined for a local agent. */
   readonly destination: Destination | undefined
-  /** The operator key. Throws ERR_USAGE if there is none. */
-  readonly key: () => Promise<KeyFile>
+  /** The operator key, or the key in another file. Throws ERR_USAGE if there is none. */
+  readonly key: (path?: string) => Promise<KeyFile>
   /** Throws ERR_NOT_CONFIRMED unless the caller approves. */
   readonly confirm: (review: SigningReview) => Promise<void>
 }

@@ -769,7 +769,7 @@ const catalogue = {
   },
   ERR_BACKUP_KEY: {
     message: '{name} cannot be opened with this key: {detail}.',
-    hint: 'Use a key that was an operator key when the backup was taken. A key that was added later opens only later backups.',
+    hint: 'Use a key that was an operator key when the backup was taken: `restore` and `recover` take it as `--backup-key`. A key that was added later opens only later backups.',
     exitCode: 1,
   },
   ERR_RESET_MEMBER: {

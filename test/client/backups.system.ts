@@ -252,3 +252,10 @@ describe('the command', () => {
     for (const { stderr } of results) expect(stderr).toContain('ERR_BACKUP_UNSUPPORTED')
   })
 })
+
+it('restore decrypts with --backup-key, whichever key signs', async () => {
+  const restore = async (...more: string[]) =>
+    (await muster(['restore', file, '--socket', '/nowhere', '--key', other.keyPath, ...more])).stderr
+  expect(await restore()).toContain('ERR_BACKUP_KEY')
+  expect(await restore('--backup-key', site.keyPath)).toContain('ERR_AGENT_UNREACHABLE')
+})

@@ -357,10 +357,10 @@ describe('muster restore', () => {
     expect(session.reviews[0]?.text).toMatch(/Lost: +All objects of this cluster/)
   })
 
-  it('says how to add the key to a cluster with another token', async () => {
+  it('does not advise trusting a key that only opens the backup', async () => {
     const session = new Reporter(siteOf([node('a')], { operators: ['0'.repeat(64)] }))
     await expect(restore(session, '', {})).rejects.toMatchObject({
-      hint: expect.stringContaining('muster operator add'),
+      hint: expect.stringContaining('--backup-key'),
     })
   })
 })

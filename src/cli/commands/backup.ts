@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
 import type { BackupItem, BackupList, BackupReport } from '../../api/resources.ts'
 import { shortId } from '../../core/model/ids.ts'
+import { membersMax } from '../../core/model/limits.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
-import { didYouMean, usage } from '../arguments.ts'
+import { didYouMean, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -54,15 +55,25 @@ computer. The cluster also takes backups automatically: --id saves one of those,
     path: ['backup', 'config'],
     subject: 'agent',
     summary: "Print the site's configuration from a backup file, to boot new machines with",
-    description: 'The output contains the token. It needs no cluster.',
+    description: `The output contains the token. If the site had removed that token's key or rotated its secret, they are replaced.
+It needs no cluster.`,
     positionals: [{ name: 'FILE' }],
-    flags: signingFlags,
+    flags: {
+      machines: {
+        type: 'string',
+        value: 'N',
+        summary: 'bootstrap with this many machines instead of as many as before',
+      },
+      ...signingFlags,
+    },
     examples: ['muster backup config site.age --key muster-operator.key > site.yaml'],
     run: async (invocation) => {
       requireKey(invocation)
       const client = await clientOf(invocation)
+      const count = invocation.flags.text('machines')
+      const machines = count === undefined ? undefined : wholeNumber('machines', count, 1, membersMax)
       invocation.terminal.stdout.write(
-        await client.backupConfig(invocation.words[0] ?? '', optionsOf(invocation)),
+        await client.backupConfig(invocation.words[0] ?? '', { ...optionsOf(invocation), machines }),
       )
     },
   },

@@ -11,6 +11,12 @@ const lostFlag: Flag = {
   summary: 'the servers and voters that are permanently gone, separated by commas',
 }
 
+const backupKeyFlag: Flag = {
+  type: 'string',
+  value: 'FILE',
+  summary: 'decrypt the backup with this key, such as one that was removed; it signs nothing',
+}
+
 const commonFlags: Readonly<Record<string, Flag>> = {
   yes: { type: 'boolean', short: 'y', summary: 'do not ask for confirmation' },
   timeout: {
@@ -35,6 +41,7 @@ it. Volumes are not in a backup.`,
     positionals: [{ name: 'FILE' }],
     flags: {
       lost: lostFlag,
+      'backup-key': backupKeyFlag,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
@@ -43,6 +50,7 @@ it. Volumes are not in a backup.`,
       const options = {
         ...waitOptionsOf(invocation),
         lost: lostOf(invocation),
+        backupKey: invocation.flags.text('backup-key'),
         rekey: invocation.flags.isSet('rekey'),
       }
       const client = await clientOf(invocation)
@@ -63,6 +71,7 @@ sides stay separate until you run \`muster heal\`.`,
         value: 'ID',
         summary: 'use this backup from `muster backup list`, not the newest data',
       },
+      'backup-key': backupKeyFlag,
       database: { type: 'boolean', summary: "use a server's database, even if a backup is newer" },
       ...commonFlags,
     },
@@ -72,6 +81,7 @@ sides stay separate until you run \`muster heal\`.`,
         ...waitOptionsOf(invocation),
         lost: lostOf(invocation),
         backup: invocation.flags.text('backup'),
+        backupKey: invocation.flags.text('backup-key'),
         database: invocation.flags.isSet('database'),
       }
       report(invocation, await (await clientOf(invocation)).recover(options))

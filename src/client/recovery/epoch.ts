@@ -60,12 +60,18 @@ export async function restore(
   path: string,
   options: RestoreOptions,
 ): Promise<RecoveryResult> {
-  const backup = await openBackup(session, { path })
+  const backup = await openBackup(session, { path }, options.backupKey)
   // New machines bootstrap an empty cluster first.
-  const { plan } = await session.call('GET /v1/status')
+  const { plan, waiting } = await session.call('GET /v1/status')
+  const machines = plan === null ? waiting.find((wait) => wait.for === 'machines') : undefined
+  if (machines !== undefined)
+    session.warn(
+      'machines-missing',
+      `the new cluster waits for ${machines.need} machines, and has ${machines.have}. If there are no more, boot from the file that \`muster backup config ${path} --machines ${machines.have}\` prints.`,
+    )
   if (plan === null || (plan.epoch === 0 && plan.phase !== 'active'))
     await waitFor(session, 'active', options)
-  const site = await readSite(session).catch(explainOtherKey)
+  const site = await readSite(session).catch(options.backupKey === undefined ? explainOtherKey : undefined)
   const running = runningRestore(site)
   if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
     return followRestore(session, site, options)
@@ -139,12 +145,12 @@ export async function rekey(
   return { ...(await followRestore(session, site, options)), token }
 }
 
-/** The key has opened the backup, so the cluster is a new one with a key of its own. */
+/** The key has opened the backup, so it was removed since, or the cluster is a new one. */
 function explainOtherKey(error: unknown): never {
   if (!hasCode(error, 'ERR_OPERATOR_KEY')) throw error
   throw refused(
     "the key opens the backup, but is not one of this cluster's operator keys",
-    'Add it with a key of this cluster, and try again: `muster operator add OLD_KEY --key NEW_KEY`.',
+    'Sign with a key of this cluster, and only decrypt with the other: `--key CURRENT_KEY --backup-key OLD_KEY`.',
   )
 }
 
@@ -162,7 +168,7 @@ async function fromSurvivors(
   session: Session,
   site: RecoveryResource,
   newKeys: boolean,
-  { backup: wanted, database }: Pick<RecoverOptions, 'backup' | 'database'> = {},
+  { backup: wanted, database, backupKey }: RecoverOptions = {},
 ): Promise<Omit<Intent, 'action'>> {
   const named = wanted === undefined ? undefined : await findBackup(session, wanted)
   const source = named
@@ -172,7 +178,13 @@ async function fromSurvivors(
     const hasReplacedKeys = (source.first.database?.epoch ?? site.epoch) < site.rekeyedIn
     return { first: source.first, source: 'database', newKeys: newKeys || hasReplacedKeys }
   }
-  return fromBackup(session, site, source.first, await openBackup(session, { id: source.backup.id }), newKeys)
+  return fromBackup(
+    session,
+    site,
+    source.first,
+    await openBackup(session, { id: source.backup.id }, backupKey),
+    newKeys,
+  )
 }
 
 async function fromBackup(
