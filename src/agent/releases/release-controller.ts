@@ -222,11 +222,6 @@ export class ReleaseController implements MachineSystem {
     if (found.state === 'getting') return this.#prepare(releases)
     this.#attempts = this.#retryAt = 0
     this.#downloadError = ''
-    const podFailure = found.state === 'ready' ? this.#podFailure?.() : undefined
-    if (podFailure !== undefined) {
-      this.#setStatus({ state: 'unable', detail: podFailure })
-      return podsRetryMs
-    }
     const delayMs = this.#setStatus(found)
     const turn = this.#intent?.turn ?? null
     return found.state === 'ready' && turn !== null ? this.#restart(releases, turn) : delayMs
@@ -277,6 +272,7 @@ export class ReleaseController implements MachineSystem {
     this.#turn = turn
     this.#sendReport()
     await this.#awaitBackup(isRequested)
+    await this.#awaitPods(isRequested)
     const drainUntil = time.now() + drainMsMax
     while (isRequested()) {
       const { isOver, message } =
@@ -321,6 +317,16 @@ export class ReleaseController implements MachineSystem {
     const until = time.now() + backupWaitMsMax
     while (isWaiting() && time.now() < until) await this.#sleep(drainPauseMs)
     if (isWaiting()) logger.warn({ reason: 'AwaitingBackup' }, 'applying the rollout without a new backup')
+  }
+
+  /** Keeps the turn meanwhile, so that the rollout stops here. */
+  async #awaitPods(isRequested: () => boolean): Promise<void> {
+    while (isRequested()) {
+      const failure = this.#podFailure?.()
+      this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
+      if (failure === undefined) return
+      await this.#sleep(podsRetryMs)
+    }
   }
 
   /** Whether these releases are still the requested ones. */

@@ -82,7 +82,7 @@ export function rolloutStatusText({ progress, detail }: Pick<RolloutMachine, 'pr
     case 'resting':
       return 'Reboot postponed'
     case 'restarting':
-      return 'Rebooting'
+      return `Rebooting${because}`
     case 'trial':
       return `Checking health${because}`
     case 'done':

@@ -315,7 +315,11 @@ it('a node whose pods have stopped working reboots only once they work again', a
   rig.want({ turn: 1 })
   await rig.time.pass(600_000)
   expect([rig.drained, rig.restarts]).toEqual([0, []])
-  expect(rig.reports.at(-1)).toMatchObject({ state: 'unable', detail: rig.podFailure, turn: null })
+  expect(rig.reports.at(-1)).toMatchObject({
+    state: 'ready',
+    detail: `postponed: ${rig.podFailure}`,
+    turn: 1,
+  })
   rig.podFailure = undefined
   await rig.time.pass(30_000)
   expect(rig.restarts).toHaveLength(1)
