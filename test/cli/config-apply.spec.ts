@@ -73,6 +73,9 @@ it.each([true, false])(
     const { stderr } = await apply(`${before}# A comment.\n`, '--max-unavailable', '2')
     expect(site.orders).toMatchObject([{ ...settings, pace: { ...pace, workers: 2 } }])
     expect(stderr.includes('muster rollout resume')).toBe(isPaused)
+    site.change({ state: 'halted', items: [machine('h1', { progress: 'refused', system }), items[1]!] })
+    await apply(`${before}# A comment.\n`, '--max-unavailable', '2', '--no-wait')
+    expect(site.orders).toHaveLength(1)
   },
 )
 

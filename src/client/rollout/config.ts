@@ -41,7 +41,7 @@ export async function applyConfig(
     )
   return rollOut(
     session,
-    { kind: 'config', release, settings: startSettings(current, 'config', options), upload },
+    { kind: 'config', release, settings: startSettings(current, 'config', options, release.id), upload },
     options,
   )
 }

@@ -68,8 +68,12 @@ export function startSettings(
   current: RolloutResource,
   kind: Kind,
   { strategy, without }: StrategyOptions,
+  id?: string,
 ): StartSettings {
-  const inherited = joinsRollout(current, kind) ? current : rolloutOf({})
+  // A command that has joined a rollout must get the same settings when it is repeated, whatever has happened since.
+  const { image, config, state } = current
+  const isRepeated = image !== null && config !== null && state !== 'done' && current[kind]?.id === id
+  const inherited = isRepeated || joinsRollout(current, kind) ? current : rolloutOf({})
   return {
     pace: { ...(current.channel ? current : inherited).pace, ...strategy },
     without: sortedIds([...new Set([...inherited.without, ...excludedIds(current, without)])]),
