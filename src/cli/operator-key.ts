@@ -64,7 +64,9 @@ export async function confirmSigning(
 
 /** The passphrase of a key: from `--passphrase-file`, or from the terminal. Throws ERR_PASSPHRASE. */
 export async function passphraseOf(invocation: Invocation, path: string): Promise<string> {
-  const file = invocation.flags.text('passphrase-file')
+  const { flags } = invocation
+  const isBackupKey = path === flags.text('backup-key')
+  const file = flags.text(isBackupKey ? 'backup-passphrase-file' : 'passphrase-file')
   return file === undefined ? prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
 }
 

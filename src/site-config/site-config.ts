@@ -286,10 +286,12 @@ export function tokenIn(text: string): NetworkToken | undefined {
   return parsed?.ok === true ? parsed.token : undefined
 }
 
-/** A site's file with another token. Unchanged if it has none, or one that spans several lines. */
+/** A site's file with another token. The old one may span several lines. */
 export function withToken(text: string, token: string): string {
   const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token?.trim()
-  return written === undefined ? text : text.replaceAll(written, token)
+  if (!written) return text
+  const characters = written.match(/\S/g)?.map((one) => one.replace(/\W/, '\\$&')) ?? []
+  return text.replaceAll(new RegExp(characters.join(String.raw`[\s\\]*`), 'g'), token)
 }
 
 /** Id of the network of a token; undefined: it cannot be read. */

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { tokenOf } from '../../src/client/admission.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { forNewSite } from '../../src/client/recovery/site-file.ts'
-import { tokenIn } from '../../src/site-config/site-config.ts'
+import { tokenIn, withToken } from '../../src/site-config/site-config.ts'
 
 const { token } = newNetwork({ name: 'site', bootstrap: { mode: 'expect', expect: 3 } })
 const first = tokenOf(token)
@@ -33,6 +33,11 @@ it('replaces a secret that was rotated', () => {
   const { token: next, warnings } = printed({ secret: 'ab'.repeat(32) })
   expect(next!.secret).not.toEqual(first.secret)
   expect(warnings).toEqual(['token-rotated'])
+})
+
+it('replaces a token that spans several lines', () => {
+  const folded = text.replace(token, `"${token.slice(0, 40)}\\\n    ${token.slice(40)}"`)
+  expect(withToken(folded, 'new')).toBe(text.replace(token, '"new"'))
 })
 
 it('expects the machines that are at hand', () => {

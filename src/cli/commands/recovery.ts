@@ -11,10 +11,17 @@ const lostFlag: Flag = {
   summary: 'the servers and voters that are permanently gone, separated by commas',
 }
 
-const backupKeyFlag: Flag = {
-  type: 'string',
-  value: 'FILE',
-  summary: 'decrypt the backup with this key, such as one that was removed; it signs nothing',
+const backupKeyFlags: Readonly<Record<string, Flag>> = {
+  'backup-key': {
+    type: 'string',
+    value: 'FILE',
+    summary: 'decrypt the backup with this key, such as one that was removed; it signs nothing',
+  },
+  'backup-passphrase-file': {
+    type: 'string',
+    value: 'FILE',
+    summary: "read that key's passphrase from a file",
+  },
 }
 
 const commonFlags: Readonly<Record<string, Flag>> = {
@@ -41,7 +48,7 @@ it. Volumes are not in a backup.`,
     positionals: [{ name: 'FILE' }],
     flags: {
       lost: lostFlag,
-      'backup-key': backupKeyFlag,
+      ...backupKeyFlags,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
@@ -71,7 +78,7 @@ sides stay separate until you run \`muster heal\`.`,
         value: 'ID',
         summary: 'use this backup from `muster backup list`, not the newest data',
       },
-      'backup-key': backupKeyFlag,
+      ...backupKeyFlags,
       database: { type: 'boolean', summary: "use a server's database, even if a backup is newer" },
       ...commonFlags,
     },

@@ -40,10 +40,8 @@ export function forNewSite(
   session: Pick<Session, 'warn'>,
 ): string {
   const before = tokenIn(text)
-  if (machines !== undefined && before?.bootstrap === undefined)
-    throw usage(
-      'the number of machines is not in a token in this file: set `muster.bootstrap.expect` instead',
-    )
+  if (machines !== undefined && before === undefined)
+    throw usage('this configuration has no token: make one with `muster token new --expect N`')
   if (before === undefined) return text
   let token: NetworkToken = before
   if (machines !== undefined) token = { ...token, bootstrap: { mode: 'expect', expect: machines } }
@@ -67,11 +65,5 @@ export function forNewSite(
     )
   }
   if (token === before) return text
-  const changed = withToken(text, formatToken(token, tokenPrimitives))
-  if (changed === text)
-    session.warn(
-      'invalid-config',
-      'the token could not be replaced, because it spans several lines: run `muster token new`',
-    )
-  return changed
+  return withToken(text, formatToken(token, tokenPrimitives))
 }
