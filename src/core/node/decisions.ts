@@ -409,9 +409,10 @@ export class Decisions {
     const { leavers } = this.#sources.statements
     const secrets = this.#sources.keyring.digests
     const etcdAnswers = observation === undefined || observation.members !== undefined
+    const lapsed = ifVoucherExpired(this.#planned.last, context.clock)
     return this.#planned.of(
       context.now,
-      [context.view, context.graceUntil, parent, statements, leavers, etcdAnswers, secrets.length],
+      [context.view, context.graceUntil, parent, statements, leavers, etcdAnswers, secrets.length, lapsed],
       () => planNext({ ...context, parent, statements, leavers, etcdAnswers, secrets }),
       () => {
         const { spec } = parent.plan.body
@@ -435,4 +436,14 @@ export class Decisions {
       graceUntil: moment.graceUntil(history.spec.timers.bootGraceMs),
     }
   }
+}
+
+/** This draft, if it admits a node by a voucher that has expired since: it must be planned again. */
+function ifVoucherExpired(draft: Planned | undefined, clock: number): Planned | undefined {
+  if (draft?.kind !== 'propose') return undefined
+  const { passes = [], access } = draft.plan.body
+  const expired = access?.vouchers.filter(({ voucher }) => clock > voucher.until) ?? []
+  return expired.some(({ voucher }) => passes.some(({ signer }) => signer === voucher.key))
+    ? draft
+    : undefined
 }
