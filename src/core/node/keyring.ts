@@ -89,8 +89,15 @@ export class Keyring {
 
   /** A peer says that the current secret was rotated. That may be an unconfirmed one, which says nothing about the plan's. */
   noteRotated(plan: ClusterPlan | undefined): void {
-    const digest = this.#digestOf(this.#published[0] ?? '')
-    this.#refused = plan !== undefined && digest === accessOf(plan.body).secret ? digest : undefined
+    const wanted = plan && accessOf(plan.body).secret
+    // Several peers refuse the same secret at once.
+    if (this.#refused === wanted && this.#unconfirmed === undefined) return
+    this.#refused = wanted !== undefined && this.#published[0] === this.#find(wanted) ? wanted : undefined
+  }
+
+  /** The secret with this digest. A plan names none until the first rotation. */
+  #find(digest: Hash | ''): string | undefined {
+    return this.#secrets.find((one) => digest === '' || this.#digestOf(one) === digest)
   }
 
   /** Remembers these secrets, and with which one the next start begins. */
@@ -130,8 +137,8 @@ export class Keyring {
       members.get(id)?.record.specKeys['secret'] !== newest.slice(0, shownDigits)
     // A banned server stays in the plan until it can be replaced, and never gets the secret.
     const { banned } = accessOf(plan.body)
-    this.#open(plan, (id) => lacks(id) && id !== this.#context.init.self && !banned.includes(id))
-    const secret = this.#secrets.find((one) => this.#digestOf(one) === newest)
+    const secret = this.#find(newest)
+    this.#open(plan, secret, (id) => lacks(id) && id !== this.#context.init.self && !banned.includes(id))
     if (secret === undefined) return
     // Voters first, since they make the plan. Every node passes the request on, and later requests build on it, so the
     // secret must not be lost while the request lives.
@@ -153,11 +160,19 @@ export class Keyring {
     return this.#isDistributing ? this.#sentAt + resendMs : Number.POSITIVE_INFINITY
   }
 
-  /** Publishes the valid secrets to the network, the current one first. */
-  #open({ body }: ClusterPlan, lacks: (id: NodeId) => boolean): void {
+  /**
+   * Publishes the valid secrets to the network, the current one first.
+   * @param newest that of a pending request, or else the plan's
+   */
+  #open({ body }: ClusterPlan, newest: string | undefined, lacks: (id: NodeId) => boolean): void {
     const { secret: wanted } = accessOf(body)
-    const current = this.#secrets.find((one) => this.#digestOf(one) === wanted)
+    const current = this.#find(wanted)
     if (current === undefined) return
+    // The request was applied. A node without an assignment is refused before it gets the plan that says so.
+    const isOvertaken = this.#refused === wanted && this.#unconfirmed === undefined
+    if (isOvertaken && newest !== undefined && newest !== current)
+      return this.#publish([newest, ...this.#published])
+    if (wanted === '') return this.#publish([current, ...this.#published])
     const previous = body.assignments.some(({ nodeId }) => lacks(nodeId))
       ? this.#secrets.filter((one) => one !== current)
       : []
@@ -167,7 +182,11 @@ export class Keyring {
     // An unconfirmed secret may be an old one: it admits only nodes of the plan, until the plan's own is refused.
     const unconfirmed = this.#unconfirmed === undefined ? [] : [this.#unconfirmed]
     const first = this.#refused === wanted ? unconfirmed : []
-    const secrets = [...new Set([...first, current, ...unconfirmed, ...previous])]
+    this.#publish([...first, current, ...unconfirmed, ...previous])
+  }
+
+  #publish(valid: readonly string[]): void {
+    const secrets = [...new Set(valid)]
     if (sameData(secrets, this.#published)) return
     this.#published = secrets
     this.#context.outbox.push({ kind: 'secrets', secrets })
