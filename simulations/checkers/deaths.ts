@@ -28,6 +28,8 @@ export function deathChecker(world: () => World, violations: Violations): Watche
   const contacts: Contact[][] = []
   const said = new Set<string>()
   const excused = new Set<number>()
+  /** Old messages that the network repeats. They do not show that their sender is alive. */
+  const echoes = new Set<number>()
 
   const judge = (machine: Machine, { statement, signer }: SignedStatement): void => {
     if (statement.kind !== 'dead' || signer !== machine.identity?.id || excused.has(machine.index)) return
@@ -73,7 +75,11 @@ export function deathChecker(world: () => World, violations: Violations): Watche
   }
 
   return {
-    delivered: (_serial, from, to) => {
+    sent: (serial) => {
+      if (serial === world().network.lastEcho) echoes.add(serial)
+    },
+    delivered: (serial, from, to) => {
+      if (echoes.delete(serial)) return
       const { now } = world().timeline
       ;(heardAt[to.index] ??= [])[from.index] = now
       const back = heardAt[from.index]?.[to.index] ?? Number.NEGATIVE_INFINITY
