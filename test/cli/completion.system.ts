@@ -17,7 +17,7 @@ describe('completion', () => {
 
   const answers: readonly (readonly [line: string, expected: readonly string[]])[] = [
     ['muster st', ['start', 'status']],
-    ['muster get ', ['addresses', 'conditions', 'members', 'nodes', 'peers', 'plan']],
+    ['muster get ', ['addresses', 'conditions', 'members', 'nodes', 'peers', 'plan', 'volumes']],
     ['muster status --w', ['--watch']],
     [
       'muster lab up --network ',
