@@ -47,9 +47,9 @@ export const ciStages: readonly Stage[] = [
     [
       { name: 'check', argv: ['npm', 'run', 'check'] },
       { name: 'test', argv: ['npm', 'test', '--'], files: filesOf('spec') },
+      { name: 'system', argv: [...exhaustive, 'npm', 'run', 'test:system', '--'], files: filesOf('system') },
     ],
   ],
-  [[{ name: 'system', argv: [...exhaustive, 'npm', 'run', 'test:system', '--'], files: filesOf('system') }]],
   [
     [
       tests(
