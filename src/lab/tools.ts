@@ -13,6 +13,7 @@ export const packageOf = {
   conntrack: 'conntrack',
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
+  openssl: 'openssl',
   keepalived: 'keepalived',
   containerd: 'containerd',
   runc: 'runc',

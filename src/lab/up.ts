@@ -225,7 +225,7 @@ async function settle(state: LabState, index: number, place: string | undefined)
 function toolsFor(options: LabOptions, runsPods: boolean): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
   if (options.places !== undefined || runsPods) tools.push('conntrack')
-  if (options.k3s === undefined) tools.push('etcd', 'etcdctl')
+  if (options.k3s === undefined) tools.push('etcd', 'etcdctl', 'openssl')
   if (/\b(api_address|eip):/.test(options.config ?? '')) tools.push('keepalived')
   return tools
 }
