@@ -1,11 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { join } from 'node:path'
-import type { Components, LogFormat, Logger } from '../components/index.ts'
+import type { Duplex } from 'node:stream'
+import type { Components, ComponentsInit, LogFormat, Logger } from '../components/index.ts'
 import { createComponents, createLogger, isStreamFault, tokenPrimitives } from '../components/index.ts'
-import { createPodPorts } from '../components/pods.ts'
-import { publishedImages } from '../components/registry.ts'
-import { createVolumes } from '../components/volumes.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
 import type { AgentConfig } from '../config/index.ts'
 import {
@@ -35,7 +33,6 @@ import { startEncryption } from './encryption/index.ts'
 import { LogTap } from './events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import { startManifestGuard } from './manifests/index.ts'
-import { createNameService } from '../components/names.ts'
 import { NameController } from './names.ts'
 import { startBootProcess } from '../components/netboot.ts'
 import { Netboot } from './netboot.ts'
@@ -52,7 +49,6 @@ import { configOnlyInstallations, judgeConfig } from './releases/config-only.ts'
 import type { ChannelPoller } from './releases/channel-poller.ts'
 import { channelPollerOf } from './releases/follow-channel.ts'
 import { ReleaseController } from './releases/release-controller.ts'
-import { realTime } from './releases/time.ts'
 import { bootstrapOf, contradictions, loadToken, specOf, tokenFileRule } from './token-config.ts'
 import { startStatusTimer } from './status-timer.ts'
 import { VolumeInventory } from './volumes/inventory.ts'
@@ -75,29 +71,31 @@ export interface AgentOptions {
   readonly logFormat: LogFormat
 }
 
+/** What an agent runs on, if not on this machine. */
+export interface AgentHost {
+  /** Called at every start, also after a restart with another configuration. */
+  readonly createComponents: (init: ComponentsInit) => Promise<Components>
+  readonly logger: Logger
+  /** Replaces the socket. Called at every start with a function that serves the API on a connection. */
+  readonly listen: (accept: (connection: Duplex) => void) => void
+}
+
 /** Runs the agent until the signal aborts, then stops it cleanly. Throws if it cannot start or go on. */
-export async function runAgent(options: AgentOptions, signal: AbortSignal): Promise<void> {
-  const failedStarts = new FailedStarts(process.env['RUNTIME_DIRECTORY'])
+export async function runAgent(options: AgentOptions, signal: AbortSignal, host?: AgentHost): Promise<void> {
+  const failedStarts = new FailedStarts(host ? undefined : process.env['RUNTIME_DIRECTORY'])
   try {
-    while (!signal.aborted) await runOnce(options, signal, failedStarts)
+    while (!signal.aborted) {
+      const own = await openOwnConfig(options)
+      try {
+        await run(options, own, signal, failedStarts, host)
+      } catch (error) {
+        if (signal.aborted || (await own.site.tried()) === undefined) throw error
+        await own.site.conclude({ end: 'bad', awaited: errorText(error) })
+      }
+    }
   } catch (error) {
     failedStarts.add(signal)
     throw error
-  }
-}
-
-/** Runs the agent until the signal aborts, or until it must restart with a different configuration. */
-async function runOnce(
-  options: AgentOptions,
-  signal: AbortSignal,
-  failedStarts: FailedStarts,
-): Promise<void> {
-  const own = await openOwnConfig(options)
-  try {
-    await run(options, own, signal, failedStarts)
-  } catch (error) {
-    if (signal.aborted || (await own.site.tried()) === undefined) throw error
-    await own.site.conclude({ end: 'bad', awaited: errorText(error) })
   }
 }
 
@@ -106,10 +104,11 @@ async function run(
   own: OwnConfig,
   signal: AbortSignal,
   failedStarts: FailedStarts,
+  host: AgentHost | undefined,
 ): Promise<void> {
   const startedAt = performance.now()
   const config = configOf(own, options)
-  const tap = new LogTap(createLogger(config.logLevel, options.logFormat))
+  const tap = new LogTap(host?.logger ?? createLogger(config.logLevel, options.logFormat))
   const { logger } = tap
   if (own.note !== '') logger.info({ reason: 'SiteConfig' }, own.note)
   const restart = new AbortController()
@@ -118,7 +117,7 @@ async function run(
     logger.warn({ reason: 'TokenContradicted' }, `${String(path)} ${message}`)
   const keys = keysOf(token, tokenPrimitives)
   let ownBackups: BackupController
-  const components = await createComponents({
+  const components = await (host?.createComponents ?? createComponents)({
     backups: () => ownBackups,
     config,
     keys,
@@ -143,9 +142,9 @@ async function run(
       operatorKey: token.operatorKey,
       bootstrap: bootstrapOf(config, token),
       isBootstrapInToken: token.bootstrap !== undefined,
-      bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork.listenMs),
+      bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork?.listenMs ?? 0),
       linkWaitMs: Math.max(0, linksUpWithinMs - uptime() * 1_000),
-      ignoredNetworkId: components.subnetwork.ignored,
+      ignoredNetworkId: components.subnetwork?.ignored,
       admission: config.admission,
       ...(config.voucher === undefined
         ? {}
@@ -167,10 +166,10 @@ async function run(
         port: components.overlayPort,
         publicKey: components.overlayKey,
       },
-      now: components.clock.now(),
+      now: components.time.now(),
       quarantine: components.quarantine,
     })
-    const { distribution, kubeNodes, network, clock } = components
+    const { distribution, kubernetes, network, time: clock } = components
     const now = (): number => Math.round(clock.now())
     const view = (): NodeGlance => node.glance()
     const time = await createTimekeeping({ components, config, root: options.root, view, logger })
@@ -183,7 +182,7 @@ async function run(
     const backups: BackupController = new BackupController({
       files: components.backupFiles,
       distribution,
-      chunks: components.pieces,
+      chunks: components.chunks,
       state: components.store,
       crypto: components.crypto,
       siteConfig: () => own.site.own().then((file) => file && siteText(file.text)),
@@ -192,16 +191,16 @@ async function run(
       recoveryKeys: encryption.records,
       show: (shown) => agent.showBackups(shown),
       logger,
-      time: realTime,
+      time: components.time,
     })
     ownBackups = backups
     const manifests = startManifestGuard(
-      { root: options.root, config, site: own.site, view, logger },
+      { manifests: kubernetes.manifests, root: options.root, config, site: own.site, view, logger },
       ended.signal,
     )
     const demotions = new Demotions({
       distribution: manifests.guarding(time.k3s.distribution()),
-      nodes: kubeNodes,
+      nodes: kubernetes.nodes,
       view,
       now,
     })
@@ -225,25 +224,30 @@ async function run(
         stay: (purpose) => nodeController.own.stay(purpose),
       },
       logger,
-      time: realTime,
+      time: components.time,
     })
-    const agent = new Agent({ ...components, system, distribution: demotions.distribution(), node, logger })
+    const agent = new Agent({
+      ...components,
+      clock,
+      system,
+      distribution: demotions.distribution(),
+      node,
+      logger,
+    })
     const imageKeys = await imageKeysOf(options.root)
-    const open = publishedImages(options.root, imageKeys, ended.signal)
+    const open = components.registry(imageKeys, ended.signal)
     const poller: ChannelPoller = channelPollerOf({ agent, glance: view, open, logger })
     if (components.installations !== undefined) void poller.run(ended.signal)
-    if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, signal)
+    if (isWitness) void runWitness({ distribution, view: () => node.glance(), logger }, ended.signal)
     const isEnabled = config.hasNames !== false
-    void new NameController({ service: createNameService(options.root), isEnabled, view, logger }).run(
-      ended.signal,
-    )
-    components.subnetwork.watch(
+    void new NameController({ service: kubernetes.names, isEnabled, view, logger }).run(ended.signal)
+    components.subnetwork?.watch(
       { hasPlan: () => node.generation >= 0, restart: () => restart.abort() },
       ended.signal,
     )
     const nodeController = new NodeController({
-      nodes: kubeNodes,
-      pods: createPodPorts(options.root, config),
+      nodes: kubernetes.nodes,
+      pods: kubernetes,
       checksPods: config.k3s.checksPods !== false,
       agent,
       demotions,
@@ -255,7 +259,7 @@ async function run(
       new ApiAddressController({ port: components.apiAddress, view: () => agent.view(), logger })
     const cache = join(options.root, config.stateDirectory, 'volumes.json')
     const volumes = new VolumeInventory({
-      volumes: createVolumes(options.root),
+      volumes: kubernetes.volumes,
       cache: new JsonCache(cache),
       view,
       now,
@@ -331,7 +335,7 @@ async function run(
     })
     const evaluateTrial = async (until: AbortSignal): Promise<void> => {
       const trial = own.isTrial
-        ? await judgeConfig({ site: own.site, checkHealth, time: realTime }, until)
+        ? await judgeConfig({ site: own.site, checkHealth, time: components.time }, until)
         : undefined
       if (trial?.end === 'bad') restart.abort()
     }
@@ -348,6 +352,7 @@ async function run(
         clock: time.clock,
         failedStarts,
         evaluateTrial,
+        host,
         root: options.root,
       },
       { end: signal, restart: restart.signal },
@@ -360,6 +365,7 @@ async function run(
 }
 
 interface Running {
+  readonly host: AgentHost | undefined
   readonly agent: Agent
   readonly api: ApiServer
   readonly nodeController: NodeController
@@ -393,9 +399,11 @@ async function serve(
     logger.error({ reason: 'Uncaught' }, error.stack ?? error.message)
     process.exit(1)
   }
-  process.removeAllListeners('uncaughtException').on('uncaughtException', onUncaught)
+  if (running.host === undefined)
+    process.removeAllListeners('uncaughtException').on('uncaughtException', onUncaught)
   try {
-    await api.start()
+    if (running.host === undefined) await api.start()
+    else running.host.listen((connection) => api.accept(connection))
     await running.observing.start()
     await agent.start()
     let latest: NodeStatus | undefined

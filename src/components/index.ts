@@ -1,15 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { createClock } from '../adapters/clock.ts'
-import type { Clock } from '../adapters/clock.ts'
 import { createCrypto, tokenPrimitives } from '../adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { readFacts } from '../adapters/facts.ts'
 import { K3sDateRepair } from '../adapters/k3s/date-repair.ts'
 import { createK3s } from '../adapters/k3s/k3s.ts'
-import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
 import { createNetwork } from '../adapters/libp2p/index.ts'
 import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
@@ -41,6 +38,7 @@ import { bootCodec, nextBoot } from '../core/identity/boot.ts'
 import type { BootRecord } from '../core/identity/boot.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import type { Environment } from '../system/proxy.ts'
+import { realTime, type Time } from '../system/time.ts'
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import type { Crypto } from '../core/model/crypto.ts'
 import { decodeTree, list, struct, text } from '../core/model/codec.ts'
@@ -60,7 +58,6 @@ import type {
   ChunkExchange,
   Distribution,
   Installations,
-  KubeNodes,
   Network,
   OverlayDevice,
   PeerAddress,
@@ -76,7 +73,8 @@ import { relayKeyOf } from '../core/token/relay-key.ts'
 import { secretsAtStart } from '../core/token/secrets.ts'
 import { MusterError } from '../errors/index.ts'
 import { protocolVersion, version } from '../version.ts'
-import { readNodeFlags } from './pods.ts'
+import { createKubernetes, type Kubernetes, readNodeFlags } from './kubernetes.ts'
+import { type OpenPublished, publishedImages } from './registry.ts'
 import { isInstalled, safeLevel } from './safe-level.ts'
 
 /** What `createComponents` needs. */
@@ -112,7 +110,7 @@ export interface NetworkInspection {
 
 /** The ports that the agent runs with, and what was read at its start. */
 export interface Components {
-  readonly clock: Clock
+  readonly time: Time
   readonly wallClock: WallClock
   readonly clocks: ClockExchange
   readonly site: SiteExchange
@@ -123,7 +121,7 @@ export interface Components {
   /** The two ways out of quarantine: keep the identity, or move it aside. */
   readonly identity: { keep(): Promise<void>; abandon(): Promise<void> }
   readonly network: Network
-  readonly subnetwork: Subnetwork
+  readonly subnetwork?: Subnetwork
   /** What is known of this machine's network. It asks the router, which takes a few seconds. */
   inspectNetwork(): Promise<NetworkInspection>
   /** Those of the token and the configuration. A relay from the public DHT may be permanently gone. */
@@ -132,10 +130,11 @@ export interface Components {
   readonly operators: Pick<NetworkHooks, 'serveOperators'>
   readonly overlay: OverlayDevice
   readonly distribution: Distribution
-  readonly kubeNodes: KubeNodes
+  readonly kubernetes: Kubernetes
   /** Undefined: no muster image runs here. */
   readonly installations: Installations | undefined
-  readonly pieces: ChunkExchange
+  readonly chunks: ChunkExchange
+  readonly registry: (keys: readonly string[], signal: AbortSignal) => OpenPublished
   readonly backupFiles: BackupFiles
   readonly run: RunProgram
   /** Undefined if none is configured. */
@@ -175,7 +174,6 @@ const rememberedCodec = struct({
 export async function createComponents(init: ComponentsInit): Promise<Components> {
   const { config, keys, root, logger } = init
   const stateDirectory = join(root, config.stateDirectory)
-  const clock = createClock()
   const machine = readFacts({
     ...(root === '' ? {} : { root }),
     ...(init.hostname === undefined ? {} : { hostname: init.hostname }),
@@ -232,7 +230,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
     const links = createLinks({ run: runProgram })
     const overlay = createOverlayDevice(
-      { links, clock, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
+      { links, clock: realTime, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
       {
         psk: keys.overlayKey,
         relayKey,
@@ -332,7 +330,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       k3sVersion: (await distribution.version()) ?? '',
     }
     return {
-      clock,
+      time: realTime,
       wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
       clocks: network.clocks,
       site: network.site,
@@ -360,9 +358,10 @@ export async function createComponents(init: ComponentsInit): Promise<Components
           return address === undefined ? [] : [{ ...status, address }]
         }),
       publicDht: outreach.publicDht,
-      kubeNodes: createKubeNodes(root),
+      kubernetes: createKubernetes(root, config),
       installations: await installationsOf(init),
-      pieces: network.pieces,
+      chunks: network.pieces,
+      registry: (imageKeys, signal) => publishedImages(root, imageKeys, signal),
       backupFiles: createBackupFiles({ root, config: config.backup, crypto, seed: opened.seed, logger }),
       run: runProgram,
       apiAddress:

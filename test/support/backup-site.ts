@@ -7,7 +7,7 @@ import { vi } from 'vitest'
 import { createCrypto } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
 import { BackupController } from '../../src/agent/backups/controller.ts'
-import type { Time } from '../../src/agent/releases/time.ts'
+import type { Time } from '../../src/system/time.ts'
 import { newOperatorKey, type OperatorKey } from '../../src/client/operator.ts'
 import { type BackupFiles, createBackupFiles, sha256 } from '../../src/components/backups.ts'
 import type { BackupConfig } from '../../src/config/backup.ts'
@@ -84,13 +84,14 @@ export class BackupSite implements AsyncDisposable {
   readonly #sleepers = new Set<() => void>()
   readonly #time: Time = {
     now: () => this.#now,
+    wallMs: () => Date.now(),
     // Only a controller's tick waits for the test.
     sleep: (ms, signal) =>
       ms < 1_000
         ? sleep(1)
         : new Promise((resolve) => {
             this.#sleepers.add(resolve)
-            if (signal.aborted) resolve()
+            if (signal?.aborted === true) resolve()
           }),
   }
 

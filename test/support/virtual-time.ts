@@ -1,4 +1,4 @@
-import type { Time } from '../../src/agent/releases/time.ts'
+import type { Time } from '../../src/system/time.ts'
 
 /** Time that passes when a test says so. Whatever waits for nothing but time is done by the end of each moment. */
 export class VirtualTime implements Time {
@@ -7,6 +7,10 @@ export class VirtualTime implements Time {
 
   now(): number {
     return this.#now
+  }
+
+  wallMs(): number {
+    return Date.UTC(2027, 0, 1) + this.#now
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { dirname } from 'node:path'
+import type { Duplex } from 'node:stream'
 import type { SiteConfig } from '../../site-config/site-config.ts'
 import { digestOf } from '../../site-config/site-config.ts'
 import type { LocalAnswer } from '../../core/effect.ts'
@@ -143,6 +144,11 @@ export class ApiServer {
       process.umask(before)
     })
     chmodSync(socketPath, 0o600)
+  }
+
+  /** Serves a connection that did not come through the socket. */
+  accept(connection: Duplex): void {
+    this.#server.emit('connection', connection)
   }
 
   async stop(): Promise<void> {

@@ -12,7 +12,7 @@ import type { MemberRecord } from '../../core/model/member.ts'
 import type { NodeGlance } from '../../core/node.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
-import type { Time } from '../releases/time.ts'
+import type { Time } from '../../system/time.ts'
 import type { Holdings } from './holdings.ts'
 
 /** How long a peer may take to send its catalogue. */

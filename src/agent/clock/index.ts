@@ -29,7 +29,7 @@ export async function createTimekeeping({
   readonly k3s: TimedK3s
 }> {
   const { wallClock: wall, self, distribution } = components
-  const now = (): number => Math.round(components.clock.now())
+  const now = (): number => Math.round(components.time.now())
   const clock = new ClockController({
     wall,
     exchange: components.clocks,

@@ -1,5 +1,5 @@
 import type { Logger } from '../../components/index.ts'
-import type { Manifest, Manifests } from '../../components/manifests.ts'
+import type { Kubernetes, Manifest } from '../../components/kubernetes.ts'
 import type { Distribution } from '../../core/ports.ts'
 import type { ConditionDraft } from '../../core/status/condition-log.ts'
 import { draft } from '../../core/status/condition-log.ts'
@@ -10,7 +10,7 @@ import { observeVersions, verdictOf } from './verdict.ts'
 
 /** What `ManifestGuard` needs. */
 export interface ManifestGuardInit {
-  readonly manifests: Manifests
+  readonly manifests: Kubernetes['manifests']
   /** The manifests that the running configuration writes. Others are leftovers, or come from commands and people. */
   readonly configured: ReadonlySet<string>
   readonly configState: () => Promise<ConfigState>

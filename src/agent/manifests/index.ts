@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../components/index.ts'
-import { createManifests } from '../../components/manifests.ts'
+import type { Kubernetes } from '../../components/kubernetes.ts'
 import type { AgentConfig } from '../../config/index.ts'
 import { majorityOf } from '../../core/model/majority.ts'
 import { membersById } from '../../core/model/member.ts'
@@ -20,6 +20,7 @@ import type { ConfigState } from './verdict.ts'
 const pollMs = 4_000
 
 export interface ManifestsInit {
+  readonly manifests: Kubernetes['manifests']
   readonly root: string
   readonly config: AgentConfig
   readonly site: SiteConfig
@@ -29,7 +30,7 @@ export interface ManifestsInit {
 
 /** Runs until the signal aborts. Only the muster OS writes manifests: on another system, they are left alone. */
 export function startManifestGuard(
-  { root, config, site, view, logger }: ManifestsInit,
+  { manifests, root, config, site, view, logger }: ManifestsInit,
   signal: AbortSignal,
 ): Pick<ManifestGuard, 'condition' | 'guarding'> {
   if (!isMachine(root) || !config.k3s.enabled) return { condition: undefined, guarding: (k3s) => k3s }
@@ -38,7 +39,7 @@ export function startManifestGuard(
     .flat()
     .flatMap(({ files = [], downloads = [] }) => [...files, ...downloads])
   const guard = new ManifestGuard({
-    manifests: createManifests(root),
+    manifests,
     configured: new Set(
       [...writeFiles, ...staged].map(({ path }) => relative('/var/lib/rancher/k3s/server/manifests', path)),
     ),

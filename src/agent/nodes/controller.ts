@@ -1,5 +1,5 @@
 import type { Logger } from '../../components/index.ts'
-import type { PodPorts } from '../../components/pods.ts'
+import type { Kubernetes } from '../../components/kubernetes.ts'
 import type { NodeView } from '../../core/node.ts'
 import type { KubeNodes } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
@@ -17,7 +17,7 @@ const externalIpIntervalMs = 15_000
 /** What `NodeController` needs. */
 export interface NodeControllerInit {
   readonly nodes: KubeNodes
-  readonly pods: PodPorts
+  readonly pods: Kubernetes
   /** `muster.k3s.pod_checks` */
   readonly checksPods: boolean
   readonly agent: Agent

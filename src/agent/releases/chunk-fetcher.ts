@@ -1,7 +1,7 @@
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
 import { counted } from '../../core/status/phrases.ts'
-import type { Time } from './time.ts'
+import type { Time } from '../../system/time.ts'
 
 /**
  * How long to wait for the followed peer if it does not have the next chunk yet. Nodes start seconds apart, and

@@ -4,7 +4,7 @@ import type { Installations } from '../../core/ports.ts'
 import type { Condition } from '../../core/model/condition.ts'
 import { podBaseline, podRegression } from '../../core/model/readiness.ts'
 import { MusterError } from '../../errors/index.ts'
-import type { Time } from './time.ts'
+import type { Time } from '../../system/time.ts'
 
 // Without the muster image, a rollout can still deliver a configuration: only the agent restarts, while k3s and its
 // pods keep running. If the node is less healthy than before, the agent rolls back automatically.

@@ -6,7 +6,7 @@ import { pollersOf } from '../../core/status/channel.ts'
 import type { Agent } from '../agent.ts'
 import { presentRollout } from '../api/present-rollout.ts'
 import { ChannelPoller } from './channel-poller.ts'
-import { realTime } from './time.ts'
+import { realTime } from '../../system/time.ts'
 
 export interface FollowChannelInit {
   readonly agent: Pick<Agent, 'view' | 'reportChannel'>

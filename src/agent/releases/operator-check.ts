@@ -2,7 +2,7 @@ import type { ShownCheck, SystemIntent } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import type { ProgramResult, RunProgram } from '../../core/ports.ts'
 import { reasonOf } from './failures.ts'
-import type { Time } from './time.ts'
+import type { Time } from '../../system/time.ts'
 
 /** Timeout of one run. A hung check must not stall the rollout silently. */
 const runMsMax = 120_000

@@ -20,7 +20,7 @@ import { failureOf, reasonOf, retryMs } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from './chunk-fetcher.ts'
 import { ChunkFetcher } from './chunk-fetcher.ts'
-import type { Time } from './time.ts'
+import type { Time } from '../../system/time.ts'
 import type { HoldsImageSets } from '../../components/installations.ts'
 import { isImageSet } from '../../system/image-set-id.ts'
 

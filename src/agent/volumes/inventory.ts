@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { apiVersion } from '../../api/resources.ts'
 import type { VolumeItem, VolumeList } from '../../api/site-resources.ts'
 import type { Logger } from '../../components/index.ts'
-import type { DiskFindings, LocalVolume, Volumes } from '../../components/volumes.ts'
+import type { DiskFindings, Kubernetes, LocalVolume } from '../../components/kubernetes.ts'
 import { membersById } from '../../core/model/member.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeGlance, NodeView } from '../../core/node.ts'
@@ -17,7 +17,7 @@ const settleMs = 60_000
 
 /** What `VolumeInventory` needs. */
 export interface VolumeInventoryInit {
-  readonly volumes: Volumes
+  readonly volumes: Kubernetes['volumes']
   readonly cache: JsonCache<readonly LocalVolume[]>
   readonly view: () => NodeGlance
   readonly now: () => number

@@ -57,7 +57,7 @@ async function order({ site }: OwnConfig): Promise<number> {
 /** Judges in a time that passes as fast as the disk is. */
 function judge({ site }: OwnConfig, checkHealth: () => ConfigHealth): Promise<TrialEnd | undefined> {
   let now = 0
-  const time = { now: () => now, sleep: async (ms: number) => void (now += ms) }
+  const time = { wallMs: () => 0, now: () => now, sleep: async (ms: number) => void (now += ms) }
   return judgeConfig({ site, checkHealth, time }, new AbortController().signal)
 }
 

@@ -1,28 +1,50 @@
+import { join } from 'node:path'
+import { writeHostsFile } from '../adapters/hosts-file.ts'
 import { readAddons } from '../adapters/k3s/addons.ts'
+import { writeCoreDns } from '../adapters/k3s/coredns.ts'
 import { readK3sFiles } from '../adapters/k3s/disk.ts'
 import { ExternalIp, readLinks } from '../adapters/k3s/external-ip.ts'
 import { failoverFlags } from '../adapters/k3s/failover-flags.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
+import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
+import { Manifests } from '../adapters/k3s/manifests.ts'
 import { StaticProbePod } from '../adapters/k3s/probe-pod.ts'
+import { Volumes } from '../adapters/k3s/volumes.ts'
 import { defaults } from '../config/defaults.ts'
 import { k3sValuesIn } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
 import type { K3sRole } from '../core/k3s/types.ts'
+import type { NameService } from '../core/model/node-names.ts'
 import type { ProbePod, ReadAddons } from '../core/model/pod-ports.ts'
+import type { KubeNodes } from '../core/ports.ts'
 
-/** What the agent needs to look after pods. */
-export interface PodPorts {
+export type { Manifest } from '../adapters/k3s/manifests.ts'
+export type { DiskFindings, LocalVolume } from '../adapters/k3s/volumes.ts'
+
+/** What the agent reads and changes in Kubernetes. */
+export interface Kubernetes {
+  readonly nodes: KubeNodes
+  readonly names: NameService
+  readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish'>
+  readonly manifests: Pick<Manifests, 'list' | 'applied' | 'setWithheld'>
   readonly probe: ProbePod
   readonly addons: ReadAddons
-  readonly externalIp: ExternalIp
+  readonly externalIp: Pick<ExternalIp, 'publish'>
 }
 
 /** @param root prefix of all paths; empty on a machine */
-export function createPodPorts(root: string, { k3s }: AgentConfig): PodPorts {
+export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes {
   const layout = layoutUnder(root)
   const api = new KubeApi(layout, '127.0.0.1')
   return {
+    nodes: createKubeNodes(root),
+    names: {
+      onNode: (names) => writeHostsFile(join(root, '/etc/hosts'), names),
+      inPods: (names) => writeCoreDns(api, names),
+    },
+    volumes: new Volumes(layout, api),
+    manifests: new Manifests(layout, api),
     probe: new StaticProbePod({ layout, api, readFlags: () => readFlags(root) }),
     externalIp: new ExternalIp({
       api,
