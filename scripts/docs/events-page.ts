@@ -1,5 +1,5 @@
-import type { EventKind, EventScope } from '../../src/agent/events/catalogue.ts'
-import { eventCatalogue } from '../../src/agent/events/catalogue.ts'
+import type { EventKind, EventScope } from '../../src/agent/features/events/catalogue.ts'
+import { eventCatalogue } from '../../src/agent/features/events/catalogue.ts'
 
 const sections: readonly (readonly [EventScope, string, string])[] = [
   [
@@ -11,13 +11,13 @@ const sections: readonly (readonly [EventScope, string, string])[] = [
   ['node', 'One node', 'The message begins with the node that recorded it.'],
 ]
 
-/** docs/events.md, from the catalogue in src/agent/events/catalogue.ts. */
+/** docs/events.md, from the catalogue in src/agent/features/events/catalogue.ts. */
 export function eventsPage(): string {
   const entries = Object.entries<EventKind>(eventCatalogue)
   return [
     '# Events',
     '',
-    '<!-- Generated from src/agent/events/catalogue.ts by `npm run docs`. -->',
+    '<!-- Generated from src/agent/features/events/catalogue.ts by `npm run docs`. -->',
     '',
     "`muster events`, the API and the dashboards show these codes, and the agent's log has them as `reason`. In scripts, match on",
     'code and fields: messages may change. [Observing a site](observing.md#events) explains how events are kept and merged.',

@@ -1,12 +1,12 @@
-import { metricCatalogue } from '../../src/agent/metrics/catalogue.ts'
+import { metricCatalogue } from '../../src/agent/features/metrics/catalogue.ts'
 import { alerts } from './alerts.ts'
 
-/** docs/metrics.md, from the catalogue in src/agent/metrics/catalogue.ts. */
+/** docs/metrics.md, from the catalogue in src/agent/features/metrics/catalogue.ts. */
 export function metricsPage(): string {
   return [
     '# Metrics',
     '',
-    '<!-- Generated from src/agent/metrics/catalogue.ts and scripts/docs/alerts.ts by `npm run docs`. -->',
+    '<!-- Generated from src/agent/features/metrics/catalogue.ts and scripts/docs/alerts.ts by `npm run docs`. -->',
     '',
     'Each node exports what it sees. [Observing a site](observing.md#metrics) explains how to turn metrics on. A metric that has',
     'no value yet, such as the generation before the first plan, is left out.',

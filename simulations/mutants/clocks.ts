@@ -10,7 +10,7 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'clock-held-forever',
     bug: 'a clock that a person has set on one machine is never set back',
-    file: 'src/agent/clock/agreement.ts',
+    file: 'src/agent/features/clock/agreement.ts',
     find: 'this.#init.now() + holdMs',
     replace: 'Number.POSITIVE_INFINITY',
     breaks: ['L11'],
@@ -20,7 +20,7 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'invalid-certificate-waits-its-turn',
     bug: 'a k3s that cannot start waits for the other servers to be ready before it restarts',
-    file: 'src/agent/clock/date-restarts.ts',
+    file: 'src/agent/features/clock/date-restarts.ts',
     find: "needsRestart && !observation.ready ? 'now' : 'soon'",
     replace: "'soon'",
     breaks: ['L11'],

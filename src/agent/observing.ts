@@ -11,16 +11,16 @@ import { errorText } from '../errors/index.ts'
 import { version } from '../version.ts'
 import type { Agent } from './agent.ts'
 import { presentPeers, presentStatus } from './api/present.ts'
-import type { createTimekeeping } from './clock/index.ts'
-import { Journal } from './events/journal.ts'
-import type { LogTap } from './events/log-tap.ts'
-import { Recorder } from './events/recorder.ts'
-import { machineBoot, startEvents } from './events/start-events.ts'
-import { SiteObserver } from './site/observer.ts'
-import { Scrubber } from './site/scrub.ts'
-import { secretsOf } from './site/secrets.ts'
-import { supportFiles } from './site/support.ts'
-import { readUsage } from './site/usage.ts'
+import type { createTimekeeping } from './features/clock/index.ts'
+import { Journal } from './features/events/journal.ts'
+import type { LogTap } from './features/events/log-tap.ts'
+import { Recorder } from './features/events/recorder.ts'
+import { machineBoot, startEvents } from './features/events/start-events.ts'
+import { SiteObserver } from './features/site/observer.ts'
+import { Scrubber } from './features/site/scrub.ts'
+import { secretsOf } from './features/site/secrets.ts'
+import { supportFiles } from './features/site/support.ts'
+import { readUsage } from './features/site/usage.ts'
 
 /** What `createObserving` needs. */
 export interface ObservingInit {
@@ -115,7 +115,7 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
       init.tap.listen((reason, message) => record(() => recorder.logged(reason, message)))
       agent.watch(() => record(() => recorder.observePlan(init.glance().chain)))
       if (config.metrics === undefined) return
-      const { serveMetrics } = await import('./metrics/listener.ts')
+      const { serveMetrics } = await import('./features/metrics/listener.ts')
       const read = () => ({
         view: view(),
         status: status(),

@@ -10,7 +10,7 @@ import { charterListMax, chunkBytesMax, textBytesMax } from '../../core/model/li
 import type { SignedStatement } from '../../core/model/statement.ts'
 import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { MusterError } from '../../errors/index.ts'
-import { damagedChunk } from './intake.ts'
+import { damagedChunk } from '../features/releases/intake.ts'
 
 /** The largest JSON request is a signed spec, which is much smaller. */
 const bodyBytesMax = 256 * 1_024

@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { Drain } from '../../../src/agent/nodes/drain.ts'
+import { Drain } from '../../../src/agent/features/nodes/drain.ts'
 import { createKubeNodes } from '../../../src/adapters/k3s/kube-nodes.ts'
 import type { KubeNode, KubeNodes } from '../../../src/core/ports.ts'
 import type { Host } from '../../../simulations/k3s-contract/harness.ts'

@@ -1,8 +1,8 @@
 // Proves in virtual time when nodes set their clocks, and how long k3s waits for that.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { clockAgreed } from '../../../src/agent/clock/conditions.ts'
-import { ClockController } from '../../../src/agent/clock/controller.ts'
-import type { RememberedTime } from '../../../src/agent/clock/memory.ts'
+import { clockAgreed } from '../../../src/agent/features/clock/conditions.ts'
+import { ClockController } from '../../../src/agent/features/clock/controller.ts'
+import type { RememberedTime } from '../../../src/agent/features/clock/memory.ts'
 import type { ClockReport } from '../../../src/core/model/time-choice.ts'
 
 const dayMs = 24 * 3_600_000

@@ -1,8 +1,8 @@
 // Proves when wrong dates make the core restart k3s, and what the conditions say.
 import { expect, it } from 'vitest'
-import type { ClockState } from '../../../src/agent/clock/conditions.ts'
-import { certificatesValid } from '../../../src/agent/clock/conditions.ts'
-import { TimedK3s } from '../../../src/agent/clock/timed-k3s.ts'
+import type { ClockState } from '../../../src/agent/features/clock/conditions.ts'
+import { certificatesValid } from '../../../src/agent/features/clock/conditions.ts'
+import { TimedK3s } from '../../../src/agent/features/clock/timed-k3s.ts'
 import type { K3sObservation, K3sStep } from '../../../src/core/k3s/types.ts'
 import type { CertificateDates, DateFindings } from '../../../src/core/model/time-ports.ts'
 import type { Distribution } from '../../../src/core/ports.ts'

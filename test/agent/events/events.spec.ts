@@ -1,8 +1,8 @@
 // Proves with production nodes on a virtual clock that the merged events tell what happened once, in order, and who signed it.
 import { describe, expect, it } from 'vitest'
-import type { Entry } from '../../../src/agent/events/entry.ts'
-import { Recorder } from '../../../src/agent/events/recorder.ts'
-import { startEvents } from '../../../src/agent/events/start-events.ts'
+import type { Entry } from '../../../src/agent/features/events/entry.ts'
+import { Recorder } from '../../../src/agent/features/events/recorder.ts'
+import { startEvents } from '../../../src/agent/features/events/start-events.ts'
 import type { EventList } from '../../../src/api/site-resources.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { defaultSpec, defaultTimers } from '../../../src/core/model/spec.ts'

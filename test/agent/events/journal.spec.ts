@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { fileBytesMax, fileEntriesMax, Journal } from '../../../src/agent/events/journal.ts'
+import { fileBytesMax, fileEntriesMax, Journal } from '../../../src/agent/features/events/journal.ts'
 import { virtualId } from '../../support/virtual-cluster.ts'
 
 let directory: string

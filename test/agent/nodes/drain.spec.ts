@@ -1,6 +1,6 @@
 // Proves that a drain keeps one replica of a workload running, and that this cannot hold it up for long.
 import { expect, it } from 'vitest'
-import { Drain } from '../../../src/agent/nodes/drain.ts'
+import { Drain } from '../../../src/agent/features/nodes/drain.ts'
 import { VirtualNodes } from '../../support/virtual-nodes.ts'
 
 it.each(['another is ready', 'a minute has passed'])(

@@ -1,7 +1,7 @@
 // Proves that a machine drains its own node before it leaves or restarts, and takes pods again when it stays or is back:
 // with production nodes on a virtual clock, and a small Kubernetes in memory.
 import { beforeEach, expect, it } from 'vitest'
-import { OwnNode } from '../../../src/agent/nodes/own-node.ts'
+import { OwnNode } from '../../../src/agent/features/nodes/own-node.ts'
 import type { Effect, LocalAnswer } from '../../../src/core/effect.ts'
 import type { LocalRequest } from '../../../src/core/input.ts'
 import { assignmentOf } from '../../../src/core/model/plan.ts'

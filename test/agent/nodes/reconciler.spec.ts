@@ -1,8 +1,8 @@
 // Proves that the servers keep the Node objects like the plan: those of machines that are gone are deleted, never one of a
 // machine that is or may be in the newest plan; and that a server is drained before it loses its etcd member.
 import { beforeEach, describe, expect, it } from 'vitest'
-import { faultsOf, isUpToDate, NodeReconciler } from '../../../src/agent/nodes/reconciler.ts'
-import { Demotions } from '../../../src/agent/nodes/demotion.ts'
+import { faultsOf, isUpToDate, NodeReconciler } from '../../../src/agent/features/nodes/reconciler.ts'
+import { Demotions } from '../../../src/agent/features/nodes/demotion.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
 import type { NodeAssignment } from '../../../src/core/model/plan.ts'
 import { defaultTimers } from '../../../src/core/model/spec.ts'

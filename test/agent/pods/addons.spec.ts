@@ -1,7 +1,7 @@
 // Proves what the servers do to CoreDNS and Traefik, from the objects that the Kubernetes API shows.
 import { beforeEach, expect, it } from 'vitest'
 import { readAddons } from '../../../src/adapters/k3s/addons.ts'
-import { AddonSpreader } from '../../../src/agent/pods/addons.ts'
+import { AddonSpreader } from '../../../src/agent/features/pods/addons.ts'
 
 const ready = { conditions: [{ type: 'Ready', status: 'True' }] }
 const noImage = { containerStatuses: [{ state: { waiting: { reason: 'ImagePullBackOff' } } }] }

@@ -1,7 +1,7 @@
 // Proves that a node is ready only while its pods work, says why it is not, and stays ready where a check does not apply.
 import { beforeAll, beforeEach, expect, it } from 'vitest'
-import { StatusEvents } from '../../../src/agent/events/status-events.ts'
-import { PodHealth } from '../../../src/agent/pods/health.ts'
+import { StatusEvents } from '../../../src/agent/features/events/status-events.ts'
+import { PodHealth } from '../../../src/agent/features/pods/health.ts'
 import { nodeStatus } from '../../../src/agent/status.ts'
 import type { PodFinding } from '../../../src/core/model/pod-ports.ts'
 import { podConditionTypes } from '../../../src/core/model/readiness.ts'

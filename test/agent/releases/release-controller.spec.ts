@@ -1,7 +1,7 @@
 // Proves what a machine does for a roll-out: it gets the release ready once, restarts by its turn alone, stops when the
 // turn is taken back at any moment, and goes on where it was when its process dies at any moment.
 import { describe, expect, it } from 'vitest'
-import { drainMsDefault } from '../../../src/agent/nodes/drain.ts'
+import { drainMsDefault } from '../../../src/agent/features/nodes/drain.ts'
 import type { SystemIntent } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { image, newDisk, Rig } from './rig.ts'

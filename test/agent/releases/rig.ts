@@ -1,5 +1,5 @@
-import type { DrainProgress } from '../../../src/agent/nodes/own-node.ts'
-import { ReleaseController } from '../../../src/agent/releases/release-controller.ts'
+import type { DrainProgress } from '../../../src/agent/features/nodes/own-node.ts'
+import { ReleaseController } from '../../../src/agent/features/releases/release-controller.ts'
 import type { Release, SystemIntent, SystemReport } from '../../../src/core/model/rollout.ts'
 import type {
   Installations,

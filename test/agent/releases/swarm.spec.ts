@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { describe, expect, it } from 'vitest'
-import { ChunkFetcher } from '../../../src/agent/releases/chunk-fetcher.ts'
+import { ChunkFetcher } from '../../../src/agent/chunk-fetcher.ts'
 import { inRow } from '../../../src/core/node/rollout-member.ts'
 import { ahead } from '../../../src/os/releases/ahead.ts'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'

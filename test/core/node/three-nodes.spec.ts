@@ -2,7 +2,7 @@
 // clock, no spare, one request after another.
 import { describe, expect, it } from 'vitest'
 import { presentAccess } from '../../../src/agent/api/present-access.ts'
-import { faultsOf, isUpToDate } from '../../../src/agent/nodes/reconciler.ts'
+import { faultsOf, isUpToDate } from '../../../src/agent/features/nodes/reconciler.ts'
 import { accessText } from '../../../src/cli/commands/access-text.ts'
 import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
 import { announce } from '../../../src/core/model/level.ts'

@@ -44,7 +44,7 @@ export async function createShopSite(
 async function bundleWithEarlyTrials(name: string): Promise<string> {
   const path = fileURLToPath(new URL(`../../../.cache/lab/${name}.js`, import.meta.url))
   const transform = (code: string, id: string): string | undefined => {
-    if (!id.endsWith('src/agent/backups/taker.ts')) return undefined
+    if (!id.endsWith('src/agent/features/backups/taker.ts')) return undefined
     assert.ok(code.includes('if (isTrialDue('), `${id} no longer asks isTrialDue`)
     return code.replace('if (isTrialDue(', "if (reason === 'request' || isTrialDue(")
   }

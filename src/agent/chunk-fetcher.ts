@@ -1,0 +1,179 @@
+import type { Hash, NodeId } from '../core/model/ids.ts'
+import type { ChunkExchange } from '../core/ports.ts'
+import { counted } from '../core/status/phrases.ts'
+import type { Time } from '../system/time.ts'
+
+/**
+ * How long to wait for the followed peer if it does not have the next chunk yet. Nodes start seconds apart, and
+ * switching to another peer too early would fork the download chain.
+ */
+const followMs = 10_000
+
+/** Delay before the same peer is asked again. */
+const pauseMs = 200
+
+/** How long a peer is skipped after it was slow or did not respond. */
+const backoffMs = 30_000
+
+/** If a chunk takes longer, other peers are asked too, so that one slow peer does not hold up the whole chain. */
+const slowMs = 5_000
+
+/**
+ * The download fails after this long without a chunk, and restarts when the sources change: while it runs, nothing else
+ * can modify this machine's images. A `busy` reply resets the timeout.
+ */
+const stallTimeoutMs = 60_000
+
+type Answer = Uint8Array | 'absent' | 'busy' | 'silent'
+
+/** What `ChunkFetcher` needs. */
+export interface ChunkFetcherInit {
+  readonly chunks: Pick<ChunkExchange, 'fetch'>
+  /** Peers that may have chunks, in order of preference. */
+  readonly sources: () => readonly NodeId[]
+  /** Asked before the peers. It has chunks only on the node that downloads an image from a registry. */
+  readonly origin?: ((chunk: Hash) => Promise<Uint8Array | undefined>) | undefined
+  readonly time: Time
+}
+
+/**
+ * Downloads chunks from peers. It follows one peer, by default the first, which receives the same chunks slightly
+ * earlier. Other peers are asked only if that one stalls.
+ */
+export class ChunkFetcher {
+  readonly #init: ChunkFetcherInit
+  #shared = new SharedChunks()
+  /** Peers in backoff, and until when. */
+  readonly #backoffUntil = new Map<NodeId, number>()
+  /** The followed peer, and its deadline for the next chunk. */
+  #followed: { readonly id: NodeId; readonly until: number } | undefined
+
+  constructor(init: ChunkFetcherInit) {
+    this.#init = init
+  }
+
+  /** Fetches a chunk. Rejects with a readable reason if no peer sends it in time, or if the signal is aborted. */
+  fetch(chunk: Hash, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#shared.get(chunk, () => this.#fetch(chunk, signal))
+  }
+
+  /** A chunk that is in flight or has just arrived, for the peer that follows this node. */
+  find(chunk: Hash): Promise<Uint8Array> | undefined {
+    return this.#shared.find(chunk)
+  }
+
+  /** Frees the cached chunks. */
+  forget(): void {
+    this.#shared = new SharedChunks()
+  }
+
+  async #fetch(chunk: Hash, signal: AbortSignal): Promise<Uint8Array> {
+    const { time, sources, origin } = this.#init
+    const pulled = origin && (await origin(chunk))
+    if (pulled !== undefined) return pulled
+    let giveUpAt = time.now() + stallTimeoutMs
+    for (;;) {
+      for (const source of this.#candidates()) {
+        const answer = await this.#requestWithFallback(source, chunk, signal)
+        signal.throwIfAborted()
+        if (typeof answer !== 'string') return answer
+        if (answer === 'silent') this.#backoffUntil.set(source, time.now() + backoffMs)
+        if (answer === 'busy') giveUpAt = time.now() + stallTimeoutMs
+        const isFollowed = source === this.#followed?.id && time.now() < this.#followed.until
+        if (isFollowed && answer !== 'silent') break
+      }
+      if (time.now() >= giveUpAt) throw new Error(describeStall(sources().length))
+      await time.sleep(pauseMs, signal)
+      signal.throwIfAborted()
+    }
+  }
+
+  /** Peers that can be asked now, starting with the followed one. */
+  #candidates(): readonly NodeId[] {
+    const available = this.#init.sources().filter((id) => !this.#isBackedOff(id))
+    const first = available.find((id) => id === this.#followed?.id) ?? available[0]
+    if (first === undefined) return []
+    if (first !== this.#followed?.id) this.#follow(first)
+    return [first, ...available.filter((id) => id !== first)]
+  }
+
+  /** Asks one peer. If it is slow, returns the chunk from whichever other peer has it. */
+  async #requestWithFallback(source: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
+    const { time } = this.#init
+    const answered = new AbortController()
+    const answer = this.#request(source, chunk, signal).finally(() => answered.abort())
+    await time.sleep(slowMs, answered.signal)
+    for (const other of this.#candidates()) {
+      if (answered.signal.aborted) break
+      const found = other === source ? 'absent' : await this.#request(other, chunk, signal)
+      if (typeof found === 'string') continue
+      this.#backoffUntil.set(source, time.now() + backoffMs)
+      return found
+    }
+    return answer
+  }
+
+  #follow(id: NodeId): void {
+    this.#followed = { id, until: this.#init.time.now() + followMs }
+  }
+
+  async #request(source: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
+    try {
+      const answer = await this.#init.chunks.fetch(source, chunk, signal)
+      if (typeof answer !== 'string' && !this.#isBackedOff(source)) this.#follow(source)
+      return answer
+    } catch {
+      return 'silent'
+    }
+  }
+
+  #isBackedOff(id: NodeId): boolean {
+    return (this.#backoffUntil.get(id) ?? 0) > this.#init.time.now()
+  }
+}
+
+function describeStall(sources: number): string {
+  return sources === 0
+    ? 'no connected node has it'
+    : `none of the ${counted(sources, 'connected node')} is sending the next chunk`
+}
+
+/** Bytes of chunks kept in memory after they arrive, so that peers can fetch them before they are written to disk. */
+const keptBytesMax = 8 * 1_024 * 1_024
+
+/** Chunks that are in flight or have just arrived. Concurrent requests for one chunk share a single download. */
+class SharedChunks {
+  readonly #chunks = new Map<Hash, { readonly bytes: Promise<Uint8Array>; size: number }>()
+  #keptBytes = 0
+
+  /** The chunk, if it is cached or in flight. */
+  find(id: Hash): Promise<Uint8Array> | undefined {
+    return this.#chunks.get(id)?.bytes
+  }
+
+  /** Downloads a chunk unless it is cached or in flight. */
+  get(id: Hash, work: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const known = this.find(id)
+    if (known !== undefined) return known
+    const entry = { bytes: work(), size: 0 }
+    this.#chunks.set(id, entry)
+    entry.bytes.then(
+      ({ byteLength }) => {
+        entry.size = byteLength
+        this.#keptBytes += byteLength
+        this.#evictOldest()
+      },
+      () => this.#chunks.delete(id),
+    )
+    return entry.bytes
+  }
+
+  #evictOldest(): void {
+    for (const [id, { size }] of this.#chunks) {
+      if (this.#keptBytes <= keptBytesMax) return
+      if (size === 0) continue
+      this.#chunks.delete(id)
+      this.#keptBytes -= size
+    }
+  }
+}

@@ -1,0 +1,145 @@
+import type { BackupItem } from '../../../api/resources.ts'
+import { chunksOf } from '../../../components/backups.ts'
+import { decodeCatalogue, isPlausible } from '../../../core/backups/catalogue.ts'
+import type { KnownBackup } from '../../../core/backups/manifest.ts'
+import { newestFirst, verifiedManifest } from '../../../core/backups/manifest.ts'
+import { shownBackups } from '../../../core/backups/shown.ts'
+import type { Crypto } from '../../../core/model/crypto.ts'
+import { historyOf } from '../../../core/model/epoch.ts'
+import type { Hash, NodeId } from '../../../core/model/ids.ts'
+import { sortedIds } from '../../../core/model/ids.ts'
+import type { MemberRecord } from '../../../core/model/member.ts'
+import type { NodeGlance } from '../../../core/node.ts'
+import type { ChunkExchange } from '../../../core/ports.ts'
+import { MusterError } from '../../../errors/index.ts'
+import type { Time } from '../../../system/time.ts'
+import type { Holdings } from './holdings.ts'
+
+/** How long a peer may take to send its catalogue. */
+const catalogueMs = 6_000
+
+/** How long peers that are busy or silent are retried for one chunk. */
+const stallMs = 45_000
+const pauseMs = 500
+
+export interface SourcesInit {
+  readonly holdings: Holdings
+  readonly chunks: Pick<ChunkExchange, 'fetch'>
+  readonly view: () => NodeGlance
+  readonly connected: () => readonly NodeId[]
+  readonly crypto: Crypto
+  readonly time: Time
+}
+
+/** Reads backups from this node or from its peers. It needs no quorum of any kind. */
+export class Sources {
+  readonly #init: SourcesInit
+
+  constructor(init: SourcesInit) {
+    this.#init = init
+  }
+
+  /** The backups of this node and of the connected ones, the newest first. */
+  async list(): Promise<readonly BackupItem[]> {
+    const { holdings, view } = this.#init
+    const own = holdings.own.map(({ id, manifest }) => ({ id, manifest, holder: view().membership.self }))
+    const others = await Promise.all(
+      this.#peers().map(async (peer) =>
+        (await this.#listOf(peer)).map((one) => ({ ...one, holder: peer.nodeId })),
+      ),
+    )
+    // A peer could pair a real id with another manifest. That must not change what the others say about this id.
+    const copies = Map.groupBy(
+      [...own, ...others.flat()],
+      ({ id, manifest }) => id + manifest.sealedHash + manifest.signer,
+    )
+    return [...copies.values()]
+      .toSorted(([a], [b]) => newestFirst(a!, b!))
+      .map((same) => itemOf(same[0]!, sortedIds(same.map(({ holder }) => holder))))
+  }
+
+  /** Empty if the peer does not send a valid catalogue. */
+  async #listOf(peer: MemberRecord): Promise<readonly KnownBackup[]> {
+    const { crypto, view } = this.#init
+    const catalogue = shownBackups(peer).store?.catalogue ?? ''
+    if (catalogue === '') return []
+    try {
+      const bytes = await this.#fetch(catalogue, () => [peer.nodeId], AbortSignal.timeout(catalogueMs))
+      return (bytes === undefined ? [] : decodeCatalogue(bytes)).flatMap(({ id, signed }) => {
+        const manifest = verifiedManifest(signed, crypto)
+        return manifest !== undefined && isPlausible(manifest, view().chain, crypto) ? [{ id, manifest }] : []
+      })
+    } catch {
+      return []
+    }
+  }
+
+  /** The bytes of a backup. Each chunk comes from whichever node has a good copy. Throws ERR_BACKUP_NOT_FOUND. */
+  async *read(id: Hash, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    let last: NodeId | undefined
+    const rank = (peer: MemberRecord): number => {
+      const { latest, store } = shownBackups(peer)
+      return peer.nodeId === last ? 0 : latest?.id === id ? 1 : store?.catalogue === '' ? 3 : 2
+    }
+    const sources = (): readonly NodeId[] =>
+      this.#peers()
+        .toSorted((a, b) => rank(a) - rank(b))
+        .map(({ nodeId }) => nodeId)
+    const get = async (chunk: Hash): Promise<Uint8Array | undefined> =>
+      (await this.#init.holdings.readChunk(chunk)) ??
+      this.#fetch(chunk, sources, signal, (source) => (last = source))
+    const index = await get(id)
+    const chunks = index && chunksOf(index)
+    if (chunks === undefined) throw notFound(id, 'no reachable node has it')
+    for (const chunk of chunks) {
+      signal.throwIfAborted()
+      const bytes = await get(chunk)
+      if (bytes === undefined) throw notFound(id, 'no reachable node has an undamaged copy')
+      yield bytes
+    }
+  }
+
+  async #fetch(
+    chunk: Hash,
+    sources: () => readonly NodeId[],
+    signal: AbortSignal,
+    onSource?: (source: NodeId) => void,
+  ): Promise<Uint8Array | undefined> {
+    const { chunks, time } = this.#init
+    const giveUpAt = time.now() + stallMs
+    for (let round = 0; ; round++) {
+      let shouldRetry = false
+      for (const source of sources()) {
+        const answer = await chunks.fetch(source, chunk, signal).catch(() => 'silent' as const)
+        signal.throwIfAborted()
+        if (typeof answer !== 'string') {
+          onSource?.(source)
+          return answer
+        }
+        // A slow disk also answers `absent`, so everyone is asked twice.
+        shouldRetry ||= answer === 'busy' || round < (answer === 'silent' ? 3 : 1)
+      }
+      if (!shouldRetry || time.now() >= giveUpAt) return undefined
+      await time.sleep(pauseMs, signal)
+    }
+  }
+
+  /** The connected nodes whose version has backups. */
+  #peers(): readonly MemberRecord[] {
+    const connected = new Set(this.#init.connected())
+    return this.#init
+      .view()
+      .membership.members.map(({ record }) => record)
+      .filter((record) => connected.has(record.nodeId) && shownBackups(record).store !== undefined)
+  }
+}
+
+export function itemOf({ id, manifest }: KnownBackup, holders: readonly NodeId[]): BackupItem {
+  const { clusterId, epoch, revision, takenAt, bytes, isPinned, k3sVersion, signer } = manifest
+  const history = historyOf(manifest)
+  return { id, clusterId, epoch, history, revision, takenAt, bytes, holders, isPinned, k3sVersion, signer }
+}
+
+export function notFound(id: Hash, detail: string): MusterError {
+  return new MusterError('ERR_BACKUP_NOT_FOUND', { id: id.slice(0, 12), detail })
+}

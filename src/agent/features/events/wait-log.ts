@@ -1,0 +1,34 @@
+import type { Logger } from '../../../components/index.ts'
+import type { NodeStatus } from '../../../core/status/types.ts'
+
+/** How often the status is polled. Shorter waits are not worth logging. */
+const pollIntervalMs = 5_000
+
+/** Logs what the node is waiting for whenever that changes: a silent log would look like a hung node. */
+export class WaitLog {
+  readonly #logger: Pick<Logger, 'info'>
+  #lastKey = ''
+
+  constructor(logger: Pick<Logger, 'info'>) {
+    this.#logger = logger
+  }
+
+  /** Polls the status until the returned function is called. */
+  watch(status: () => NodeStatus): () => void {
+    const timer = setInterval(() => this.observe(status()), pollIntervalMs)
+    return () => clearInterval(timer)
+  }
+
+  observe({ waiting, ready }: Pick<NodeStatus, 'waiting' | 'ready'>): void {
+    const [first] = waiting
+    // The rest of the message may change all the time.
+    const key =
+      first === undefined
+        ? ready && 'ready'
+        : `${first.for} ${first.have}/${first.need} ${first.missing.join(' ')}`
+    if (key === false || key === this.#lastKey) return
+    this.#lastKey = key
+    if (first === undefined) this.#logger.info({ reason: 'Ready' }, 'this node is ready')
+    else this.#logger.info({ reason: 'Waiting' }, first.message)
+  }
+}

@@ -1,0 +1,129 @@
+import type { Logger } from '../../../components/index.ts'
+import type { LocalAnswer } from '../../../core/effect.ts'
+import { mayLeave } from '../../../core/node/departure.ts'
+import type { NodeView } from '../../../core/node.ts'
+import { assignmentOf } from '../../../core/model/plan.ts'
+import type { KubeNodes } from '../../../core/ports.ts'
+import type { Agent } from '../../agent.ts'
+import { Drain } from './drain.ts'
+
+/** The caller of `restart` repeats the call. If it stops for this long, the reboot counts as cancelled. */
+const restartHoldMs = 120_000
+
+/** What `OwnNode` needs. */
+export interface OwnNodeInit {
+  readonly nodes: KubeNodes
+  readonly agent: Pick<Agent, 'view' | 'request'>
+  readonly logger: Logger
+  /** Milliseconds of a monotonic clock. */
+  readonly now: () => number
+}
+
+/** What a drain waits for, or how it ended. */
+export interface DrainProgress {
+  readonly isOver: boolean
+  readonly message: string
+}
+
+/**
+ * Drains this node before it leaves or reboots, and uncordons it when it is back or the operation is cancelled. The
+ * only state that outlives the agent is an annotation on the Node object.
+ *
+ * ```
+ *   schedulable ── leave ───▶ drained ──▶ leaves ──▶ a server deletes its Node (reconciler.ts)
+ *       ▲  └────── reboot ──▶ drained ──▶ reboots ──┐
+ *       └───── cancelled, refused, or ready again ◀─┘
+ * ```
+ */
+export class OwnNode {
+  readonly #init: OwnNodeInit
+  #drain: Drain | undefined
+  #purpose: 'leaving' | 'restart' = 'restart'
+  #askedAt = 0
+  /** The node may still be cordoned, by this agent or by one before it. */
+  #mayBeCordoned = true
+
+  constructor(init: OwnNodeInit) {
+    this.#init = init
+  }
+
+  /** The drain in progress, for the status. */
+  get drain(): Drain | undefined {
+    return this.#drain?.isOver === false ? this.#drain : undefined
+  }
+
+  /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
+  async leave(limitMs: number): Promise<LocalAnswer> {
+    const { agent } = this.#init
+    const view = agent.view()
+    if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
+    const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
+    const isLeaving = this.#drain !== undefined && this.#purpose === 'leaving'
+    if (!verdict.accepted || (!isLeaving && !this.#beginDrain('leaving', limitMs))) {
+      this.stay()
+      return agent.request({ kind: 'leave', cancel: false })
+    }
+    return { accepted: true, reason: 'Draining', message: this.#drain?.message ?? '' }
+  }
+
+  /** Drains the node for a reboot. The caller repeats the call until it reboots. */
+  restart(limitMs: number): DrainProgress {
+    this.#askedAt = this.#init.now()
+    const { own } = this.#init.agent.view()
+    const nothing = { isOver: true, message: 'k3s is not ready on this node, so there is nothing to drain.' }
+    if (own.left || (this.#drain === undefined && !this.#beginDrain('restart', limitMs))) return nothing
+    const { isOver, message } = this.#drain ?? nothing
+    // A node that is leaving must finish leaving before it reboots.
+    return { isOver: isOver && this.#purpose === 'restart', message }
+  }
+
+  /** Cancels the drain so that the node is uncordoned. With `purpose`, only a drain for that purpose is cancelled. */
+  stay(purpose: 'leaving' | 'restart' = this.#purpose): void {
+    if (purpose === this.#purpose) this.#drain = undefined
+  }
+
+  /** Does what is due. Call it every few seconds, and not again before it resolves. */
+  async tick(): Promise<void> {
+    const drain = this.#drain
+    if (drain === undefined) return this.#uncordon()
+    if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
+    if (!drain.isOver) await drain.step()
+    // The drain may have been cancelled in the meantime.
+    if (!drain.isOver || this.#drain !== drain || this.#purpose !== 'leaving') return
+    this.#init.logger.info({ reason: 'Drained' }, drain.message)
+    const { accepted, message } = await this.#init.agent.request({ kind: 'leave', cancel: false })
+    if (!accepted) this.#init.logger.warn({ reason: 'LeaveRefused' }, message)
+    this.stay()
+  }
+
+  /** Returns whether there is a node to drain: one whose k3s is ready. */
+  #beginDrain(purpose: 'leaving' | 'restart', limitMs: number): boolean {
+    const { nodes, now, agent } = this.#init
+    const name = nameIfReady(agent.view())
+    if (name === undefined) return false
+    this.#drain = new Drain({ nodes, name, reason: purpose, limitMs, now })
+    this.#purpose = purpose
+    this.#mayBeCordoned = true
+    return true
+  }
+
+  async #uncordon(): Promise<void> {
+    const { nodes, agent, logger } = this.#init
+    const view = agent.view()
+    const name = nameIfReady(view)
+    if (!this.#mayBeCordoned || view.own.left || name === undefined) return
+    const node = await nodes.find(name)
+    // A new drain may have started in the meantime.
+    if (node === undefined || node === 'absent' || this.#drain !== undefined) return
+    // The servers uncordon the nodes that they drained (reconciler.ts).
+    if (node.drainedFor !== 'leaving' && node.drainedFor !== 'restart') this.#mayBeCordoned = false
+    else if (await nodes.release(name)) logger.info({ reason: 'TakesPods' }, `uncordoned ${name}`)
+  }
+}
+
+/** The name of this machine's node, if its k3s is ready in an active cluster. */
+function nameIfReady({ self, chain, k3sObservation }: NodeView): string | undefined {
+  const plan = chain.newest?.plan
+  if (plan?.header.phase !== 'active' || k3sObservation?.ready !== true) return undefined
+  return assignmentOf(plan.body, self)?.name
+}

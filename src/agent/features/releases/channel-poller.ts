@@ -1,0 +1,234 @@
+import { checkImage } from '../../../api/check-image.ts'
+import type { RolloutItem, RolloutResource } from '../../../api/resources.ts'
+import type { Logger } from '../../../components/index.ts'
+import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
+import type { ChannelReport } from '../../../core/input.ts'
+import type { ShownChannel } from '../../../core/model/channel.ts'
+import { isNewer } from '../../../core/model/channel.ts'
+import type { Hash } from '../../../core/model/ids.ts'
+import type { Channel, Rollout } from '../../../core/model/rollout.ts'
+import { isRunning } from '../../../core/model/rollout.ts'
+import { sameData } from '../../../core/model/same-data.ts'
+import { MusterError } from '../../../errors/index.ts'
+import { reasonOf, retryMs } from './failures.ts'
+import type { Time } from '../../../system/time.ts'
+import { isMixed } from '../../../api/site-architectures.ts'
+import { type Architecture, architectureNamed } from '../../../system/architectures.ts'
+import { imageSetSuffix, isImageSet } from '../../../system/image-set-id.ts'
+
+/** How often a node checks whether it is the one that polls. */
+const tickMs = 2_000
+
+/** A node that has just started sees no others, and would take itself for the poller. */
+const settleMs = 6_000
+
+/** What the poller needs to know of the cluster. */
+export interface ChannelSituation {
+  /** As the plan has it. */
+  readonly rollout: Rollout
+  /** Whether this node is to ask the registry. */
+  readonly isPoller: boolean
+}
+
+export interface ChannelPollerInit {
+  /** Undefined if the site follows no channel. */
+  readonly situation: () => ChannelSituation | undefined
+  readonly progress: () => RolloutResource
+  readonly open: OpenPublished
+  readonly report: (report: ChannelReport) => void
+  readonly logger: Pick<Logger, 'warn'>
+  readonly time: Time
+}
+
+/**
+ * Polls the channel that the site follows, if this is the node that does. It offers a newer image to the voters, and then
+ * downloads its chunks for all nodes. It stores nothing, so any node can take over.
+ */
+export class ChannelPoller {
+  readonly #init: ChannelPollerInit
+  /** What the tag pointed to at the last poll, or why that is not known or not trusted. */
+  #found: PublishedImage | { readonly error: unknown } | undefined
+  /** The image of the rollout. It stays open if the tag moves on. */
+  #target: PublishedImage | undefined
+  #channel: Channel | undefined
+  #pollAt = 0
+  /** Consecutive polls that did not reach the registry. */
+  #failures = 0
+  #polling: Promise<void> | undefined
+  #reported: ChannelReport = {}
+
+  constructor(init: ChannelPollerInit) {
+    this.#init = init
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#step()
+      await this.#init.time.sleep(tickMs, signal)
+    }
+    this.#keep(undefined, undefined)
+  }
+
+  /** A chunk of the rollout's image from the registry; undefined if peers are to be asked for it. */
+  async fetch(chunk: Hash): Promise<Uint8Array | undefined> {
+    const { rollout, isPoller } = this.#init.situation() ?? {}
+    if (isPoller !== true || rollout?.channel === undefined) return undefined
+    const isSet = isImageSet(rollout.image?.id)
+    if (!isSet && !this.#isOnlySource(rollout)) return undefined
+    if (this.#found === undefined) await this.#poll(rollout.channel, rollout)
+    const target = this.#targetOf(rollout)
+    if (isSet && !this.#isOnlySource(rollout, target?.architectureOf?.(chunk))) return undefined
+    return target?.read(chunk).catch((error: unknown) => {
+      // An image keeps the credentials and mirrors that it was opened with.
+      const found = this.#found
+      if (
+        found === undefined ||
+        found === target ||
+        !('image' in found) ||
+        !sameData(found.image, target.image)
+      )
+        throw error
+      this.#keep(found, found)
+      return found.read(chunk)
+    })
+  }
+
+  async #step(): Promise<void> {
+    const { situation, time } = this.#init
+    const { rollout, isPoller } = situation() ?? {}
+    const channel = isPoller === true ? rollout?.channel : undefined
+    if (!sameData(channel, this.#channel)) {
+      // A download may have begun before this node noticed that it polls.
+      if (this.#channel !== undefined) this.#keep(undefined, undefined)
+      this.#channel = channel
+      this.#pollAt = time.now() + settleMs
+    }
+    if (channel === undefined || rollout === undefined) return this.#report({})
+    // While the poller reboots, the next node would take over only to find the same image.
+    if (rollout.turns.length > 0) return
+    if (time.now() >= this.#pollAt) {
+      this.#targetOf(rollout)
+      await this.#poll(channel, rollout)
+      this.#pollAt = time.now() + Math.min(1_000 * channel.intervalSeconds, this.#backoffMs())
+    }
+    const current = situation()?.rollout
+    if (current !== undefined && sameData(current.channel, channel)) this.#report(this.#judge(current))
+  }
+
+  /** A node may poll before its network is up, and the interval may be a day. */
+  #backoffMs(): number {
+    const error = this.#found !== undefined && 'error' in this.#found ? this.#found.error : undefined
+    if (error instanceof MusterError && error.code === 'ERR_REGISTRY_UNREACHABLE')
+      return retryMs(this.#failures++)
+    this.#failures = 0
+    return Number.POSITIVE_INFINITY
+  }
+
+  #poll({ reference }: Channel, { without }: Rollout): Promise<void> {
+    const poll = async (): Promise<void> => {
+      const before = this.#found
+      const needsSet = isMixed(this.#init.progress().items, without)
+      const isOpen = before !== undefined && 'image' in before && isImageSet(before.image.id) === needsSet
+      if (isOpen && (await before.isCurrent())) return
+      this.#keep(await this.#init.open(`${reference}${needsSet ? imageSetSuffix : ''}`), this.#target)
+    }
+    this.#polling ??= poll()
+      .catch((error: unknown) => this.#keep({ error }, this.#target))
+      .finally(() => (this.#polling = undefined))
+    return this.#polling
+  }
+
+  #judge(rollout: Rollout): ChannelReport {
+    const found = this.#found
+    if (found === undefined) return {}
+    if ('error' in found) return { shown: shownFailure(found.error) }
+    const { image, signature } = found
+    const has = `The channel has image ${image.version}`
+    const shown = (message: string): ShownChannel => ({ isReached: true, message })
+    if (image.id === rollout.image?.id) return { shown: shown(`${has}.`) }
+    const blocker = this.#blockerOf(found, rollout)
+    if (blocker !== undefined) return { shown: shown(`${has}, which is not rolled out: ${blocker}`) }
+    return { shown: shown(`${has}, which is next.`), offer: { since: rollout.since, image, signature } }
+  }
+
+  /** Why an image is not offered; undefined if it is. */
+  #blockerOf(found: PublishedImage, rollout: Rollout): string | undefined {
+    const { channel, config, failures, without } = rollout
+    if (found.key !== channel?.key)
+      return 'it is signed by another image key than the one that the site follows.'
+    if (!isNewer(rollout, found.image))
+      return `it is not newer than ${rollout.image?.version ?? channel.after}.`
+    if (rollout.isPaused) return 'the rollout is paused.'
+    const progress = this.#init.progress()
+    if (progress.serial > progress.applied) return "the operator's request comes first."
+    // A new image would clear the failure, and the next node would try the same configuration.
+    const failed = progress.items.filter(({ nodeId }) => failures.some((one) => one.nodeId === nodeId))
+    if (config !== null && failed.some(({ system }) => !isRunning(system ?? undefined, 'config', config)))
+      return 'the rollout of a configuration has failed.'
+    try {
+      checkImage({ ...found, release: found.image }, progress, without)
+      return undefined
+    } catch (error) {
+      return reasonOf(error)
+    }
+  }
+
+  /** Whether no peer has the image. One that the operator's request brought is on some node, which may not have said so yet. */
+  #isOnlySource({ followed }: Rollout, architecture?: Architecture): boolean {
+    const others = this.#init
+      .progress()
+      .items.filter(
+        ({ self, arch }) => !self && (architecture === undefined || architectureNamed(arch) === architecture),
+      )
+    const holding: readonly RolloutItem['progress'][] = [
+      'ready',
+      'resting',
+      'restarting',
+      'trial',
+      'done',
+      ...(followed ? [] : (['silent'] as const)),
+    ]
+    return !others.some(({ progress }) => holding.includes(progress))
+  }
+
+  #targetOf({ image }: Rollout): PublishedImage | undefined {
+    const known = [this.#target, this.#found].filter((one) => one !== undefined && 'image' in one)
+    this.#keep(
+      this.#found,
+      known.find((one) => sameData(one.image, image)),
+    )
+    return this.#target
+  }
+
+  /** Closes what is no longer needed. */
+  #keep(
+    found: PublishedImage | { readonly error: unknown } | undefined,
+    target: PublishedImage | undefined,
+  ): void {
+    for (const one of new Set([this.#found, this.#target]))
+      if (one !== undefined && 'image' in one && one !== found && one !== target) void one.close()
+    this.#found = found
+    this.#target = target
+  }
+
+  #report(report: ChannelReport): void {
+    if (sameData(report, this.#reported)) return
+    const { shown } = report
+    if (shown !== undefined && this.#found !== undefined && 'error' in this.#found)
+      this.#init.logger.warn({ reason: 'ChannelNotFollowed' }, reasonOf(this.#found.error))
+    this.#reported = report
+    this.#init.report(report)
+  }
+}
+
+/** Another node would find the same if the registry has answered. */
+function shownFailure(error: unknown): ShownChannel {
+  const code = error instanceof MusterError ? error.code : ''
+  if (code === 'ERR_SITE_SIGNATURE')
+    return {
+      isReached: true,
+      message: "The channel's image is ignored: no image key of this site has signed it.",
+    }
+  const isLocal = ['ERR_REGISTRY_UNREACHABLE', 'ERR_REGISTRY_SETTINGS', 'ERR_REGISTRY_DENIED'].includes(code)
+  return { isReached: !isLocal, message: reasonOf(error) }
+}

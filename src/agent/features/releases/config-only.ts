@@ -1,0 +1,99 @@
+import { readConfigChunk, receiveConfig } from '../../../site-config/config-release.ts'
+import type { SiteConfig, TrialEnd } from '../../../site-config/site-config.ts'
+import type { Installations } from '../../../core/ports.ts'
+import type { Condition } from '../../../core/model/condition.ts'
+import { podBaseline, podRegression } from '../../../core/model/readiness.ts'
+import { MusterError } from '../../../errors/index.ts'
+import type { Time } from '../../../system/time.ts'
+
+// Without the muster image, a rollout can still deliver a configuration: only the agent restarts, while k3s and its
+// pods keep running. If the node is less healthy than before, the agent rolls back automatically.
+
+/** What a configuration for the agent can break. */
+export interface ConfigHealth {
+  /** Ids of the connected peers. */
+  readonly peers: readonly string[]
+  readonly k3sReady: boolean
+  /** Those of pods are compared. */
+  readonly conditions?: readonly Condition[]
+}
+
+/** What `configOnlyInstallations` needs. */
+export interface ConfigOnlyInit {
+  readonly site: SiteConfig
+  readonly checkHealth: () => ConfigHealth
+  /** Restarts the agent within this process. */
+  readonly restartAgent: () => void
+}
+
+/** Installs configurations only. The operating system is managed by something else. */
+export function configOnlyInstallations({ site, checkHealth, restartAgent }: ConfigOnlyInit): Installations {
+  return {
+    keepsPods: true,
+    look: async ({ image, config }) => {
+      if (await site.isOnTrial()) return { state: 'trial', detail: '' }
+      const found = config && (await site.look(config))
+      const isOver = found === null || (found.state === 'done' && image !== null)
+      return isOver ? { state: 'foreign', detail: '' } : found
+    },
+    prepare: async ({ config }, work) => {
+      const detail = 'this node does not run the muster image, so it cannot distribute one'
+      if (config === null) throw new MusterError('ERR_NOT_INSTALLED', { detail })
+      await receiveConfig(site, config, work)
+    },
+    restart: async () => {
+      const { peers, k3sReady, conditions = [] } = checkHealth()
+      await site.tryNext('', { peers: peers.join(','), k3sReady, ...podBaseline(conditions) })
+      restartAgent()
+    },
+    readPiece: (chunk) => readConfigChunk(site, chunk),
+  }
+}
+
+/** How long the agent must stay healthy, and how long it gets to do so before it rolls back. */
+const [steadyMs, trialTimeoutMs] = [10_000, 300_000]
+const pollMs = 1_000
+
+/**
+ * Evaluates the configuration on trial. Returns the outcome once it is on disk; undefined if there is no trial or the
+ * signal came first.
+ */
+export async function judgeConfig(
+  { site, checkHealth, time }: Pick<ConfigOnlyInit, 'site' | 'checkHealth'> & { readonly time: Time },
+  signal: AbortSignal,
+): Promise<TrialEnd | undefined> {
+  const tried = await site.tried()
+  if (tried === undefined) return undefined
+  await site.cameUp()
+  const before = tried.trial?.baseline ?? {}
+  const startedAt = time.now()
+  let goodSince: number | undefined
+  while (!signal.aborted) {
+    const awaited = regressionOf(checkHealth(), before)
+    const now = time.now()
+    goodSince = awaited === '' ? (goodSince ?? now) : undefined
+    const isGood = goodSince !== undefined && now - goodSince >= steadyMs
+    if (isGood || now - startedAt >= trialTimeoutMs) {
+      const end: TrialEnd = { end: isGood ? 'good' : 'bad', awaited }
+      await site.conclude(end)
+      return end
+    }
+    await time.sleep(pollMs, signal)
+  }
+  return undefined
+}
+
+/** How the node's health has regressed from the baseline; empty if it has not. */
+function regressionOf(
+  { peers, k3sReady, conditions = [] }: ConfigHealth,
+  before: Readonly<Record<string, unknown>>,
+): string {
+  const known = String(before['peers'] ?? '')
+    .split(',')
+    .filter((id) => id !== '')
+  if (known.length > 0 && !known.some((id) => peers.includes(id)))
+    return `none of the ${known.length} known peers is reachable`
+  return before['k3sReady'] === true && !k3sReady
+    ? 'k3s is no longer ready'
+    : (podRegression(conditions, before) ?? '')
+}

@@ -1,0 +1,30 @@
+import type { Installed } from '../../../core/ports.ts'
+import type { ErrorCode } from '../../../errors/index.ts'
+import { MusterError } from '../../../errors/index.ts'
+
+/** Errors that clear up without intervention. */
+const transient: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_READY', 'ERR_SLOT_BUSY']
+
+/**
+ * Turns a failed attempt into a state: `unable` if it needs intervention, `getting` if a retry may succeed.
+ * @param downloadError why the download from peers failed; empty if it did not
+ */
+export function failureOf(error: unknown, downloadError: string): Installed {
+  if (downloadError !== '') return { state: 'getting', detail: downloadError }
+  const isFinal = error instanceof MusterError && !transient.includes(error.code)
+  return { state: isFinal ? 'unable' : 'getting', detail: reasonOf(error) }
+}
+
+const retryMsMin = 10_000
+/** Retries never stop: an operator may have freed space or replaced the disk. */
+const retryMsMax = 600_000
+
+/** Backoff after this many failed attempts. */
+export function retryMs(attempts: number): number {
+  return Math.min(retryMsMax, retryMsMin * 2 ** attempts)
+}
+
+/** The error's message, without the hint that a command would print. */
+export function reasonOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}

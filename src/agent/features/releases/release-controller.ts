@@ -1,0 +1,369 @@
+import type { Logger } from '../../../components/index.ts'
+import type { Hash } from '../../../core/model/ids.ts'
+import type { ReleaseState, SystemIntent, SystemReport } from '../../../core/model/rollout.ts'
+import { sameData } from '../../../core/model/same-data.ts'
+import type {
+  Distribution,
+  Installations,
+  Installed,
+  MachineSystem,
+  ChunkExchange,
+  PrepareWork,
+  Releases,
+  RunProgram,
+} from '../../../core/ports.ts'
+import { errorText, MusterError } from '../../../errors/index.ts'
+import { drainMsDefault } from '../nodes/drain.ts'
+import type { OwnNode } from '../nodes/own-node.ts'
+import type { PodHealth } from '../pods/health.ts'
+import { failureOf, reasonOf, retryMs } from './failures.ts'
+import { OperatorCheck } from './operator-check.ts'
+import type { ChunkFetcherInit } from '../../chunk-fetcher.ts'
+import { ChunkFetcher } from '../../chunk-fetcher.ts'
+import type { Time } from '../../../system/time.ts'
+import type { HoldsImageSets } from '../../../components/installations.ts'
+import { isImageSet } from '../../../system/image-set-id.ts'
+
+/** How long each state is cached before the disk is read again. Short for `trial`, which the whole rollout waits on. */
+const pollIntervalMs: Readonly<Record<ReleaseState, number>> = {
+  getting: 60_000,
+  ready: 300_000,
+  trial: 5_000,
+  done: 3_600_000,
+  refused: 3_600_000,
+  unable: 300_000,
+  foreign: 3_600_000,
+}
+
+/** Delay after the disk could not be read. Nothing is reported meanwhile, so the node keeps its turn. */
+const unreadableRetryMs = 30_000
+
+/** How often a node that does not reboot because its pods fail checks them again. */
+const podsRetryMs = 5_000
+
+/** How long an upload is kept waiting for its signed request: the operator may need to enter a passphrase. */
+const uploadHoldMs = 10 * 60_000
+
+/** How often the drain's progress is polled. */
+const drainPauseMs = 1_000
+/** A drain has its own timeout. This one applies if Kubernetes does not respond at all. */
+const drainMsMax: number = drainMsDefault + 60_000
+
+/** How long a reboot waits for a backup. A cluster that cannot take one may need this very rollout. */
+const backupWaitMsMax: number = 5 * 60_000
+
+/** What `ReleaseController` needs. */
+export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> {
+  readonly installations: Installations & HoldsImageSets
+  readonly chunks: ChunkExchange
+  /** Drains this node before a reboot. */
+  readonly node: Pick<OwnNode, 'restart' | 'stay'>
+  /** Transfers etcd leadership to another server before a reboot. */
+  readonly distribution?: Pick<Distribution, 'handOver'>
+  readonly backups?: { readonly isRolloutWaiting: boolean }
+  readonly pods?: Pick<PodHealth, 'watch'>
+  readonly run: RunProgram
+  readonly logger: Logger
+  readonly time: Time
+}
+
+/**
+ * Prepares the releases of a rollout, and reboots into them when the plan gives this node its turn. All state is read
+ * from the disk, so a process that is killed at any point resumes where it was.
+ *
+ * ```
+ *   poll ──▶ getting ── prepare ──┐
+ *    ▲  └──▶ ready ── turn ──▶ drain ──▶ reboot: cannot be cancelled from here on
+ *    └── after a delay, or when the intent changes
+ * ```
+ */
+export class ReleaseController implements MachineSystem {
+  readonly #init: ReleaseControllerInit
+  readonly #fetcher: ChunkFetcher
+  readonly #check: OperatorCheck
+  #intent: SystemIntent | undefined
+  /** State of the intent's releases on this machine; undefined before the first poll. */
+  #status: Installed | undefined
+  #turn: number | null = null
+  /** The machine may reboot at any moment, so nothing can be cancelled any more. */
+  #isRestarting = false
+  #report: SystemReport | undefined
+  #onReport: (report: SystemReport) => void = () => undefined
+  /** Why the last download from peers failed; empty if it did not. */
+  #downloadError = ''
+  /** Why pods have stopped working during this rollout. One that began without them may be the repair. */
+  #podFailure: (() => string | undefined) | undefined
+  #attempts = 0
+  /** When the next attempt may begin. */
+  #retryAt = 0
+  /** Until then, only uploads are written. */
+  #heldUntil = 0
+  #writing: Promise<void> = Promise.resolve()
+  #failedRestarts = 0
+  /** After a failed reboot, the node leaves the turn to others until then. */
+  #backoffUntil = 0
+  #preparing = new AbortController()
+  #sleeping = new AbortController()
+  /** The intent has changed since the loop last polled. */
+  #isDirty = false
+  readonly #stopping = new AbortController()
+  #loop: Promise<void> | undefined
+
+  constructor(init: ReleaseControllerInit) {
+    const { chunks, run, time, origin } = init
+    this.#init = init
+    this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
+    this.#check = new OperatorCheck({ run, time, onResult: () => this.#sendReport() })
+    chunks.serve((chunk) => this.#fetcher.find(chunk) ?? this.#read(chunk))
+  }
+
+  watch(onReport: (report: SystemReport) => void): void {
+    this.#onReport = onReport
+  }
+
+  want(intent: SystemIntent): void {
+    const before = this.#intent
+    if (this.#stopping.signal.aborted) return
+    this.#intent = intent
+    this.#check.request(intent.check)
+    const isSame = before !== undefined && sameData(releasesOf(before), releasesOf(intent))
+    if (!isSame) {
+      this.#podFailure = this.#init.pods?.watch()
+      this.#status = undefined
+      this.#attempts = this.#retryAt = this.#failedRestarts = this.#backoffUntil = 0
+      if (this.#heldUntil !== Number.POSITIVE_INFINITY) this.#heldUntil = 0
+      this.#preparing.abort()
+    }
+    this.#sendReport()
+    const hasOtherSources = this.#downloadError !== '' && !sameData(before?.sources, intent.sources)
+    if (hasOtherSources) this.#retryAt = 0
+    if (!isSame || hasOtherSources || before.turn !== intent.turn) this.#wake()
+    this.#loop ??= this.#run()
+  }
+
+  /**
+   * Writes releases that an operator uploads. They are protected from being overwritten until their signed request
+   * arrives, because no other node has them yet. Throws what `prepare` throws, and ERR_ORDER_REFUSED while the machine
+   * is rebooting.
+   */
+  async receive(releases: Releases, work: PrepareWork): Promise<void> {
+    const { time } = this.#init
+    if (this.#isRestarting) throw new MusterError('ERR_ORDER_REFUSED', { detail: 'this node is rebooting' })
+    this.#heldUntil = Number.POSITIVE_INFINITY
+    this.#preparing.abort()
+    let waitMs = 0
+    try {
+      await this.#writing.catch(() => undefined)
+      await this.#stageUpload(releases, work)
+      waitMs = uploadHoldMs
+    } finally {
+      this.#heldUntil = time.now() + waitMs
+      this.#wake()
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    this.#check.stop()
+    this.#preparing.abort()
+    this.#wake()
+    // The reboot ends this process.
+    if (!this.#isRestarting) await this.#loop
+  }
+
+  /** Of an image set, this node also stores the image that it cannot run: no other node has it yet. */
+  async #stageUpload(releases: Releases, work: PrepareWork): Promise<void> {
+    const { installations } = this.#init
+    if (releases.image === null || !isImageSet(releases.image.id))
+      return installations.prepare(releases, work)
+    const half = (start: number): PrepareWork => ({
+      ...work,
+      onProgress: (share) => work.onProgress(start + share / 2),
+    })
+    await installations.imageSets?.seed(releases.image, half(0))
+    await installations.prepare(releases, half(0.5))
+  }
+
+  /** A chunk for a peer. The node that polls a channel downloads those of another architecture on demand. */
+  async #read(chunk: Hash): Promise<Uint8Array | undefined> {
+    const { installations, origin, logger } = this.#init
+    const stored = await installations.readPiece(chunk)
+    if (stored !== undefined || !isImageSet(this.#intent?.image?.id)) return stored
+    const pulled = await origin?.(chunk)
+    if (pulled !== undefined)
+      await installations.imageSets
+        ?.keep(pulled)
+        .catch((error: unknown) =>
+          logger.debug({ reason: 'ReleaseNotReady' }, `cannot cache a chunk: ${errorText(error)}`),
+        )
+    return pulled
+  }
+
+  async #run(): Promise<void> {
+    let lastError = ''
+    while (!this.#stopping.signal.aborted && !this.#isRestarting) {
+      const delayMs = await this.#step(this.#intent!).catch((error: unknown) => {
+        if (errorText(error) !== lastError)
+          this.#init.logger.warn({ reason: 'SystemUnseen' }, errorText(error))
+        lastError = errorText(error)
+        return unreadableRetryMs
+      })
+      await this.#sleep(delayMs)
+    }
+  }
+
+  /** Does what is due, and returns the delay until the next poll. */
+  async #step(intent: SystemIntent): Promise<number> {
+    const { installations, time } = this.#init
+    const releases = releasesOf(intent)
+    if (time.now() < this.#backoffUntil) return this.#backoffUntil - time.now()
+    const found = await installations.look(releases)
+    if (!this.#isRequested(releases)) return 0
+    if (found.state === 'getting') return this.#prepare(releases)
+    this.#attempts = this.#retryAt = 0
+    this.#downloadError = ''
+    const delayMs = this.#setStatus(found)
+    const turn = this.#intent?.turn ?? null
+    return found.state === 'ready' && turn !== null ? this.#restart(releases, turn) : delayMs
+  }
+
+  async #prepare(releases: Releases): Promise<number> {
+    const { installations, time, logger } = this.#init
+    const waitMs = Math.max(this.#retryAt, this.#heldUntil) - time.now()
+    if (waitMs > 0) return Math.min(waitMs, pollIntervalMs.getting)
+    const { signal } = (this.#preparing = new AbortController())
+    // A node that failed to download keeps reporting the failure until it makes progress.
+    if (this.#status?.state !== 'unable')
+      this.#setStatus({ state: 'getting', detail: this.#status?.detail ?? '' })
+    this.#downloadError = ''
+    const fetch = (chunk: Hash): Promise<Uint8Array> =>
+      this.#fetcher.fetch(chunk, signal).catch((error: unknown) => {
+        this.#downloadError ||= reasonOf(error)
+        throw error
+      })
+    let tenths = 0
+    const onProgress = (share: number): void => {
+      if (signal.aborted || Math.floor(share * 10) <= tenths) return
+      tenths = Math.floor(share * 10)
+      this.#setStatus({ state: 'getting', detail: `${tenths * 10} %` })
+    }
+    try {
+      await (this.#writing = installations.prepare(releases, { fetch, onProgress, signal }))
+    } catch (error) {
+      if (signal.aborted) return 0
+      const failure = failureOf(error, this.#downloadError)
+      if (!sameData(failure, this.#status)) logger.warn({ reason: 'ReleaseNotReady' }, failure.detail)
+      this.#setStatus(failure)
+    } finally {
+      // The chunks are on disk now.
+      this.#fetcher.forget()
+    }
+    this.#retryAt = time.now() + retryMs(this.#attempts++)
+    return 0
+  }
+
+  /**
+   * Drains the node and reboots, unless the turn is withdrawn first. Every report names the turn throughout, so that
+   * the core gives it to no other node.
+   */
+  async #restart(releases: Releases, turn: number): Promise<number> {
+    const { installations, node, logger, time } = this.#init
+    const isRequested = (): boolean => this.#isRequested(releases) && this.#intent?.turn === turn
+    this.#turn = turn
+    this.#sendReport()
+    await this.#awaitBackup(isRequested)
+    await this.#awaitPods(isRequested)
+    const drainUntil = time.now() + drainMsMax
+    while (isRequested()) {
+      const { isOver, message } =
+        installations.keepsPods === true
+          ? { isOver: true, message: 'Pods keep running.' }
+          : node.restart(drainMsDefault)
+      if (!isOver && time.now() < drainUntil) {
+        await this.#sleep(drainPauseMs)
+        continue
+      }
+      logger.info(
+        { reason: 'Restarting' },
+        `${installations.keepsPods === true ? 'restarting the agent' : 'rebooting'} to apply the rollout. ${message}`,
+      )
+      this.#isRestarting = true
+      try {
+        if (installations.keepsPods !== true) await this.#init.distribution?.handOver?.()
+        await installations.restart(releases)
+        return 0
+      } catch (error) {
+        // Nothing has changed, so another node can take the turn.
+        this.#isRestarting = false
+        logger.warn({ reason: 'NotRestarted' }, errorText(error))
+        if (!this.#isRequested(releases)) break
+        this.#status = failureOf(error, '')
+        this.#backoffUntil = time.now() + retryMs(this.#failedRestarts++)
+        break
+      }
+    }
+    node.stay('restart')
+    this.#turn = null
+    this.#sendReport()
+    return 0
+  }
+
+  /** Waits until the cluster has a backup from before the rollout's first reboot. */
+  async #awaitBackup(isRequested: () => boolean): Promise<void> {
+    const { backups, logger, time } = this.#init
+    const isWaiting = (): boolean => backups?.isRolloutWaiting === true && isRequested()
+    if (!isWaiting()) return
+    logger.info({ reason: 'AwaitingBackup' }, 'waiting for a backup before applying the rollout')
+    const until = time.now() + backupWaitMsMax
+    while (isWaiting() && time.now() < until) await this.#sleep(drainPauseMs)
+    if (isWaiting()) logger.warn({ reason: 'AwaitingBackup' }, 'applying the rollout without a new backup')
+  }
+
+  /** Keeps the turn meanwhile, so that the rollout stops here. */
+  async #awaitPods(isRequested: () => boolean): Promise<void> {
+    while (isRequested()) {
+      const failure = this.#podFailure?.()
+      this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
+      if (failure === undefined) return
+      await this.#sleep(podsRetryMs)
+    }
+  }
+
+  /** Whether these releases are still the requested ones. */
+  #isRequested(releases: Releases): boolean {
+    const isStopping = this.#stopping.signal.aborted
+    return !isStopping && this.#intent !== undefined && sameData(releasesOf(this.#intent), releases)
+  }
+
+  #setStatus({ state, detail }: Installed): number {
+    this.#status = { state, detail }
+    this.#sendReport()
+    return pollIntervalMs[state]
+  }
+
+  /** Reports the current state if it has changed. */
+  #sendReport(): void {
+    if (this.#intent === undefined || this.#status === undefined) return
+    const { serial, number: answers } = this.#intent
+    const report = { answers, serial, ...this.#status, turn: this.#turn, check: this.#check.result }
+    if (sameData(report, this.#report)) return
+    this.#report = report
+    this.#onReport(report)
+  }
+
+  #wake(): void {
+    this.#isDirty = true
+    this.#sleeping.abort()
+  }
+
+  /** Sleeps, waking early if the intent changes. */
+  async #sleep(ms: number): Promise<void> {
+    this.#sleeping = new AbortController()
+    if (!this.#isDirty && ms > 0) await this.#init.time.sleep(ms, this.#sleeping.signal)
+    this.#isDirty = false
+  }
+}
+
+function releasesOf({ image, config }: SystemIntent): Releases {
+  return { image, config }
+}

@@ -1,0 +1,113 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { apiVersion } from '../../../api/resources.ts'
+import type { VolumeItem, VolumeList } from '../../../api/site-resources.ts'
+import type { Logger } from '../../../components/index.ts'
+import type { DiskFindings, Kubernetes, LocalVolume } from '../../../components/kubernetes.ts'
+import { membersById } from '../../../core/model/member.ts'
+import { assignmentOf } from '../../../core/model/plan.ts'
+import type { NodeGlance, NodeView } from '../../../core/node.ts'
+import { errorText } from '../../../errors/index.ts'
+import type { JsonCache } from '../../../system/json-cache.ts'
+
+const pollMs = 20_000
+/** A command must not wait long for an API that has lost its quorum. */
+const requestMsMax = 2_000
+/** A directory is created before its volume and deleted before it, and a worker's list lags behind. */
+const settleMs = 60_000
+
+/** What `VolumeInventory` needs. */
+export interface VolumeInventoryInit {
+  readonly volumes: Kubernetes['volumes']
+  readonly cache: JsonCache<readonly LocalVolume[]>
+  readonly view: () => NodeGlance
+  readonly now: () => number
+  readonly logger: Pick<Logger, 'warn'>
+}
+
+/** Knows which node has which volume. The last list stays on disk, because it is needed most when the API is down. */
+export class VolumeInventory {
+  readonly #init: VolumeInventoryInit
+  #known: readonly LocalVolume[] | undefined
+  #disk: DiskFindings = { missing: [], orphaned: [] }
+  /** Since when the disk and the list have disagreed, by volume. */
+  #differsSince: ReadonlyMap<string, number> = new Map()
+  #refreshing: Promise<boolean> | undefined
+  #lastError = ''
+
+  constructor(init: VolumeInventoryInit) {
+    this.#init = init
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    do await this.#refresh()
+    while (await sleep(pollMs, true, { signal, ref: false }).catch(() => false))
+  }
+
+  /** Asks the API first. */
+  async list(view: NodeView): Promise<VolumeList> {
+    const isCurrent = await Promise.race([this.#refresh(), sleep(requestMsMax, false, { ref: false })])
+    const source = isCurrent ? 'cluster' : this.#known === undefined ? 'none' : 'cache'
+    return { apiVersion, kind: 'VolumeList', source, items: this.items(view) }
+  }
+
+  items(view: NodeView): readonly VolumeItem[] {
+    const { missing, orphaned } = this.#disk
+    return [
+      ...(this.#known ?? []).map((volume): VolumeItem => ({
+        ...volume,
+        state: missing.some(({ name }) => name === volume.name) ? 'missing' : stateOfNode(volume.node, view),
+      })),
+      ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
+    ]
+  }
+
+  /** Returns whether the API has responded. */
+  #refresh(): Promise<boolean> {
+    return (this.#refreshing ??= this.#read()
+      .catch((error: unknown) => {
+        const message = `cannot list the volumes: ${errorText(error)}`
+        if (message !== this.#lastError) this.#init.logger.warn({ reason: 'Volumes' }, message)
+        this.#lastError = message
+        return false
+      })
+      .finally(() => (this.#refreshing = undefined)))
+  }
+
+  async #read(): Promise<boolean> {
+    const { volumes, cache, view } = this.#init
+    const { chain, membership } = view()
+    const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
+    if (own === undefined) {
+      // Outside the cluster, the list could never be updated.
+      this.#known = undefined
+      this.#noteDisk({ missing: [], orphaned: [] })
+      return false
+    }
+    this.#known ??= await cache.load()
+    const listed = await volumes.list(own.role === 'worker' ? 'agent' : 'server')
+    if (listed === undefined) return false
+    this.#noteDisk(await volumes.inspect(listed, own.name))
+    this.#known = listed
+    await cache.save(listed)
+    if (own.role !== 'worker') await volumes.publish(listed)
+    return true
+  }
+
+  #noteDisk({ missing, orphaned }: DiskFindings): void {
+    const now = this.#init.now()
+    const since = (name: string): number => this.#differsSince.get(name) ?? now
+    const isSettled = ({ name }: LocalVolume): boolean => now - since(name) >= settleMs
+    this.#disk = { missing: missing.filter(isSettled), orphaned: orphaned.filter(isSettled) }
+    this.#differsSince = new Map([...missing, ...orphaned].map(({ name }) => [name, since(name)]))
+  }
+}
+
+function stateOfNode(
+  name: string,
+  { chain, membership, door, spec, now, startedAt }: NodeView,
+): VolumeItem['state'] {
+  const owner = chain.newest?.plan.body.assignments.find((one) => one.name === name)
+  if (owner === undefined || door.banned.includes(owner.nodeId)) return 'stranded'
+  const { liveness = 'dead', since = startedAt } = membersById(membership).get(owner.nodeId) ?? {}
+  return liveness === 'dead' && now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available'
+}
