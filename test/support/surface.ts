@@ -1,12 +1,13 @@
 // What scripts and programs can depend on, as lines of text. It reads the tree that it is given, so that it can record a
-// release: `git archive RELEASE src package.json`, a link to node_modules, and `surfaceOf` on that directory.
-import { readdirSync, readFileSync } from 'node:fs'
+// release: `git archive RELEASE src docs package.json`, a link to node_modules, and `surfaceOf` on that directory.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command, Flag } from '../../src/cli/command.ts'
 import type { JsonSchema } from '../../src/config/json-schema.ts'
 import type * as Library from '../../src/index.ts'
+import { typeSurfaceOf } from './type-surface.ts'
 
-/** Commands with their flags, configuration keys, API routes, error codes and library exports, sorted. */
+/** Commands with their flags, configuration keys, API routes, error codes, exports, types, metrics, events and conditions, sorted. */
 export async function surfaceOf(top: string): Promise<readonly string[]> {
   const { commands } = (await import(join(top, 'src/cli/commands.ts'))) as { commands: readonly Command[] }
   const { flagsOf } = (await import(join(top, 'src/cli/arguments.ts'))) as {
@@ -14,7 +15,6 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
   }
   const library = (await import(join(top, 'src/index.ts'))) as typeof Library
   const read = (path: string): string => readFileSync(join(top, path), 'utf8')
-  const server = readdirSync(join(top, 'src/agent/api')).map((name) => read(`src/agent/api/${name}`))
   const exported = [...read('src/index.ts').matchAll(/^export (?:type )?\{([^}]*)\}/gm)]
   const lines = [
     ...commands.flatMap((command) =>
@@ -23,11 +23,36 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
       ),
     ),
     ...keysOf(library.configSchema(), '').map((key) => `key ${key}`),
-    ...(server.join().match(/\/v1\/[a-z/-]*[a-z]/g) ?? []).map((path) => `route ${path}`),
+    ...(read('src/api/routes.ts').match(/\/v1\/[a-z/-]*[a-z]/g) ?? []).map((path) => `route ${path}`),
     ...Object.keys(library.errorCatalogue).map((code) => `error ${code}`),
     ...exported.flatMap(([, names = '']) => names.match(/\w+/g) ?? []).map((name) => `export ${name}`),
+    ...typeSurfaceOf(join(top, 'src/index.ts')).map((line) => `type ${line}`),
+    // These pages are generated from the catalogues.
+    ...rowsOf(read('docs/metrics.md').split('## Alerts')[0]).flatMap(([name, type, labels]) =>
+      [`(${type})`, ...namesIn(labels)].map((part) => `metric ${namesIn(name).join()} ${part}`),
+    ),
+    ...rowsOf(read('docs/events.md')).flatMap((cells) =>
+      ['', ...namesIn(cells[3])].map((field) => `event ${namesIn(cells[0]).join()} ${field}`.trimEnd()),
+    ),
+    ...read('docs/conditions.md')
+      .split('\n## ')
+      .slice(1)
+      .flatMap((section) =>
+        rowsOf(section)
+          .flatMap(([, reasons]) => namesIn(reasons))
+          .map((reason) => `condition ${section.split('\n')[0]} ${reason}`),
+      ),
   ]
   return [...new Set(lines)].toSorted()
+}
+
+/** The cells of each table row that names something. */
+function rowsOf(page = ''): readonly (readonly string[])[] {
+  return (page.match(/^\|.*`.*/gm) ?? []).map((row) => row.slice(2).split(' | '))
+}
+
+function namesIn(cell = ''): readonly string[] {
+  return cell.match(/(?<=`)[\w.-]+(?=`)/g) ?? []
 }
 
 function flagLines(flags: Readonly<Record<string, Flag>>): readonly string[] {
