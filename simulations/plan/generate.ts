@@ -10,7 +10,7 @@ import { withPlaces } from './places.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
 import { rollOuts, withChannel, withConfigurations } from './roll-outs.ts'
-import { withPreviousRelease } from './upgrades.ts'
+import { withPreviousRelease, withRecentRelease } from './upgrades.ts'
 
 /** What a plan is made from. */
 export interface GenerateOptions {
@@ -115,6 +115,7 @@ export function generatePlan(options: GenerateOptions): Plan {
   }
   if (preset === 'disasters') return withDisasters(plan)
   if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
+  if (has('renew') && draw('has-recent').unit() < 0.5) plan = withRecentRelease(plan, draw('recent'))
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))
   if (has('channel')) plan = withChannel(plan, draw('channel'))

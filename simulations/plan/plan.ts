@@ -129,7 +129,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     afterMs: ms,
   }),
   /** A machine with an older muster is upgraded, by default to the current one: its agent goes down and comes back. */
-  z.object({ kind: z.literal('renew'), at: ms, forMs: ms, node, to: z.literal('0.2.0').optional() }),
+  z.object({ kind: z.literal('renew'), at: ms, forMs: ms, node, to: z.enum(['0.2.0', '0.3.0']).optional() }),
   /** The agent goes down and comes back with this version of the protocol. */
   z.object({ kind: z.literal('upgrade'), at: ms, forMs: ms, node, version: z.number().int().min(1) }),
   /**
@@ -332,8 +332,10 @@ export const planSchema = z.object({
   level: z.number().int().min(1).optional(),
   /** Machines that run muster 0.1.0 at first. */
   old: z.array(node).optional(),
-  /** Those that run 0.2.0 at first. The others run the current core. */
+  /** Those that run 0.2.0 at first. */
   previous: z.array(node).optional(),
+  /** Those that run 0.3.0 at first. The others run the current core. */
+  recent: z.array(node).optional(),
   /** Who comes in, as the files of all machines say it; by default everybody with the token. */
   admission: z.enum(['approve', 'voucher']).optional(),
   /** How many machines the voucher in these files lets in; by default as many as there are. */

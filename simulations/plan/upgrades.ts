@@ -1,5 +1,5 @@
 import type { Random } from '../../src/core/model/random.ts'
-import type { Plan } from './plan.ts'
+import type { Fault, Plan } from './plan.ts'
 
 /**
  * Puts muster 0.2.0 into a site that has machines with 0.1.0: in place of all of them, or as a third release, to which
@@ -20,4 +20,18 @@ export function withPreviousRelease(plan: Plan, random: Random): Plan {
       fault.kind === 'renew' && random.unit() < 0.4 ? { ...fault, to: '0.2.0' } : fault,
     ),
   }
+}
+
+/** Puts muster 0.3.0 into a site with older machines: in place of all of them, or as the release to which some go first. */
+export function withRecentRelease(plan: Plan, random: Random): Plan {
+  const { old = [], previous = [] } = plan
+  const isOnly = random.unit() < 0.7
+  const faults = plan.faults.map((fault): Fault => {
+    if (fault.kind !== 'renew') return fault
+    const { to: _, ...toCurrent } = fault
+    if (isOnly) return toCurrent
+    return random.unit() < 0.5 ? { ...fault, to: '0.3.0' } : fault
+  })
+  const recent = [...old, ...previous].toSorted((a, b) => a - b)
+  return isOnly ? { ...plan, old: [], previous: [], recent, faults } : { ...plan, faults }
 }

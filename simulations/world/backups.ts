@@ -11,6 +11,7 @@ import { databaseOf } from './k3s-data.ts'
 import type { Machine } from './machine.ts'
 import { taggedDigest } from './tagged-crypto.ts'
 import type { World } from './world.ts'
+import { isAtLeast } from '../releases/versions.ts'
 
 /** The server that takes a backup, and three other nodes. */
 const holdersMax = 4
@@ -116,7 +117,7 @@ function isGood({ isDamaged }: Backup): boolean {
 }
 
 function planOf({ core, release }: Machine): ClusterPlan | undefined {
-  return release === 'current' ? core?.glance().chain.newest?.plan : undefined
+  return isAtLeast(release, '0.3.0') ? core?.glance().chain.newest?.plan : undefined
 }
 
 function nodeOf({ identity }: Machine): string {

@@ -1,5 +1,6 @@
 import type { Fault } from '../plan/plan.ts'
 import type { MusterVersion } from '../releases/versions.ts'
+import { isAtLeast } from '../releases/versions.ts'
 import { doubleVotes } from './liar.ts'
 import type { Machine } from './machine.ts'
 import type { LinkFault } from './network.ts'
@@ -145,7 +146,7 @@ export class Mishaps {
 
   /** An older release goes down, and this one comes back. */
   renew(machine: Machine, to: MusterVersion, downMs: number): void {
-    if (machine.release === to || machine.release === 'current') return
+    if (isAtLeast(machine.release, to)) return
     machine.release = to
     this.#world.powerOff(machine, 'upgraded', downMs)
   }

@@ -61,7 +61,8 @@ export function signedBy(operator: Identity, statement: Statement): SignedStatem
 }
 
 /** The version of muster with which a machine starts for the first time. */
-export function releaseOf({ old = [], previous = [] }: Plan, index: number): MusterVersion {
+export function releaseOf({ old = [], previous = [], recent = [] }: Plan, index: number): MusterVersion {
   if (old.includes(index)) return '0.1.0'
-  return previous.includes(index) ? '0.2.0' : 'current'
+  if (previous.includes(index)) return '0.2.0'
+  return recent.includes(index) ? '0.3.0' : 'current'
 }
