@@ -6,6 +6,7 @@ import { formatTable } from '../../terminal/table.ts'
 import { rootOf } from '../agent-access.ts'
 import { type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
+import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
 
 /** How often a machine looks for a data disk that it is waiting for. */
 const retryMs = 15_000
@@ -28,10 +29,17 @@ export const dataDiskCommands: readonly Command[] = [
     description: `The machine then selects a disk for NAME again, formats it if it is empty, and starts k3s. The old disk is not
 written. If it was encrypted, only this machine's recovery key opens it afterwards.`,
     positionals: [{ name: 'NAME' }],
-    flags: rootFlag,
+    flags: { ...noPauseFlag, ...rootFlag },
     examples: ['muster machine forget-disk volumes'],
     run: async (invocation) => {
-      const { name, description } = await (await dataDisksOf(invocation)).forget(invocation.words[0] ?? '')
+      const disks = await dataDisksOf(invocation)
+      const { name, description, mount, key } = await disks.unused(invocation.words[0] ?? '')
+      const loss = key === undefined ? '' : ', and deletes its key: only the recovery key will open it'
+      invocation.terminal.stderr.write(
+        `warning: this gives up the data of ${mount} on ${description}${loss}\n`,
+      )
+      await leaveTimeToCancel(invocation)
+      await disks.forget(name)
       invocation.terminal.stderr.write(`Forgot the data disk "${name}" (${description}).\n`)
     },
   },

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { StatusResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
@@ -17,9 +16,7 @@ import { drainFlags, drainMsOf, restartDrained } from './draining.ts'
 import { Departure, isDeparting } from './leaving.ts'
 import { passphraseFlag } from '../operator-key.ts'
 import { siteFlags } from '../rollout/flags.ts'
-
-/** How long a person has to read what a reset deletes. */
-const cancelSeconds = 10
+import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
 
 const keyFlag: Readonly<Record<'key', Flag>> = {
   key: {
@@ -54,7 +51,9 @@ export const diskCommands: readonly Command[] = [
 disks that are removable, on USB, in use or too small, and disks that hold data unless \`install.wipe: foreign\`
 is set. It verifies the image signature before writing, and reads everything back afterwards. The partition
 table is written last, so an interrupted installation simply starts over. If muster is already installed, the
-machine boots that disk instead. If \`--device\` is a regular file, it becomes a disk image.`,
+machine boots that disk instead. If \`--device\` is a regular file, it becomes a disk image.
+
+Before it erases a disk that holds data, it verifies the whole image and lists what is lost.`,
     flags: {
       unattended: {
         type: 'boolean',
@@ -79,6 +78,7 @@ machine boots that disk instead. If \`--device\` is a regular file, it becomes a
       wipe: { type: 'boolean', summary: 'allow overwriting data of other systems (install.wipe: foreign)' },
       force: { type: 'boolean', summary: 'replace an existing muster installation and delete its data' },
       'dry-run': { type: 'boolean', summary: 'show the disks and the planned steps without writing' },
+      ...noPauseFlag,
       ...rebootFlag,
       poweroff: { type: 'boolean', summary: 'power off afterwards' },
       'no-reboot': {
@@ -210,11 +210,7 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
         summary: 'reset even if the node cannot leave or no install media is attached',
       },
       'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
-      yes: {
-        type: 'boolean',
-        short: 'y',
-        summary: `at a terminal, do not wait ${cancelSeconds} seconds first`,
-      },
+      ...noPauseFlag,
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
       timeout: {
         type: 'string',
@@ -263,6 +259,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     onDiagnostics: (diagnostics) => {
       for (const each of diagnostics) terminal.stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
     },
+    beforeErasing: () => leaveTimeToCancel(invocation),
     runStage: async (stage) => {
       const { readFacts } = await import('../../os/boot/machine.ts')
       // Stages belong to a live system. There are none if an image file is made on another system.
@@ -411,7 +408,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   terminal.stderr.write(`${lines.join('\n')}\n`)
   if (level !== 'soft') await printOwnVolumes(invocation).catch(() => undefined)
   if (flags.isSet('dry-run')) return 0
-  if (level !== 'soft' && !(await leaveTimeToCancel(invocation))) return 1
+  if (level !== 'soft') await leaveTimeToCancel(invocation)
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
@@ -434,13 +431,6 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
-}
-
-/** A pause, since a question would stall the scripts that run in a terminal. Returns false if it was interrupted. */
-async function leaveTimeToCancel({ flags, terminal, signal }: Invocation): Promise<boolean> {
-  if (terminal.stdin.isTTY !== true || flags.isSet('yes')) return true
-  terminal.stderr.write(`Continuing in ${cancelSeconds} seconds. Press Ctrl-C to cancel.\n`)
-  return sleep(cancelSeconds * 1_000, true, { signal }).catch(() => false)
 }
 
 async function keepCurrentToken(invocation: Invocation): Promise<void> {

@@ -64,17 +64,23 @@ export class DataDisks {
     })
   }
 
-  /** Lets another disk take this name. Throws ERR_USAGE for one that is unknown or in use. */
-  forget(name: string): Promise<DataDiskRecord> {
+  /** The record of a disk that may be forgotten. Throws ERR_USAGE for one that is unknown or in use. */
+  async unused(name: string): Promise<DataDiskRecord> {
     const { root } = this.#machine
     const refusal = (detail: string): MusterError => new MusterError('ERR_USAGE', { detail })
+    const record = (await readDataDiskRecords(root)).find((each) => each.name === name)
+    if (record === undefined)
+      throw refusal(`this machine has no data disk "${name}": see \`muster machine disks\``)
+    if ((await readDataDiskState(root)).mounted.some((each) => each.name === name))
+      throw refusal(`the data disk "${name}" is mounted: boot the machine without it first`)
+    return record
+  }
+
+  /** Lets another disk take this name. Throws as `unused`. */
+  forget(name: string): Promise<DataDiskRecord> {
     return this.#locked(async () => {
-      const record = (await readDataDiskRecords(root)).find((each) => each.name === name)
-      if (record === undefined)
-        throw refusal(`this machine has no data disk "${name}": see \`muster machine disks\``)
-      if ((await readDataDiskState(root)).mounted.some((each) => each.name === name))
-        throw refusal(`the data disk "${name}" is mounted: boot the machine without it first`)
-      await saveDataDiskRecord(root, name, undefined)
+      const record = await this.unused(name)
+      await saveDataDiskRecord(this.#machine.root, name, undefined)
       return record
     })
   }

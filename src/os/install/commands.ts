@@ -29,6 +29,7 @@ import type { InstallOptions } from './install-options.ts'
 import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine, openInstalled, readRelease, readRunningSystem } from './machine-facts.ts'
 import { systemctlOf } from './machine-reboot.ts'
+import { readMount } from './mounted.ts'
 import { openImage } from './open-image.ts'
 import { cannotEncrypt, encryptionOwner } from './prepare-encryption.ts'
 import { renewRecovery } from './renew-recovery.ts'
@@ -66,6 +67,7 @@ export interface InstallRequest {
   readonly onTable: (choice: DiskChoice) => void
   readonly onDiagnostics: (diagnostics: readonly Diagnostic[]) => void
   readonly runStage: InstallMachineInit['runStage']
+  readonly beforeErasing?: InstallMachineInit['beforeErasing']
 }
 
 /** Result of an installation. */
@@ -120,6 +122,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     onProgress: request.onProgress,
     say,
     runStage: request.runStage,
+    beforeErasing: request.beforeErasing,
   }
   const { device } = options
   if (await isPlainFile(device)) {
@@ -240,7 +243,7 @@ export interface UpgradeRequest {
   /** Checks the health of the machine. */
   readonly look: () => Promise<HealthBaseline>
   readonly onProgress: OnProgress
-  /** Receives one line for each boot loader override that was cleared. */
+  /** Receives warnings, and one line for each boot loader override that was cleared. */
   readonly say: (line: string) => void
 }
 
@@ -256,10 +259,15 @@ export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult
     const source = await installer.openSource(request.source)
     try {
       const { running, ...components } = machine
-      const { onProgress } = request
+      const { onProgress, say } = request
+      const { fault, readOnly } = await readMount(root, systemPaths.persistent)
+      const downloads = fault === '' && !readOnly ? join(root, systemPaths.persistent) : undefined
       const image = await openImage(source, verify)
       if (request.recovery)
-        return await renewRecovery({ ...components, image }, { boot: running.boot, onProgress })
+        return await renewRecovery(
+          { ...components, image },
+          { boot: running.boot, onProgress, downloads, say },
+        )
       const result = await upgradeImage(
         { ...components, image },
         {
@@ -273,6 +281,8 @@ export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult
               : async () => ({ ...(await request.look()), lost: '' }),
           force: request.force,
           onProgress,
+          downloads,
+          say,
         },
       )
       await clearOverrides(installer, request)

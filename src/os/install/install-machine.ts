@@ -2,10 +2,10 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { chooseDataDisks } from '../model/data-disks.ts'
 import type { DiskChoice, DiskFacts } from '../model/disk-choice.ts'
 import { chooseDisk } from '../model/disk-choice.ts'
+import { diskText } from '../model/disk-selector.ts'
 import { bootTries, espPaths, loaderPaths, imageFiles, keyPaths } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { edgeBytes, planPartitions } from '../model/partitions.ts'
-import { headBytes } from '../model/unmarked-data.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { manifestFiles } from '../model/manifest.ts'
 import { isInRegistry } from '../model/source-name.ts'
@@ -22,9 +22,9 @@ import { openImage } from './open-image.ts'
 import { repairTable } from './partition-table.ts'
 import type { DiskEncryption, EncryptionOwner } from './prepare-encryption.ts'
 import { cannotEncrypt, prepareEncryption } from './prepare-encryption.ts'
-import { drain } from './stages.ts'
 import type { OnProgress } from './steps.ts'
-import { surveyDisks } from './survey-disks.ts'
+import { surveyDisks, withDisk } from './survey-disks.ts'
+import { VerifiedImage } from './verified-image.ts'
 
 /** Name of the loader in the firmware's list. */
 const loaderLabel = 'Muster'
@@ -56,6 +56,8 @@ export interface InstallMachineInit {
   readonly say: (line: string) => void
   /** Called with the ranked disks before anything is done. */
   readonly onTable: (choice: DiskChoice) => void
+  /** Called once the image is verified and the data to be erased is logged. Throws to cancel. */
+  readonly beforeErasing?: (() => Promise<void>) | undefined
   /** Runs a stage of the configuration. */
   readonly runStage: (stage: 'before-install' | 'after-install') => Promise<void>
 }
@@ -104,7 +106,8 @@ export async function installMachine(
   }
   const source = await installer.openSource(init.source)
   try {
-    const image = await openImage(source, init.verify)
+    await using verified = new VerifiedImage(await openImage(source, init.verify), init)
+    const { image } = verified
     const { manifest } = image
     say(`image ${manifest.version} (${manifest.imageId.slice(0, 12)}) is signed`)
     const choice = await choose(image)
@@ -116,9 +119,10 @@ export async function installMachine(
     const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
     if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
     if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
+    const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
+    if (content !== 'empty') await prepareErasing(verified, lossOn(choice.disk), init)
     await init.runStage('before-install')
     // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
-    const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
     if (content === 'foreign') await installer.firmware.noteInstalled(false)
     const receipt = await installOn(installer, choice.disk.path, image, init, encryption)
     await installer.firmware.noteInstalled(true)
@@ -154,7 +158,10 @@ export async function installOnPath(
     throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
   const source = await installer.openSource(init.source)
   try {
-    return await installOn(installer, path, await openImage(source, init.verify), init)
+    await using verified = new VerifiedImage(await openImage(source, init.verify), init)
+    if (await withDisk(installer, path, 'read', wasUsed))
+      await prepareErasing(verified, `all data in ${path}`, init)
+    return await installOn(installer, path, verified.image, init)
   } finally {
     await source.close()
   }
@@ -164,12 +171,11 @@ async function installOn(
   installer: InstallerComponents,
   path: string,
   image: OpenImage,
-  { options, cloudConfig, onProgress, source, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
+  { options, cloudConfig, onProgress, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
   const disk = await installer.openDisk(path, 'claim')
   try {
-    if (isInRegistry(source)) await verifyBeforeErasing(disk, image, say)
     const hasRemains = encryption !== undefined && (await wasUsed(disk))
     if (hasRemains)
       say(
@@ -197,21 +203,31 @@ async function installOn(
 
 /** Whether there is data where a partition table or a first partition begins. `reset --level erase` leaves none. */
 async function wasUsed(disk: DiskTarget): Promise<boolean> {
-  const bytes = await disk.read(0, edgeBytes + disk.sectorBytes)
+  const bytes = await disk.read(0, Math.min(edgeBytes + disk.sectorBytes, disk.sizeBytes))
   return Buffer.compare(bytes, Buffer.alloc(bytes.byteLength)) !== 0
 }
 
-/** A download can fail halfway, and the image may not fit into memory. So a disk with data costs one more download. */
-async function verifyBeforeErasing(
-  disk: DiskTarget,
-  image: OpenImage,
-  say: (line: string) => void,
+/** The last moment at which a damaged image, a failing registry or ^C costs nothing. */
+async function prepareErasing(
+  verified: VerifiedImage,
+  loss: string,
+  { say, beforeErasing }: Pick<InstallMachineInit, 'say' | 'beforeErasing'>,
 ): Promise<void> {
-  if ((await disk.read(0, headBytes)).every((byte) => byte === 0)) return
-  for (const file of manifestFiles) {
-    say(`verifying ${file} before ${disk.path} is erased`)
-    await drain(image.open(file))
-  }
+  say('verifying the image before anything is erased')
+  await verified.verify(manifestFiles)
+  say(`warning: this erases ${loss}`)
+  await beforeErasing?.()
+}
+
+function lossOn(disk: DiskFacts): string {
+  const parts = [
+    ...disk.signatures,
+    ...disk.partitions.map((name, index) => `partition ${name || index + 1}`),
+  ]
+  const content = disk.hasInstallation
+    ? "a muster installation, with the node's identity and all its data"
+    : parts.join(', ') || 'data of another system'
+  return `${disk.path} (${diskText(disk)}), which holds ${content}`
 }
 
 /** A machine whose data disks cannot be used would never start k3s. Throws ERR_DATA_DISK. */

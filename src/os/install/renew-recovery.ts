@@ -7,10 +7,10 @@ import { admitEntry } from './admit-entry.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenImage } from './open-image.ts'
-import { countBytes, drain } from './stages.ts'
 import type { Step } from './steps.ts'
 import { StepRunner } from './steps.ts'
 import type { UpgradeInit, UpgradeResult } from './upgrade-image.ts'
+import { VerifiedImage } from './verified-image.ts'
 import { ImageWriter, putInPlace } from './write-image.ts'
 
 const refusals = {
@@ -26,7 +26,9 @@ const refusals = {
  */
 export async function renewRecovery(
   components: InstalledComponents & { readonly image: OpenImage },
-  init: Pick<UpgradeInit, 'onProgress' | 'chunkBytes' | 'reorder'> & { readonly boot: BootFacts | undefined },
+  init: Pick<UpgradeInit, 'onProgress' | 'chunkBytes' | 'reorder' | 'downloads' | 'say'> & {
+    readonly boot: BootFacts | undefined
+  },
 ): Promise<UpgradeResult> {
   const machine = await inspectMachine(components, init.boot)
   const { manifest } = components.image
@@ -42,18 +44,12 @@ export async function renewRecovery(
   if (verdict.kind === 'present') return { ...about, changed: false, slot: null }
   const { discard } = verdict
   const target = { place: 'recovery', file: imageFiles.recovery, entry: recoveryEntryName, discard } as const
-  const admitted = await admitEntry(components.security, components.image, target.file)
+  await using source = new VerifiedImage(components.image, init)
+  const admitted = await admitEntry(components.security, source.image, target.file)
   const runner = new StepRunner(init.onProgress)
   const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const steps: readonly Step[] = [
-    {
-      name: 'verify-source',
-      title: 'verifying the image',
-      async run() {
-        for (const file of [imageFiles.root, target.file])
-          await drain(countBytes(runner.moved)(components.image.open(file)))
-      },
-    },
+    source.step([imageFiles.root, target.file], runner.moved),
     ...admitted.steps,
     ...writer.steps(runner.moved),
     {

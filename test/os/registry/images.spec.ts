@@ -1,12 +1,13 @@
 // Proves what is pushed, and that installs and rollouts take only a whole image of a trusted key from a registry.
 import { generateKeyPairSync } from 'node:crypto'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { runCommandLine } from '../../../src/cli/run.ts'
 import { summarise } from '../../../src/os/image/diff.ts'
+import { bless } from '../../../src/os/install/boot-records.ts'
 import { inspectPushed } from '../../../src/os/install/inspect-pushed.ts'
 import { installOnPath } from '../../../src/os/install/install-machine.ts'
 import { readInstallOptions } from '../../../src/os/install/install-options.ts'
@@ -16,6 +17,7 @@ import { openSource } from '../../../src/os/install/open-source.ts'
 import { openPublishedImage } from '../../../src/os/install/published-image.ts'
 import { pushImage } from '../../../src/os/install/push-image.ts'
 import { openInRegistry } from '../../../src/os/install/registries.ts'
+import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import { withRegistries } from '../../../src/os/install/with-registries.ts'
 import { decodeChunkList } from '../../../src/os/releases/chunk-list.ts'
 import { collect } from '../../../src/os/releases/offer.ts'
@@ -25,7 +27,7 @@ import { writeLabImage, labImageKey, labSigningKey } from '../../../src/lab/mach
 import type { FakeImage } from '../install/support/fake-image.ts'
 import { fakeImage } from '../install/support/fake-image.ts'
 import { insertMedia } from '../install/support/media.ts'
-import { blankMachine, MemoryMachine } from '../install/support/world.ts'
+import { blankMachine, bootOf, installed, MemoryMachine, opened } from '../install/support/world.ts'
 import { imageKey, imageKeyPem, MockRegistry, writeImage } from './mock.ts'
 
 const architecture = architectureOfMachine()
@@ -130,27 +132,107 @@ it('a tag that moves does not change an open image', async () => {
   await source.close()
 })
 
-describe('an install', () => {
-  it('leaves a disk with data as it was if a byte has changed', async () => {
-    const machine = new MemoryMachine(blankMachine)
-    const ports = { fileSystems: createMemoryFileSystems(), openDisk: async () => machine.disk }
-    const install = (): ReturnType<typeof installOnPath> =>
-      installOnPath(withRegistries({ ...createInstaller(), ...ports }, { root }), '/dev/vda', {
-        options: readInstallOptions({}).options,
-        source: name,
-        verify,
-        cloudConfig: [],
-        onProgress: () => undefined,
-        say: () => undefined,
-        runStage: async () => {},
-      })
-    await push(one)
-    expect(await install()).toMatchObject({ imageId: one.manifest.imageId })
-    await push(two)
-    changeByte(two)
-    const writes = vi.spyOn(machine.disk, 'write')
-    await expect(install()).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+/** The registry loses everything at the first write to this machine's disk. */
+function failAtFirstWrite({ disk }: MemoryMachine): void {
+  const write = disk.write.bind(disk)
+  vi.spyOn(disk, 'write').mockImplementation((...words) => {
+    registry.stored.clear()
+    return write(...words)
+  })
+}
+
+describe('an upgrade that replaces the previous image', () => {
+  const three = fakeImage({ version: '3', architecture })
+  const init = { architecture, runningEpoch: 1, look: async () => null, force: false, onProgress() {} }
+  let machine: MemoryMachine
+  beforeEach(async () => {
+    machine = new MemoryMachine(await installed(one))
+    await bless(machine, bootOf(one, 'a'), 1)
+    await upgradeImage(
+      { ...machine.installed, image: await opened(two) },
+      { ...init, boot: bootOf(one, 'a') },
+    )
+    await bless(machine, bootOf(two, 'b'), 1)
+    await push(three)
+  })
+  async function upgrade(reference: string): Promise<unknown> {
+    const source = await openSource(reference, { root })
+    const components = { ...machine.installed, image: await openImage(source, verify) }
+    return upgradeImage(components, { ...init, boot: bootOf(two, 'b'), downloads: root }).finally(() =>
+      source.close(),
+    )
+  }
+
+  it.each(['oci', 'dir'])('keeps it if the image in %s: is damaged', async (kind) => {
+    changeByte(three)
+    const directory = writeImage(root, three)
+    writeFileSync(join(directory, 'installed.efi'), 'cut')
+    const [entries, writes] = [await machine.entries.list(), vi.spyOn(machine.disk, 'write')]
+    await expect(upgrade(kind === 'oci' ? name : `dir:${directory}`)).rejects.toMatchObject({
+      code: 'ERR_IMAGE_DAMAGED',
+    })
+    expect(await machine.entries.list()).toEqual(entries)
     expect(writes).not.toHaveBeenCalled()
+  })
+
+  it('no longer needs the registry when it begins to write, and leaves no file', async () => {
+    const files = readdirSync(root)
+    failAtFirstWrite(machine)
+    expect(await upgrade(name)).toMatchObject({ changed: true, slot: 'a' })
+    expect(readdirSync(root)).toEqual(files)
+  })
+})
+
+describe('an install', () => {
+  function install({ disk }: MemoryMachine, say = (_: string): void => {}): ReturnType<typeof installOnPath> {
+    const ports = { fileSystems: createMemoryFileSystems(), openDisk: async () => disk }
+    return installOnPath(withRegistries({ ...createInstaller(), ...ports }, { root }), '/dev/vda', {
+      options: readInstallOptions({}).options,
+      source: name,
+      verify,
+      cloudConfig: [],
+      onProgress: () => undefined,
+      say,
+      runStage: async () => {},
+    })
+  }
+
+  it.each([true, false])(
+    'leaves a disk with data as it was if a byte has changed (room: %s)',
+    async (hasRoom) => {
+      const [machine, say] = [new MemoryMachine(blankMachine), vi.fn<(line: string) => void>()]
+      await push(one)
+      expect(await install(machine)).toMatchObject({ imageId: one.manifest.imageId })
+      await push(two)
+      changeByte(two)
+      if (!hasRoom) vi.stubEnv('TMPDIR', join(root, 'missing'))
+      const writes = vi.spyOn(machine.disk, 'write')
+      await expect(install(machine, say)).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
+      expect(writes).not.toHaveBeenCalled()
+      expect(say.mock.calls.join().includes('downloaded twice')).toBe(!hasRoom)
+    },
+  )
+
+  it('no longer needs the registry when it erases a disk with data', async () => {
+    const machine = new MemoryMachine(await installed(one))
+    await push(two)
+    failAtFirstWrite(machine)
+    expect(await install(machine)).toMatchObject({ imageId: two.manifest.imageId })
+  })
+
+  it('from media erases nothing if that is damaged, or a person cancels', async () => {
+    const machine = new MemoryMachine(await installed(one))
+    const insertion = { image: two, block: { reinstall: 'wipe' }, again: true }
+    const image = { ...two, files: { ...two.files, 'recovery.efi': one.files['recovery.efi'] } }
+    await expect(insertMedia([machine], { ...insertion, image })).rejects.toMatchObject({
+      code: 'ERR_IMAGE_DAMAGED',
+    })
+    const beforeErasing = (): Promise<void> => Promise.reject(new Error('cancelled'))
+    await expect(insertMedia([machine], { ...insertion, beforeErasing })).rejects.toThrow('cancelled')
+    expect(machine.power.operations).toBe(0)
+    expect((await insertMedia([machine], insertion)).said).toMatch(
+      /erases \/dev\/vda .* a muster installation/,
+    )
   })
 
   it('is not repeated by attached media after the tag has moved', async () => {
