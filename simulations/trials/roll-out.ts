@@ -124,6 +124,8 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
       const servers = serversOf(assignments).map(({ nodeId }) => nodeId)
       return waits(wait.by === undefined ? servers : [], (node) => isAway(node) || isUnwell(node))
     }
+    case 'poll':
+    case 'withdrawn':
     case 'window':
     case 'not-active':
       return waits([], isAway)

@@ -22,6 +22,11 @@ export function isNewer(
   return earlier.every((one) => compareVersions(version, one) > 0)
 }
 
+/** Whether a tag with this version is behind the image of the rollout. */
+export function isMovedBack({ image }: Pick<RolloutSettings, 'image'>, version: string): boolean {
+  return image !== null && compareVersions(version, image.version) < 0
+}
+
 /** Whether the operator's settings allow this image to replace theirs. */
 export function isOfChannel(
   settings: RolloutSettings,
@@ -62,6 +67,15 @@ export interface ShownChannel {
   /** Whether the registry answered. If not, another node polls too. */
   readonly isReached: boolean
   readonly message: string
+}
+
+/** How a message begins if the tag has a signed image. These words are part of the protocol, and 0.3.0 writes them too. */
+export function taggedText(version: string): string {
+  return `The channel has image ${version}`
+}
+
+export function taggedVersion({ message }: ShownChannel): string | undefined {
+  return /^The channel has image (\S+)[.,](?: |$)/.exec(message)?.[1]
 }
 
 /** These `specKeys`, with what they show of the channel replaced. */

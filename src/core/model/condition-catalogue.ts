@@ -508,6 +508,18 @@ export const conditionCatalogue = {
         cause: 'A node is about to reboot, or is rebooting.',
       },
       { status: 'unknown', reasons: ['Window'], cause: 'Reboots wait for the reboot window.' },
+      {
+        status: 'unknown',
+        reasons: ['ChannelPoll'],
+        cause: 'The node that polls the channel has not checked its tag yet.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['TagMovedBack'],
+        cause:
+          "The channel's tag has moved back to an older image. No further node reboots, and none is downgraded.",
+        action: 'Push the same image or a newer one to the tag, or run `muster rollout abort --key FILE`.',
+      },
       { status: 'unknown', reasons: ['Check'], cause: 'The pre-reboot check has not run yet.' },
       {
         status: 'unknown',

@@ -3,6 +3,7 @@ import { isWitness, membersById } from '../model/member.ts'
 import type { NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { RolloutStrategy, Rollout, ShownCheck, ShownRelease } from '../model/rollout.ts'
 import { hasTarget, shownCheck, shownRelease } from '../model/rollout.ts'
+import { type ChannelWait, channelWait } from './channel.ts'
 import type { PlannedMember, PlannedView } from './context.ts'
 import { isPresent, isReady } from './context.ts'
 import { votersAtOnce } from './rollout.ts'
@@ -14,6 +15,7 @@ const minutesOfDay = 1_440
 
 /** What a rollout waits for. */
 export type RolloutWait =
+  | ChannelWait
   /** These nodes are rebooting, or about to. */
   | { readonly code: 'turns'; readonly nodes: readonly NodeId[] }
   /** These rebooted and did not come back. The release may be the cause. */
@@ -81,7 +83,7 @@ export function scheduleOf(input: ScheduleInput): RolloutSchedule {
       )
     : nextWorkers(input, lacking, assignments.length - isServer.size)
   if (!Array.isArray(found)) return waiting(found as RolloutWait)
-  const check = found.length === 0 ? undefined : checkWait(input)
+  const check = found.length === 0 ? undefined : (channelWait(input, input.view, found) ?? checkWait(input))
   return check === undefined ? { next: found, wait: undefined, lacking } : waiting(check)
 }
 

@@ -192,6 +192,14 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
     case 'paused':
     case 'halted':
       return { reason: 'Stopped', text: 'for the operator to resume it', isCalm: false }
+    case 'poll':
+      return { reason: 'ChannelPoll', text: `until ${name(wait.by)} has polled the channel`, isCalm: true }
+    case 'withdrawn': {
+      const text = `for the channel, whose tag has moved back to image ${wait.version}`
+      const hint =
+        'No node is downgraded. To continue, push this image or a newer one to the tag. To cancel, run `muster rollout abort --key FILE`.'
+      return { reason: 'TagMovedBack', text, isCalm: false, hint }
+    }
     case 'window':
       return { reason: 'Window', text: `for the reboot window at ${clockText(wait.from)} UTC`, isCalm: true }
     case 'check': {

@@ -4,6 +4,7 @@ import { ChannelPoller } from '../../../src/agent/features/releases/channel-poll
 import type { RolloutItem, RolloutResource } from '../../../src/api/resources.ts'
 import type { PublishedImage } from '../../../src/components/registry.ts'
 import type { ChannelReport } from '../../../src/core/input.ts'
+import { taggedVersion } from '../../../src/core/model/channel.ts'
 import type { Release, Rollout } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
@@ -108,6 +109,22 @@ describe('the poller', () => {
     rig.tagged = {}
     await rig.time.pass(60_000)
     expect(rig.report).toMatchObject({ shown: { isReached: true }, offer: { since: 7 } })
+  })
+
+  it('sees within a minute of a rollout that the tag has moved back, and remembers it if the registry fails', async () => {
+    const rig = new Rig()
+    rig.rollout = { ...rig.rollout, image: imageOf('2'), channel: { ...channel, intervalSeconds: 86_400 } }
+    rig.items = [machine('h1', { progress: 'ready' }), machine('h2', { progress: 'restarting' })]
+    await rig.start()
+    rig.rollout = { ...rig.rollout, turns: [{ nodeId: machine('h2').nodeId, number: 8 }] }
+    const down = new MusterError('ERR_REGISTRY_UNREACHABLE', { registry: 'a.example', detail: 'no route' })
+    const seen: unknown[] = []
+    for (const tagged of [{ image: imageOf('1.5') }, down, { image: imageOf('2') }]) {
+      rig.tagged = tagged
+      await rig.time.pass(62_000)
+      seen.push(taggedVersion(rig.report.shown!))
+    }
+    expect(seen).toEqual(['1.5', '1.5', '2'])
   })
 
   it('does not wait a day after a poll that came before the network', async () => {

@@ -6,7 +6,7 @@ import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import type { Release, Rollout, RolloutSettings } from '../../../src/core/model/rollout.ts'
 import { rolloutOf, writeShown } from '../../../src/core/model/rollout.ts'
-import { pollersOf } from '../../../src/core/status/channel.ts'
+import { pollersOf } from '../../../src/core/planner/channel.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
 import { judge, judgeAlone } from '../../../src/core/planner/judge.ts'
 import { judgeSerials } from '../../../src/core/planner/provenance.ts'
@@ -143,6 +143,37 @@ describe('a channel', () => {
     expect(site.rollout).toMatchObject({ serial: 2, turns: [], failures: [{ fault: 'it hangs' }] })
     expect(site.offer(pushed('7'))).toBe('7')
     expect(site.rollout.failures).toEqual([])
+  })
+
+  it('reboots no node into an image from which the tag has moved back, and none into the older one', () => {
+    const site = new FollowingSite()
+    site.offer(pushed('6'))
+    const specKeys = { image: '5 abc - 1', rollout: writeShown({ serial: 2, state: 'ready', detail: '' }) }
+    for (const id of nodes(4)) site.set(id, { specKeys })
+    const leasesAfter = (poller: number, shown: string): number => {
+      site.set(node(poller), { specKeys: { ...specKeys, channel: shown } })
+      expect(site.offer(pushed('5'))).toBe('6')
+      return site.rollout.turns.length
+    }
+    expect(leasesAfter(1, '')).toBe(0)
+    expect(
+      leasesAfter(1, 'reached The channel has image 5, which is not rolled out: it is not newer than 6.'),
+    ).toBe(0)
+    expect(leasesAfter(1, 'failed The channel has image 5, as last seen. No route.')).toBe(0)
+    for (const poller of [2, 3]) expect(leasesAfter(poller, 'failed No route.')).toBe(0)
+    expect(leasesAfter(2, 'reached The channel has image 6.')).toBe(1)
+  })
+
+  it.each([
+    ['while the registry is down', '4', 'failed No route.'],
+    ['for a configuration, wherever the tag is', '5', 'reached The channel has image 4.'],
+  ])('lets nodes reboot %s', (_, running, shown) => {
+    const site = new FollowingSite({ config: imageOf('c') })
+    const rollout = writeShown({ serial: 1, state: 'ready', detail: '' })
+    for (const id of nodes(4))
+      site.set(id, { specKeys: { image: `${running} abc - 1`, rollout, channel: shown } })
+    site.settle()
+    expect(site.rollout.turns).toHaveLength(1)
   })
 
   it('is polled by the first online node, and by the next one if that cannot reach it', () => {

@@ -4,7 +4,7 @@ import type { Logger } from '../../../components/index.ts'
 import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
 import type { ChannelReport } from '../../../core/input.ts'
 import type { ShownChannel } from '../../../core/model/channel.ts'
-import { isNewer } from '../../../core/model/channel.ts'
+import { isMovedBack, isNewer, taggedText } from '../../../core/model/channel.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import type { Channel, Rollout } from '../../../core/model/rollout.ts'
 import { isRunning } from '../../../core/model/rollout.ts'
@@ -21,6 +21,9 @@ const tickMs = 2_000
 
 /** A node that has just started sees no others, and would take itself for the poller. */
 const settleMs = 6_000
+
+/** How often the tag is polled at least while a node waits to reboot: moving it back must stop the rollout soon. */
+const recheckMs = 60_000
 
 /** What the poller needs to know of the cluster. */
 export interface ChannelSituation {
@@ -52,6 +55,9 @@ export class ChannelPoller {
   #target: PublishedImage | undefined
   #channel: Channel | undefined
   #pollAt = 0
+  #recheckAt = 0
+  /** The version that the tag last had. A failed poll must not continue a rollout that the tag has stopped. */
+  #tagged: string | undefined
   /** Consecutive polls that did not reach the registry. */
   #failures = 0
   #polling: Promise<void> | undefined
@@ -101,18 +107,30 @@ export class ChannelPoller {
       // A download may have begun before this node noticed that it polls.
       if (this.#channel !== undefined) this.#keep(undefined, undefined)
       this.#channel = channel
+      this.#tagged = undefined
       this.#pollAt = time.now() + settleMs
+      this.#recheckAt = time.now() + recheckMs
     }
     if (channel === undefined || rollout === undefined) return this.#report({})
     // While the poller reboots, the next node would take over only to find the same image.
-    if (rollout.turns.length > 0) return
-    if (time.now() >= this.#pollAt) {
+    if (rollout.turns.length > 0 && this.#found === undefined) return
+    if (this.#isDue()) {
       this.#targetOf(rollout)
       await this.#poll(channel, rollout)
       this.#pollAt = time.now() + Math.min(1_000 * channel.intervalSeconds, this.#backoffMs())
     }
     const current = situation()?.rollout
     if (current !== undefined && sameData(current.channel, channel)) this.#report(this.#judge(current))
+  }
+
+  #isDue(): boolean {
+    const { time, progress } = this.#init
+    const now = time.now()
+    if (now < Math.min(this.#pollAt, this.#recheckAt)) return false
+    this.#recheckAt = now + recheckMs
+    return (
+      now >= this.#pollAt || progress().items.some((item) => ['getting', 'ready'].includes(item.progress))
+    )
   }
 
   /** A node may poll before its network is up, and the interval may be a day. */
@@ -141,9 +159,14 @@ export class ChannelPoller {
   #judge(rollout: Rollout): ChannelReport {
     const found = this.#found
     if (found === undefined) return {}
-    if ('error' in found) return { shown: shownFailure(found.error) }
+    if ('error' in found) {
+      const shown = shownFailure(found.error)
+      if (this.#tagged === undefined || !isMovedBack(rollout, this.#tagged)) return { shown }
+      return { shown: { ...shown, message: `${taggedText(this.#tagged)}, as last seen. ${shown.message}` } }
+    }
     const { image, signature } = found
-    const has = `The channel has image ${image.version}`
+    this.#tagged = image.version
+    const has = taggedText(image.version)
     const shown = (message: string): ShownChannel => ({ isReached: true, message })
     if (image.id === rollout.image?.id) return { shown: shown(`${has}.`) }
     const blocker = this.#blockerOf(found, rollout)
