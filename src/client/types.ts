@@ -119,6 +119,7 @@ export type WarningCode =
   | 'invalid-config'
   | 'rollout-replaced'
   | 'rollout-joined'
+  | 'node-stays-excluded'
   | 'machines-missing'
   | 'channel-ended'
   | 'failed-release-dropped'
@@ -255,6 +256,8 @@ export interface StrategyOptions extends RequestOptions {
   readonly strategy?: Partial<RolloutStrategy> | undefined
   /** Names or ids of nodes to exclude. */
   readonly without?: readonly string[] | undefined
+  /** Names or ids of nodes that an earlier request has excluded, and that take part again. */
+  readonly include?: readonly string[] | undefined
 }
 
 /** Options of `applyConfig`. */

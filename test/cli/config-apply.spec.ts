@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import type { RolloutItem, RolloutResource } from '../../src/api/resources.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import { digestOf, networkOf } from '../../src/site-config/site-config.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
@@ -78,6 +79,46 @@ it.each([true, false])(
     expect(site.orders).toHaveLength(1)
   },
 )
+
+describe('after the rollout of an image has ended', () => {
+  const system = { ...machine('h1').system!, imageId: release.id.slice(0, 16) }
+  const without = [machine('h2').nodeId]
+  const channel = { reference: 'oci:a.example/os:1', key: 'a1'.repeat(32), intervalSeconds: 60, after: '' }
+  const itemsWith = (second: Partial<RolloutItem>): readonly RolloutItem[] => [
+    machine('h1', { system }),
+    machine('h2', { progress: 'left-out', ...second }),
+  ]
+  beforeEach(() => site.change({ image: release, state: 'done', level: 3, without, items: itemsWith({}) }))
+
+  it('a node that was left out does not get it, until it is included', async () => {
+    expect((await apply(before)).stderr).toContain('h2 stays excluded')
+    expect(await apply(before, '--include', 'h2', '--without', 'h2')).toMatchObject({ code: 2 })
+    await apply(before, '--include', 'h2')
+    expect(site.orders).toMatchObject([{ without }, { image: release, without: [] }])
+  })
+
+  it.each<[string, Partial<RolloutResource>, object]>([
+    ['a node that has it takes part again', { items: itemsWith({ system }) }, { without: [] }],
+    ['so does one that takes no images', { items: itemsWith({ system: null }) }, { without: [] }],
+    ['a channel keeps its excluded nodes', { items: itemsWith({ system }), channel }, { without, channel }],
+    [
+      'a pause still protects an offline node',
+      { items: itemsWith({ progress: 'off' }), without: [], isPaused: true },
+      { isPaused: true },
+    ],
+  ])('%s', async (_, change, order) => {
+    site.change(change)
+    await apply(before, '--no-wait')
+    expect(site.orders).toMatchObject([order])
+  })
+
+  it('the next image keeps its window, although no plan has applied its request yet', async () => {
+    const pace = { ...rolloutOf({}).pace, window: { from: 120, until: 240 } }
+    site.change({ serial: 4, pace, without: [], items: [machine('h1')] })
+    await apply(before, '--no-wait')
+    expect(site.orders).toMatchObject([{ pace }])
+  })
+})
 
 it('warns of a token that was rotated, in the file that it prints and in one that it applies', async () => {
   const warnings = async () =>

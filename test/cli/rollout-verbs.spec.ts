@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
+import { Session } from '../../src/client/session.ts'
 import { FlagValues } from '../../src/cli/command.ts'
 import { endOf } from '../../src/client/rollout/follow.ts'
 import { strategyOf, strategyText } from '../../src/cli/rollout/strategy.ts'
@@ -91,6 +92,24 @@ describe('an order', () => {
       { serial: 5, isPaused: false, pace: { workers: 50, isShare: true, window: null, check: '' } },
     ])
     expect(site.orders[1]!.without.toSorted()).toEqual([machine('h4').nodeId, machine('h5').nodeId])
+  })
+
+  it('that the voters cannot apply is no success', async () => {
+    const conditions = [
+      { type: 'VotersQuorum', status: 'false', message: 'h2 and h3 are offline.', hint: '' },
+    ]
+    site.agent.onRequest = ({ url }, response) =>
+      url === '/v1/status' && Boolean(response.end(JSON.stringify({ conditions })))
+    site.onOrder = () => ({})
+    // The wait for a plan ends immediately.
+    const poll = vi.spyOn(Session.prototype, 'poll').mockImplementation((read) => read())
+    const ran = await site.sign('rollout', 'pause').finally(() => poll.mockRestore())
+    expect(ran).toMatchObject({ code: 3, stderr: expect.stringContaining('h2 and h3 are offline') })
+  })
+
+  it('to pause is shown even if every online node is up to date', async () => {
+    site.change({ state: 'done', isPaused: true })
+    expect((await site.agent.run('rollout', 'status')).stdout).toContain('paused until')
   })
 
   it('to abort leaves each machine with what it runs, and names who is where', async () => {

@@ -16,6 +16,7 @@ import { type FakeImage, fakeImage, type FakeImageOptions } from '../os/install/
 import { MockRegistry } from '../os/registry/mock.ts'
 import { errorBody, muster } from './fake-agent.ts'
 import { FakeSite, machine } from './fake-site.ts'
+import { channelOf } from '../../src/client/rollout/registry-image.ts'
 
 const { publicKey, privateKey } = generateKeyPairSync('ed25519')
 const trusted = String(publicKey.export({ type: 'spki', format: 'pem' }))
@@ -103,6 +104,24 @@ it('does not order an image again that was halted: another machine would try it'
   expect(site.orders).toHaveLength(1)
   expect(await upgrade('--without', 'h2')).toMatchObject({ code: 1 })
   expect(site.orders).toHaveLength(2)
+})
+
+it('continues its rollout when it is repeated, and changes only what it names', async () => {
+  site.onOrder = ({ serial }) => ({ applied: serial, state: 'going' })
+  await upgrade('--no-wait')
+  await site.sign('rollout', 'resume', '--without', 'h5', '--check', 'true')
+  await site.sign('rollout', 'pause')
+  await upgrade('--no-wait')
+  await upgrade('--no-wait', '--max-unavailable', '2')
+  expect(site.orders.slice(3)).toMatchObject([
+    { isPaused: true, without: [machine('h5').nodeId], pace: { workers: 2, check: 'true' } },
+  ])
+})
+
+it('keeps the poll interval of a channel that is followed again', () => {
+  const channel = { reference: 'oci:a.example/os:1', key: '', intervalSeconds: 60, after: '' }
+  const followed = channelOf(channel.reference, { follow: true }, { ...site.rollout, level: 3, channel })
+  expect(followed?.intervalSeconds).toBe(60)
 })
 
 it('sends it through one connection of ssh to the machine that --host names', async () => {

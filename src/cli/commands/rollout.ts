@@ -1,5 +1,5 @@
 import type { ExitCode } from '../../errors/index.ts'
-import { clientOf } from '../agent-access.ts'
+import { clientOf, noQuorumText, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -64,11 +64,11 @@ that you do not give keep their values.`,
   },
 ]
 
-/** Makes one call, and prints the rollout that it returns. */
+/** Makes one call, and prints the rollout that it returns. Returns 3 for a request that the voters cannot apply. */
 async function run(
   invocation: Invocation,
   method: 'rolloutStatus' | 'pauseRollout' | 'resumeRollout' | 'abortRollout',
-): Promise<void> {
+): Promise<ExitCode> {
   const { rolloutOptionsOf } = await import('../rollout/follow.ts')
   const { rolloutText } = await import('../rollout/text.ts')
   const client = await clientOf(invocation)
@@ -76,6 +76,12 @@ async function run(
   await printResource(invocation.terminal, formatOf(invocation), rollout, (view) =>
     rolloutText(rollout, view),
   )
+  if (method === 'rolloutStatus' || rollout.serial <= rollout.applied) return 0
+  const { conditions } = await statusOf(invocation)
+  const noQuorum = conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
+  if (noQuorum === undefined) return 0
+  invocation.terminal.stderr.write(`${noQuorumText({ noQuorum })}\n`)
+  return 3
 }
 
 async function watch(invocation: Invocation): Promise<ExitCode> {

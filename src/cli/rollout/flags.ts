@@ -1,7 +1,9 @@
 import type { Flag } from '../command.ts'
 
 /** Flags of every command that starts a rollout or changes its strategy. */
-export const strategyFlags: Readonly<Record<'max-unavailable' | 'window' | 'check' | 'without', Flag>> = {
+export const strategyFlags: Readonly<
+  Record<'max-unavailable' | 'window' | 'check' | 'without' | 'include', Flag>
+> = {
   'max-unavailable': {
     type: 'string',
     value: 'N|N%',
@@ -18,6 +20,12 @@ export const strategyFlags: Readonly<Record<'max-unavailable' | 'window' | 'chec
     summary: 'a shell command that must succeed on a server before the next node reboots',
   },
   without: { type: 'string', value: 'NODE', multiple: true, summary: 'exclude this node from the rollout' },
+  include: {
+    type: 'string',
+    value: 'NODE',
+    multiple: true,
+    summary: 'include a node that was excluded before',
+  },
 }
 
 /** Flag of every command that waits for the end of a rollout. */
@@ -48,7 +56,7 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
   'poll-interval': {
     type: 'string',
     value: 'TIME',
-    summary: 'how often one node checks the tag (default: 5m)',
+    summary: 'how often one node checks the tag (5m for a new channel)',
   },
   ...startFlags,
   'ssh-key': {

@@ -20,6 +20,7 @@ export function rolloutOptionsOf(
     timeoutMs: timeoutMsOf(flags),
     strategy: strategyOf(flags),
     without: flags.texts('without'),
+    include: flags.texts('include'),
     wait: !flags.isSet('no-wait'),
   }
 }

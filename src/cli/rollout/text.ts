@@ -31,6 +31,8 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
     ? [...nodeColumns, { title: 'STATUS', of: rolloutStatusText }]
     : nodeColumns
   const summary = [headline(rollout), ...(hint === '' || serial > applied ? [] : [hint])]
+  if (rollout.isPaused && state !== 'paused')
+    summary.push('The rollout is paused until `muster rollout resume --key FILE`.')
   const strategy = [
     `Strategy: one server at a time, then ${strategyText(pace)}.`,
     ...(pace.check === '' ? [] : [`Check before each reboot: ${pace.check}`]),

@@ -76,7 +76,7 @@ async function previewOf(
     const names = items.filter((item) => item.level === 1).map(({ name }) => name)
     throw new MusterError('ERR_CONFIG_LEVEL', { names: names.join(', ') || 'an offline node' })
   }
-  const { without } = startSettings(current, 'config', options)
+  const { without } = startSettings(current, 'config', options, configRelease(text, '').release.id)
   const spec = await session.call('GET /v1/spec')
   const { text: before } = await session.call('GET /v1/site-config')
   const { changes, asked, restartsMachines, restartsAgents } = assessSiteConfig(text, {

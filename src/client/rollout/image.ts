@@ -31,7 +31,7 @@ export async function rollOutImage(
 ): Promise<RolloutResult> {
   const key = await session.key()
   const current = await readClusterRollout(session)
-  const followed = channelOf(onlyOf(source), options, current.level)
+  const followed = channelOf(onlyOf(source), options, current)
   await key.open(current.operators)
   return withCheckedImage(session, source, current, options, async (image, start) => {
     if ('key' in image) await reviewImage(session, image, followed !== undefined)
@@ -59,7 +59,7 @@ export async function previewImage(
   options: ImagePreviewOptions,
 ): Promise<RolloutPreview> {
   const current = await readClusterRollout(session)
-  channelOf(onlyOf(source), options, current.level)
+  channelOf(onlyOf(source), options, current)
   return withCheckedImage(session, source, current, options, async ({ release }, { pace, without }) => ({
     apiVersion,
     kind: 'RolloutPreview',
@@ -80,22 +80,23 @@ async function withCheckedImage<T>(
   const { keys } = await session.call('GET /v1/image-keys')
   const firstNode = current.items.find(({ self }) => self)
   if (keys.length === 0 || firstNode?.system === null) throw new MusterError('ERR_SITE_ENTRY')
-  const settings = startSettings(current, 'image', options)
+  const { without } = startSettings(current, 'image', options)
   const architecture = architectureNamed(firstNode?.arch) ?? 'x86_64'
   const site = {
     keys,
     architecture,
-    needsSet: mayBeMixed(current, settings.without),
+    needsSet: mayBeMixed(current, without),
     signal: session.signal,
   }
   const reference = onlyOf(source)
-  const suffix = isMixed(current.items, settings.without) ? imageSetSuffix : ''
+  const suffix = isMixed(current.items, without) ? imageSetSuffix : ''
   // Nodes with an older muster get an image in a registry through this computer.
   const mayPull = isInRegistry(reference) && current.level > 1
   const image =
     (mayPull ? await lookUpImage(session, `${reference}${suffix}`) : undefined) ??
     (await openLocalImages([source].flat(), site))
   try {
+    const settings = startSettings(current, 'image', options, image.release.id)
     checkImage(image, current, settings.without)
     if (image.architecture !== 'all' && image.architecture !== architecture)
       throw usage(

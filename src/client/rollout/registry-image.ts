@@ -1,5 +1,5 @@
 import { callRoute } from '../../api/call.ts'
-import type { RegistryImageResource } from '../../api/resources.ts'
+import type { RegistryImageResource, RolloutResource } from '../../api/resources.ts'
 import { pollSecondsMax, pollSecondsMin } from '../../core/model/limits.ts'
 import type { Channel } from '../../core/model/rollout.ts'
 import { MusterError } from '../../errors/index.ts'
@@ -12,7 +12,7 @@ import type { ImageRolloutOptions } from '../types.ts'
 /** The node retries a registry that does not answer, and waits for one that limits its rate. */
 const lookupMsMax = 600_000
 
-const pollMsDefault = 300_000
+const pollSecondsDefault = 300
 
 /** The limit of a plan. */
 const referenceLengthMax = 256
@@ -39,7 +39,7 @@ export async function lookUpImage(
 export function channelOf(
   reference: string,
   { follow, pollMs }: Pick<ImageRolloutOptions, 'follow' | 'pollMs'>,
-  level: number,
+  { level, channel }: RolloutResource,
 ): Omit<Channel, 'key'> | undefined {
   if (follow !== true) {
     if (pollMs !== undefined) throw usage('a poll interval applies only to a channel: add --follow')
@@ -47,7 +47,8 @@ export function channelOf(
   }
   if (!isInRegistry(reference) || reference.includes('@') || reference.length > referenceLengthMax)
     throw usage('only a tag in a registry can be followed, such as oci:registry.example.com/os:stable')
-  const intervalSeconds = Math.round((pollMs ?? pollMsDefault) / 1_000)
+  const intervalSeconds =
+    pollMs === undefined ? (channel?.intervalSeconds ?? pollSecondsDefault) : Math.round(pollMs / 1_000)
   if (!(intervalSeconds >= pollSecondsMin && intervalSeconds <= pollSecondsMax))
     throw usage(`the poll interval must be between ${pollSecondsMin}s and ${pollSecondsMax / 3_600}h`)
   if (level < 3) throw new MusterError('ERR_CHANNEL_LEVEL')

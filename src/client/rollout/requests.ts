@@ -20,18 +20,19 @@ import { isMixed, runsRelease } from '../../api/site-architectures.ts'
 
 export type Kind = 'image' | 'config'
 
+export function otherKind(kind: Kind): Kind {
+  return kind === 'image' ? 'config' : 'image'
+}
+
 export function pauseRollout(session: Session): Promise<RolloutResource> {
   return changeRollout(session, () => ({ isPaused: true }))
 }
 
-export function resumeRollout(
-  session: Session,
-  { strategy, without }: StrategyOptions,
-): Promise<RolloutResource> {
+export function resumeRollout(session: Session, options: StrategyOptions): Promise<RolloutResource> {
   return changeRollout(session, (current) => ({
     isPaused: false,
-    without: [...current.without, ...excludedIds(current, without)],
-    pace: { ...current.pace, ...strategy },
+    without: excludedAfter(current, current.without, options),
+    pace: { ...current.pace, ...options.strategy },
   }))
 }
 
@@ -67,29 +68,48 @@ export type StartSettings = Pick<RolloutSettings, 'pace' | 'without' | 'isPaused
 export function startSettings(
   current: RolloutResource,
   kind: Kind,
-  { strategy, without }: StrategyOptions,
+  options: StrategyOptions,
   id?: string,
 ): StartSettings {
-  // A command that has joined a rollout must get the same settings when it is repeated, whatever has happened since.
-  const { image, config, state } = current
-  const isRepeated = image !== null && config !== null && state !== 'done' && current[kind]?.id === id
-  const inherited = isRepeated || joinsRollout(current, kind) ? current : rolloutOf({})
+  // A repeated command continues its rollout, with whatever was changed in it since.
+  const isRepeated = id !== undefined && current[kind]?.id === id && current.state !== 'done'
+  const inherited =
+    isRepeated || joinsRollout(current, kind)
+      ? current
+      : { ...rolloutOf({}), without: stillExcluded(current, kind) }
   return {
-    pace: { ...(current.channel ? current : inherited).pace, ...strategy },
-    without: sortedIds([...new Set([...inherited.without, ...excludedIds(current, without)])]),
+    pace: { ...(current.channel ? current : inherited).pace, ...options.strategy },
+    without: excludedAfter(current, inherited.without, options),
     isPaused: inherited.isPaused,
   }
 }
 
+/** The excluded nodes that would otherwise get what this command does not name: the other kind of release, or the channel. */
+function stillExcluded(current: RolloutResource, kind: Kind): readonly NodeId[] {
+  const other = otherKind(kind)
+  const { items, without, channel, [other]: release } = current
+  if (kind === 'config' && channel !== undefined) return without
+  if (release === null || faultOf(other, current, { ...current, without: [] }) !== undefined) return []
+  // A node without a muster image never gets one. A node whose version is unknown may have one.
+  return items
+    .filter(({ system, version }) => other === 'config' || system !== null || version === '')
+    .filter((item) => without.includes(item.nodeId) && !runsRelease(item, other, release))
+    .map(({ nodeId }) => nodeId)
+}
+
 /** Whether a new release carries along an unfinished one of the other kind, or a paused channel, whose settings must stay. */
 export function joinsRollout(current: RolloutResource, kind: Kind): boolean {
-  if (kind === 'config' && current.channel !== undefined && current.isPaused) return true
-  const other = kind === 'image' ? 'config' : 'image'
-  const { items, state, [other]: release } = current
-  if (release === null || state === 'done' || faultOf(other, current, current) !== undefined) return false
-  return items.some(
-    (item) => !['done', 'foreign', 'off'].includes(item.progress) && !runsRelease(item, other, release),
-  )
+  const other = otherKind(kind)
+  const { items, state, isPaused, channel, [other]: release } = current
+  if (kind === 'config' && channel !== undefined && isPaused) return true
+  if (release === null || faultOf(other, current, current) !== undefined) return false
+  const lacking = items.filter((item) => !runsRelease(item, other, release))
+  // A rollout is done without its offline nodes, but a pause still protects them.
+  if (isPaused && lacking.some(({ progress }) => progress === 'off')) return true
+  // State and progress refer to the last request that was applied.
+  if (current.serial > current.applied)
+    return lacking.some(({ system }) => other === 'config' || system !== null)
+  return state !== 'done' && lacking.some(({ progress }) => !['done', 'foreign', 'off'].includes(progress))
 }
 
 /** Why a new request must not carry the current release along: it would spread a failure, or never finish. */
@@ -104,8 +124,19 @@ export function faultOf(
   return isPartial ? 'is for only one of the two architectures' : undefined
 }
 
-function excludedIds({ items }: RolloutResource, without: readonly string[] = []): readonly NodeId[] {
-  const ids = without.map((wanted) => {
+/** Throws ERR_USAGE. */
+function excludedAfter(
+  current: RolloutResource,
+  kept: readonly NodeId[],
+  options: StrategyOptions,
+): readonly NodeId[] {
+  const [excluded, included] = [idsOf(current, options.without), idsOf(current, options.include)]
+  if (excluded.some((id) => included.includes(id))) throw usage('a node cannot be both included and excluded')
+  return sortedIds([...kept, ...excluded].filter((id) => !included.includes(id)))
+}
+
+function idsOf({ items }: RolloutResource, nodes: readonly string[] = []): readonly NodeId[] {
+  const ids = nodes.map((wanted) => {
     const found = items.find(({ name, nodeId }) => name === wanted || nodeId === wanted)
     if (found !== undefined) return found.nodeId
     const names = items.map(({ name }) => name)

@@ -6,7 +6,7 @@ import { MusterError } from '../../errors/index.ts'
 import { hasCode, type Session } from '../session.ts'
 import type { RolloutOptions, RolloutResult } from '../types.ts'
 import { awaitApplied, followRollout, readRollout, type SubmittedRollout } from './follow.ts'
-import { faultOf, joinsRollout, type Kind, type StartSettings, submitRollout } from './requests.ts'
+import { faultOf, joinsRollout, type Kind, otherKind, type StartSettings, submitRollout } from './requests.ts'
 
 /** An image or a configuration for every node. */
 export interface NewRelease {
@@ -26,7 +26,7 @@ export async function rollOut(
   wanted: NewRelease,
   options: RolloutOptions,
 ): Promise<RolloutResult> {
-  const submitted = await start(session, wanted)
+  const submitted = await start(session, wanted, options)
   if (options.wait === false) return { outcome: 'started', rollout: await awaitApplied(session, submitted) }
   return followRollout(session, options, submitted)
 }
@@ -34,6 +34,7 @@ export async function rollOut(
 async function start(
   session: Session,
   { kind, release, settings, upload }: NewRelease,
+  { without: named = [] }: RolloutOptions,
 ): Promise<SubmittedRollout> {
   const before = await readRollout(session)
   const { serial, pace, without, [kind]: requested } = before
@@ -55,8 +56,14 @@ async function start(
       'rollout-joined',
       `this joins the rollout of ${targetText(before) || 'the channel'}, which keeps its strategy and its excluded nodes${pause}`,
     )
-  } else if (hasTarget(before) && before.state !== 'done')
+  } else if (hasTarget(before) && before.state !== 'done' && requested?.id !== release.id)
     session.warn('rollout-replaced', `this replaces the unfinished rollout of ${targetText(before)}`)
+  for (const { nodeId, name } of before.items)
+    if (settings.without.includes(nodeId) && !named.includes(name) && !named.includes(nodeId))
+      session.warn(
+        'node-stays-excluded',
+        `${name} stays excluded, as in the previous request. To update it too, add --include ${name}`,
+      )
   if (before.channel !== undefined && channel === undefined)
     session.warn('channel-ended', `the site will no longer follow ${before.channel.reference}`)
   await upload()
@@ -66,7 +73,7 @@ async function start(
     const detail = `${targetText(current) || 'an abort'} was requested during the upload`
     throw new MusterError('ERR_ROLLOUT_REPLACED', { detail })
   }
-  const other = kind === 'image' ? 'config' : 'image'
+  const other = otherKind(kind)
   const fault = faultOf(other, current, settings)
   const kept = fault === undefined ? current[other] : null
   if (fault !== undefined) {
