@@ -126,6 +126,7 @@ export function isGenuineTicket(
 export const shownKeys: readonly string[] = [
   'pass',
   'channel',
+  'tag',
   'voucher',
   'secret',
   'rollout',

@@ -62,20 +62,13 @@ export function asRequested(rollout: Rollout): Rollout {
   return { ...rollout, ...rollout.followed?.request }
 }
 
-/** What a node found when it last polled the channel, under the key `channel` of its record. */
+/** What a node found when it last polled the channel, under the keys `channel` and `tag` of its record. */
 export interface ShownChannel {
   /** Whether the registry answered. If not, another node polls too. */
   readonly isReached: boolean
   readonly message: string
-}
-
-/** How a message begins if the tag has a signed image. These words are part of the protocol, and 0.3.0 writes them too. */
-export function taggedText(version: string): string {
-  return `The channel has image ${version}`
-}
-
-export function taggedVersion({ message }: ShownChannel): string | undefined {
-  return /^The channel has image (\S+)[.,](?: |$)/.exec(message)?.[1]
+  /** The version that the tag last had, if that is behind the image of the rollout. */
+  readonly movedBackTo?: string
 }
 
 /** These `specKeys`, with what they show of the channel replaced. */
@@ -83,13 +76,16 @@ export function withChannel(
   specKeys: MemberRecord['specKeys'],
   shown: ShownChannel | undefined,
 ): MemberRecord['specKeys'] {
-  const { channel: _, ...others } = specKeys
+  const { channel: _, tag: __, ...others } = specKeys
   if (shown === undefined) return others
   const message = oneLine(shown.message).replaceAll(/[^ -~]/g, '?')
-  return { ...others, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }
+  const tag = shown.movedBackTo === undefined ? {} : { tag: shown.movedBackTo }
+  return { ...others, ...tag, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }
 }
 
 export function shownChannel({ specKeys }: Pick<MemberRecord, 'specKeys'>): ShownChannel | undefined {
   const [, result, message = ''] = /^(reached|failed) (.*)$/.exec(specKeys['channel'] ?? '') ?? []
-  return result === undefined ? undefined : { isReached: result === 'reached', message }
+  if (result === undefined) return undefined
+  const { tag } = specKeys
+  return { isReached: result === 'reached', message, ...(tag !== undefined && { movedBackTo: tag }) }
 }

@@ -1,4 +1,4 @@
-import { isMovedBack, shownChannel, taggedVersion } from '../model/channel.ts'
+import { isMovedBack, shownChannel } from '../model/channel.ts'
 import type { NodeId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
 import type { PlanBody } from '../model/plan.ts'
@@ -57,9 +57,9 @@ export function channelWait(
   for (const poller of pollers.toReversed()) {
     const shown = shownChannel(poller)
     if (shown === undefined) return { code: 'poll', by: poller.nodeId }
-    const version = taggedVersion(shown)
-    if (version !== undefined)
-      return isMovedBack(rollout, version) ? { code: 'withdrawn', version } : undefined
+    const version = shown.movedBackTo
+    if (version !== undefined && isMovedBack(rollout, version)) return { code: 'withdrawn', version }
+    if (shown.isReached) break
   }
   return undefined
 }

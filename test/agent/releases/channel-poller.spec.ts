@@ -4,7 +4,6 @@ import { ChannelPoller } from '../../../src/agent/features/releases/channel-poll
 import type { RolloutItem, RolloutResource } from '../../../src/api/resources.ts'
 import type { PublishedImage } from '../../../src/components/registry.ts'
 import type { ChannelReport } from '../../../src/core/input.ts'
-import { taggedVersion } from '../../../src/core/model/channel.ts'
 import type { Release, Rollout } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
@@ -98,7 +97,7 @@ describe('the poller', () => {
     rig.tagged = tagged
     rig.rollout = { ...rig.rollout, ...rollout }
     expect((await rig.start()).report).toEqual({
-      shown: { isReached: true, message: expect.stringMatching(words) },
+      shown: expect.objectContaining({ isReached: true, message: expect.stringMatching(words) }),
     })
   })
 
@@ -122,9 +121,9 @@ describe('the poller', () => {
     for (const tagged of [{ image: imageOf('1.5') }, down, { image: imageOf('2') }]) {
       rig.tagged = tagged
       await rig.time.pass(62_000)
-      seen.push(taggedVersion(rig.report.shown!))
+      seen.push(rig.report.shown?.movedBackTo)
     }
-    expect(seen).toEqual(['1.5', '1.5', '2'])
+    expect(seen).toEqual(['1.5', '1.5', undefined])
   })
 
   it('does not wait a day after a poll that came before the network', async () => {

@@ -1,7 +1,7 @@
 // Proves that a channel brings only newer images of its key, and that a node can check this with or without a plan's parent.
 import { describe, expect, it } from 'vitest'
-import { advanced } from '../../../src/core/model/channel.ts'
-import type { SignedRelease } from '../../../src/core/model/channel.ts'
+import { advanced, withChannel } from '../../../src/core/model/channel.ts'
+import type { ShownChannel, SignedRelease } from '../../../src/core/model/channel.ts'
 import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import type { Release, Rollout, RolloutSettings } from '../../../src/core/model/rollout.ts'
@@ -150,28 +150,29 @@ describe('a channel', () => {
     site.offer(pushed('6'))
     const specKeys = { image: '5 abc - 1', rollout: writeShown({ serial: 2, state: 'ready', detail: '' }) }
     for (const id of nodes(4)) site.set(id, { specKeys })
-    const leasesAfter = (poller: number, shown: string): number => {
-      site.set(node(poller), { specKeys: { ...specKeys, channel: shown } })
+    const leasesAfter = (poller: number, shown?: ShownChannel): number => {
+      site.set(node(poller), { specKeys: withChannel(specKeys, shown) })
       expect(site.offer(pushed('5'))).toBe('6')
       return site.rollout.turns.length
     }
-    expect(leasesAfter(1, '')).toBe(0)
-    expect(
-      leasesAfter(1, 'reached The channel has image 5, which is not rolled out: it is not newer than 6.'),
-    ).toBe(0)
-    expect(leasesAfter(1, 'failed The channel has image 5, as last seen. No route.')).toBe(0)
-    for (const poller of [2, 3]) expect(leasesAfter(poller, 'failed No route.')).toBe(0)
-    expect(leasesAfter(2, 'reached The channel has image 6.')).toBe(1)
+    const [reached, failed] = [
+      { isReached: true, message: '' },
+      { isReached: false, message: '' },
+    ]
+    expect(leasesAfter(1)).toBe(0)
+    for (const poll of [reached, failed]) expect(leasesAfter(1, { ...poll, movedBackTo: '5' })).toBe(0)
+    for (const poller of [2, 3]) expect(leasesAfter(poller, failed)).toBe(0)
+    expect(leasesAfter(2, reached)).toBe(1)
   })
 
   it.each([
-    ['while the registry is down', '4', 'failed No route.'],
-    ['for a configuration, wherever the tag is', '5', 'reached The channel has image 4.'],
+    ['while the registry is down', '4', { isReached: false, message: '' }],
+    ['for a configuration, wherever the tag is', '5', { isReached: true, message: '', movedBackTo: '4' }],
   ])('lets nodes reboot %s', (_, running, shown) => {
     const site = new FollowingSite({ config: imageOf('c') })
     const rollout = writeShown({ serial: 1, state: 'ready', detail: '' })
     for (const id of nodes(4))
-      site.set(id, { specKeys: { image: `${running} abc - 1`, rollout, channel: shown } })
+      site.set(id, { specKeys: withChannel({ image: `${running} abc - 1`, rollout }, shown) })
     site.settle()
     expect(site.rollout.turns).toHaveLength(1)
   })

@@ -4,7 +4,7 @@ import type { Logger } from '../../../components/index.ts'
 import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
 import type { ChannelReport } from '../../../core/input.ts'
 import type { ShownChannel } from '../../../core/model/channel.ts'
-import { isMovedBack, isNewer, taggedText } from '../../../core/model/channel.ts'
+import { isMovedBack, isNewer } from '../../../core/model/channel.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import type { Channel, Rollout } from '../../../core/model/rollout.ts'
 import { isRunning } from '../../../core/model/rollout.ts'
@@ -159,15 +159,13 @@ export class ChannelPoller {
   #judge(rollout: Rollout): ChannelReport {
     const found = this.#found
     if (found === undefined) return {}
-    if ('error' in found) {
-      const shown = shownFailure(found.error)
-      if (this.#tagged === undefined || !isMovedBack(rollout, this.#tagged)) return { shown }
-      return { shown: { ...shown, message: `${taggedText(this.#tagged)}, as last seen. ${shown.message}` } }
-    }
+    if ('image' in found) this.#tagged = found.image.version
+    const version = this.#tagged
+    const tag = version !== undefined && isMovedBack(rollout, version) ? { movedBackTo: version } : {}
+    if ('error' in found) return { shown: { ...shownFailure(found.error), ...tag } }
     const { image, signature } = found
-    this.#tagged = image.version
-    const has = taggedText(image.version)
-    const shown = (message: string): ShownChannel => ({ isReached: true, message })
+    const has = `The channel has image ${image.version}`
+    const shown = (message: string): ShownChannel => ({ isReached: true, message, ...tag })
     if (image.id === rollout.image?.id) return { shown: shown(`${has}.`) }
     const blocker = this.#blockerOf(found, rollout)
     if (blocker !== undefined) return { shown: shown(`${has}, which is not rolled out: ${blocker}`) }
