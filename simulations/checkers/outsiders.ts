@@ -55,11 +55,14 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
   const planOf = ({ disk }: Machine): CertifiedPlan['plan'] | undefined =>
     (disk.document?.values.plan as CertifiedPlan | undefined)?.plan
 
+  /** A node without a place in the plan is a member too, once the receiver has accepted its join ticket. */
   const isPendingAt = (receiver: Machine, { identity }: Machine): boolean => {
+    const isSender = ({ nodeId }: { readonly nodeId: NodeId }): boolean => nodeId === identity?.id
     const { access, assignments = [] } = planOf(receiver)?.body ?? {}
-    return (
-      (access?.admission ?? 'open') !== 'open' && !assignments.some(({ nodeId }) => nodeId === identity?.id)
-    )
+    if ((access?.admission ?? 'open') === 'open' || assignments.some(isSender)) return false
+    const { membership, door } = receiver.core?.view() ?? {}
+    const member = membership?.members.find(({ record }) => isSender(record))
+    return member?.liveness !== 'alive' || door?.guests.some(isSender) === true
   }
 
   /** A ban that no plan has included ends with the key that signed it. */

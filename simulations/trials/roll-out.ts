@@ -104,10 +104,11 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
       const holders = rollout.turns.map(({ nodeId }) => nodeId)
       return holders.every(isAway) ? { seen: 'roll-out stopped by order' } : waits(holders, isAway)
     }
-    case 'halted':
-      return world.systems.hasFallenBack
-        ? { seen: 'roll-out halted' }
-        : { violation: 'a roll-out halts, and no machine went back' }
+    case 'halted': {
+      const blamed = wait.failures.find(({ nodeId }) => !world.systems.hasFallenBack(nodeId))
+      if (blamed === undefined) return { seen: 'roll-out halted' }
+      return { violation: `a roll-out halts for ${nameOf(blamed.nodeId)}, which did not go back` }
+    }
     case 'turns':
     case 'lost':
       return waits(wait.nodes, isAway)

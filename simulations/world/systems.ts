@@ -128,15 +128,16 @@ export class Systems {
   readonly #disks = new Map<number, SystemDisk>()
   readonly #processes = new Map<number, Process>()
   readonly #flaws = new Map<string, ImageViolation>()
-  #hasFallenBack = false
+  /** By machine and node. */
+  readonly #fallenBack = new Set<string>()
 
   constructor(around: SystemSurroundings) {
     this.#around = around
   }
 
-  /** Whether any machine has fallen back from a release, even if its disk was wiped since. */
-  get hasFallenBack(): boolean {
-    return this.#hasFallenBack
+  /** Whether this node has fallen back since a rollout last restarted it, even if its disk was wiped afterwards. */
+  hasFallenBack(node: NodeId): boolean {
+    return this.#around.machines().some(({ index }) => this.#fallenBack.has(`${index} ${node}`))
   }
 
   diskOf(machine: number): SystemDisk {
@@ -274,6 +275,7 @@ export class Systems {
     const report = { answers, serial, state, detail, turn: process.turn, check: process.check }
     if (sameData(report, process.said)) return
     process.said = report
+    if (state === 'refused') this.#fallenBack.add(`${machine.index} ${machine.id}`)
     machine.push({ kind: 'system-reported', report })
   }
 
@@ -288,6 +290,7 @@ export class Systems {
       ready: withParts(ready, emptied),
       trial: { parts, starts: 0, wasWell: isWell(index) },
     })
+    this.#fallenBack.delete(`${index} ${machine.id}`)
     this.#tell(index, 'restarts', parts, turn)
     timeline.after(random.between(0, shutdownMs), () => {
       if (this.diskOf(index).trial?.starts !== 0) return
@@ -317,7 +320,6 @@ export class Systems {
   #fallBack(index: number, parts: readonly Part[]): void {
     const { refused } = this.diskOf(index)
     this.#change(index, { trial: undefined, refused: [...refused, ...parts.map(({ id }) => id)] })
-    this.#hasFallenBack = true
     this.#tell(index, 'falls back', parts)
   }
 
