@@ -8,7 +8,7 @@ import type { NodeStatus, StatusInput } from '../core/status/types.ts'
 import { otherEpochOf } from '../core/status/other-epoch.ts'
 import type { NodeView } from '../core/node.ts'
 import { volumesAvailable } from './features/volumes/condition.ts'
-import type { VolumeInventory } from './features/volumes/inventory.ts'
+import type { VolumeInventory } from './features/volumes/index.ts'
 
 /** What the agent knows and its core does not. */
 export interface StatusSurroundings {

@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { createCrypto } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
-import { Netboot } from '../../src/agent/features/netboot/index.ts'
+import { Netboot } from '../../src/agent/features/netboot/window.ts'
 import { readToken } from '../../src/agent/token-config.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { signRequest } from '../../src/components/keys.ts'

@@ -1,7 +1,7 @@
 // Proves what netcheck concludes from what relays and peers have seen, and how it says so. nat.lab.ts has real routers.
 import { expect, it } from 'vitest'
-import type { NetworkFindings } from '../../src/agent/features/netcheck/index.ts'
-import { netcheckOf } from '../../src/agent/features/netcheck/index.ts'
+import type { NetworkFindings } from '../../src/agent/features/cluster/netcheck.ts'
+import { netcheckOf } from '../../src/agent/features/cluster/netcheck.ts'
 import { netcheckText } from '../../src/cli/commands/netcheck.ts'
 
 const nothing: NetworkFindings = {

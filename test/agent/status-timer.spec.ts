@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest'
-import { startStatusTimer } from '../../src/agent/status-timer.ts'
+import { startStatusTimer } from '../../src/agent/features/status/index.ts'
 import type { NodeStatus } from '../../src/core/status/types.ts'
 import type { NodeView } from '../../src/core/node.ts'
 

@@ -1,6 +1,6 @@
 // Proves that the log says what the node waits for: once for each wait, however its times and numbers advance.
 import { expect, it } from 'vitest'
-import { WaitLog } from '../../src/agent/features/events/wait-log.ts'
+import { WaitLog } from '../../src/agent/features/status/wait-log.ts'
 import { waitFor } from '../../src/core/status/condition-log.ts'
 
 it('logs each wait once, and that nothing is awaited any more', () => {

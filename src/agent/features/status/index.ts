@@ -1,6 +1,6 @@
-import type { NodeStatus } from '../core/status/types.ts'
-import type { Agent } from './agent.ts'
-import type { Observing } from './observing.ts'
+import type { NodeStatus } from '../../../core/status/types.ts'
+import type { Agent } from '../../agent.ts'
+import type { Observing } from '../events/index.ts'
 
 const intervalMs = 1_000
 

@@ -1,26 +1,26 @@
 import { join } from 'node:path'
-import type { Components, Logger } from '../components/index.ts'
-import type { AgentConfig } from '../config/index.ts'
-import type { Instant } from '../core/model/ids.ts'
-import type { MachineProtection } from '../core/model/protection.ts'
-import { shownSystem } from '../core/model/rollout.ts'
-import type { SignedStatement } from '../core/model/statement.ts'
-import type { NodeGlance, NodeView } from '../core/node.ts'
-import type { NodeStatus } from '../core/status/types.ts'
-import { errorText } from '../errors/index.ts'
-import { version } from '../version.ts'
-import type { Agent } from './agent.ts'
-import { presentPeers, presentStatus } from './api/present.ts'
-import type { createTimekeeping } from './features/clock/index.ts'
-import { Journal } from './features/events/journal.ts'
-import type { LogTap } from './features/events/log-tap.ts'
-import { Recorder } from './features/events/recorder.ts'
-import { machineBoot, startEvents } from './features/events/start-events.ts'
-import { SiteObserver } from './features/site/observer.ts'
-import { Scrubber } from './features/site/scrub.ts'
-import { secretsOf } from './features/site/secrets.ts'
-import { supportFiles } from './features/site/support.ts'
-import { readUsage } from './features/site/usage.ts'
+import type { Components, Logger } from '../../../components/index.ts'
+import type { AgentConfig } from '../../../config/index.ts'
+import type { Instant } from '../../../core/model/ids.ts'
+import type { MachineProtection } from '../../../core/model/protection.ts'
+import { shownSystem } from '../../../core/model/rollout.ts'
+import type { SignedStatement } from '../../../core/model/statement.ts'
+import type { NodeGlance, NodeView } from '../../../core/node.ts'
+import type { NodeStatus } from '../../../core/status/types.ts'
+import { errorText } from '../../../errors/index.ts'
+import { version } from '../../../version.ts'
+import type { Agent } from '../../agent.ts'
+import { presentPeers, presentStatus } from '../../api/present.ts'
+import type { createTimekeeping } from '../clock/index.ts'
+import { Journal } from './journal.ts'
+import type { LogTap } from './log-tap.ts'
+import { Recorder } from './recorder.ts'
+import { machineBoot, startEvents } from './start-events.ts'
+import { SiteObserver } from '../site/observer.ts'
+import { Scrubber } from '../site/scrub.ts'
+import { secretsOf } from '../site/secrets.ts'
+import { supportFiles } from '../site/support.ts'
+import { readUsage } from '../site/usage.ts'
 
 /** What `createObserving` needs. */
 export interface ObservingInit {
@@ -79,7 +79,7 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
     scrub,
     timeMs,
     support: async () => {
-      const logs = await (await import('../components/logs.ts')).readLogs(root, init.services)
+      const logs = await (await import('../../../components/logs.ts')).readLogs(root, init.services)
       const peers = presentPeers(view(), components.network.peers())
       const own = { ...config, saidBy: undefined, specInForce: view().spec }
       const known = secrets(true)
@@ -115,7 +115,7 @@ export async function createObserving(init: ObservingInit): Promise<Observing> {
       init.tap.listen((reason, message) => record(() => recorder.logged(reason, message)))
       agent.watch(() => record(() => recorder.observePlan(init.glance().chain)))
       if (config.metrics === undefined) return
-      const { serveMetrics } = await import('./features/metrics/listener.ts')
+      const { serveMetrics } = await import('../metrics/index.ts')
       const read = () => ({
         view: view(),
         status: status(),
