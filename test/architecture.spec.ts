@@ -97,6 +97,8 @@ describe('the rules', () => {
     { rule: 'layers', path: 'src/client/a.ts', text: "import { usage } from '../cli/arguments.ts'\n" },
     { rule: 'layers', path: 'src/client/a.ts', text: "import { Agent } from '../agent/agent.ts'\n" },
     { rule: 'layers', path: 'src/agent/a.ts', text: "import { MusterClient } from '../client/client.ts'\n" },
+    { rule: 'timer-loop', path: 'src/agent/features/a/index.ts', text: 'setInterval(tick, 1_000)\n' },
+    { rule: 'timer-loop', path: 'src/components/a.ts', text: 'for (;;) await time.sleep(1_000)\n' },
     { rule: 'zod-at-edges', path: 'src/adapters/a.ts', text: "import { z } from 'zod'\n" },
     { rule: 'file-name', path: 'src/config/agentConfig.ts', text: 'export {}\n' },
     { rule: 'import-extension', path: 'src/config/a.ts', text: "import { b } from './b'\n" },

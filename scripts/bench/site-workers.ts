@@ -4,7 +4,6 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { factsOf } from '../../simulations/world/hardware.ts'
-import { createClock } from '../../src/adapters/clock.ts'
 import { createCrypto, tokenPrimitives } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
@@ -16,9 +15,11 @@ import { Agent } from '../../src/agent/agent.ts'
 import type { Entry } from '../../src/agent/features/events/entry.ts'
 import { noBase } from '../../src/agent/features/events/entry.ts'
 import { runOf } from '../../src/agent/features/events/recorder.ts'
-import { configOf } from '../../src/agent/main.ts'
+import { configOf } from '../../src/agent/own-config.ts'
 import { SiteObserver } from '../../src/agent/features/site/observer.ts'
 import { readUsage } from '../../src/agent/features/site/usage.ts'
+import type { Controller } from '../../src/agent/runtime/controller.ts'
+import { Runtime } from '../../src/agent/runtime/runtime.ts'
 import { nodeStatus } from '../../src/agent/status.ts'
 import { bootstrapOf, loadToken, specOf } from '../../src/agent/token-config.ts'
 import type { Logger } from '../../src/components/index.ts'
@@ -33,6 +34,7 @@ import { ConditionLog } from '../../src/core/status/condition-log.ts'
 import { keysOf } from '../../src/core/token/key-schedule.ts'
 import { hex } from '../../src/core/token/primitives.ts'
 import { relayKeyOf } from '../../src/core/token/relay-key.ts'
+import { realTime } from '../../src/system/time.ts'
 import { protocolVersion, version } from '../../src/version.ts'
 import { VirtualK3s } from '../../test/support/virtual-k3s.ts'
 
@@ -40,7 +42,7 @@ const [count = '', path = '', agentAddress = ''] = process.argv.slice(2)
 const config = configOf({ sources: [{ path, text: readFileSync(path, 'utf8') }] }, { root: '/nonexistent' })
 const token = loadToken(config, '')
 const keys = keysOf(token, tokenPrimitives)
-const clock = createClock()
+const clock = realTime
 const k3s = new VirtualK3s(() => true)
 const nothing = (): void => undefined
 const logger = { debug: nothing, info: nothing, warn: nothing, error: console.error } as unknown as Logger
@@ -179,7 +181,7 @@ function journalOf(view: NodeView, index: number): () => readonly Entry[] {
   return () => entries
 }
 
-async function createWorker(index: number): Promise<Agent> {
+async function createWorker(index: number): Promise<() => Promise<readonly Controller[]>> {
   const identity = identityFromSeed(generateSeed())
   const self = identity.nodeId
   const crypto = { ...createCrypto({ identity }), verify: () => true }
@@ -205,15 +207,13 @@ async function createWorker(index: number): Promise<Agent> {
     quarantine: undefined,
   })
   const agent = new Agent({
-    clock,
+    time: clock,
     node,
     network,
     overlay,
     logger,
-    distribution: distributionOf(index, node),
     store: { persist: async () => undefined },
     identity: { keep: async () => undefined, abandon: async () => undefined },
-    system: { want: nothing, watch: nothing, stop: async () => undefined },
   })
   void agent.failure.then((error) => Promise.reject(error))
   const log = new ConditionLog()
@@ -227,11 +227,12 @@ async function createWorker(index: number): Promise<Agent> {
     entries: journalOf(agent.view(), index),
     support: () => Promise.reject(new Error('not measured')),
     scrub: (text) => text,
-    timeMs: () => Date.now(),
+    time: clock,
   })
-  return agent
+  return () => agent.start(distributionOf(index, node), { want: nothing, watch: nothing })
 }
 
-const agents: Agent[] = []
-for (let index = 1; index <= Number(count); index++) agents.push(await createWorker(index))
-for (const agent of agents) await agent.start()
+const runtime = new Runtime({ time: clock, logger, signal: new AbortController().signal })
+const starts = []
+for (let index = 1; index <= Number(count); index++) starts.push(await createWorker(index))
+for (const start of starts) runtime.start(...(await start()))

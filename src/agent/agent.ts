@@ -1,47 +1,24 @@
-import type { ShownBackups } from '../core/backups/shown.ts'
 import type { Effect, LocalAnswer } from '../core/effect.ts'
-import type { ChannelReport, Input, LocalRequest } from '../core/input.ts'
+import type { Input, LocalRequest } from '../core/input.ts'
 import { withUnreached } from '../core/model/paths.ts'
 import type { ClusterNode, NodeView } from '../core/node.ts'
-import type {
-  Distribution,
-  MachineSystem,
-  Network,
-  NetworkEvent,
-  OverlayDevice,
-  Store,
-} from '../core/ports.ts'
+import type { MachineSystem, Store } from '../core/ports.ts'
 import type { ErrorCode } from '../errors/index.ts'
 import { errorText, MusterError } from '../errors/index.ts'
-import type { Logger } from '../components/index.ts'
-import type { Subnetwork } from '../components/subnetwork.ts'
-import { LocalK3s } from './local-k3s.ts'
+import { type K3sSteps, LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
+import type { Controller } from './runtime/controller.ts'
+import type { Uses } from './runtime/feature.ts'
 import { unreachedIn } from './status.ts'
 
 /** A smaller difference is clock drift, not a step. */
 const clockStepSeconds = 10
 
-/** What happens to the identity when a quarantine ends. */
-export interface IdentityStore {
-  /** Records that the identity belongs to this machine. */
-  keep(): Promise<void>
-  /** Moves key and state aside and closes the store: the next start creates a new identity. */
-  abandon(): Promise<void>
-}
-
-/** The components that the loop needs. */
-export interface AgentComponents {
-  readonly clock: { now(): number }
+export interface AgentComponents extends Uses<
+  'time' | 'identity' | 'network' | 'subnetwork' | 'overlay' | 'logger'
+> {
   readonly node: ClusterNode
   readonly store: Pick<Store, 'persist'>
-  readonly identity: IdentityStore
-  readonly network: Network
-  readonly subnetwork?: Pick<Subnetwork, 'isOfScout'>
-  readonly overlay: OverlayDevice
-  readonly distribution: Distribution
-  readonly system: MachineSystem
-  readonly logger: Logger
 }
 
 /**
@@ -57,7 +34,7 @@ export interface AgentComponents {
 export class Agent {
   readonly #components: AgentComponents
   readonly #eventLoop: EventLoop
-  readonly #k3s: LocalK3s
+  #machine!: { readonly k3s: LocalK3s; readonly distribution: K3sSteps; readonly system: MachineSystem }
   /** Requests that wait for the next turn. */
   readonly #requests: {
     readonly request: LocalRequest
@@ -67,14 +44,10 @@ export class Agent {
   readonly #answers = new Map<number, (answer: LocalAnswer) => void>()
   readonly #watchers = new Set<() => void>()
   #nextRequestId = 1
-  #wake: (() => void) | undefined
+  #waiting: AbortController | undefined
   #stopping = false
   #loop: Promise<void> | undefined
-  #fail: (error: unknown) => void = () => undefined
-  readonly #failure = new Promise<unknown>((resolve) => {
-    this.#fail = resolve
-  })
-  #overlayTimer: NodeJS.Timeout | undefined
+  readonly #failure = Promise.withResolvers<unknown>()
   #storeFailure: string | undefined
   /** Whether the last optional write found the disk full. */
   #isDiskFull = false
@@ -85,56 +58,44 @@ export class Agent {
   constructor(components: AgentComponents) {
     this.#components = components
     this.#eventLoop = new EventLoop(components.node)
-    const { distribution, logger } = components
-    this.#k3s = new LocalK3s({
-      distribution,
-      logger,
-      eventLoop: this.#eventLoop,
-      onInput: () => this.#wake?.(),
-    })
   }
 
-  /** Starts the loop and everything that feeds it. */
-  async start(): Promise<void> {
+  /** Starts the loop and the network. Returns the controllers that feed it with what they observe. */
+  async start(distribution: K3sSteps, system: MachineSystem): Promise<readonly Controller[]> {
+    const onInput = (): void => this.#wake()
+    const k3s = new LocalK3s({ ...this.#components, distribution, eventLoop: this.#eventLoop, onInput })
+    this.#machine = { k3s, distribution, system }
     // Subscribe first: the first turn may already request something.
-    this.#components.system.watch((report) => this.#push({ kind: 'system-reported', report }))
+    system.watch((report) => this.push({ kind: 'system-reported', report }))
     // After an error, only the state on disk can be trusted: the loop stays off until the agent is started again.
     this.#loop = this.#run().catch((error: unknown) => {
       this.#stopping = true
-      this.#fail(error)
+      this.fail(error)
     })
     await this.#components.network.start((event) => {
       if (this.#components.subnetwork?.isOfScout(event) === true) return
       // The queue is not drained while the disk is unwritable, so drop messages. Peers resend them.
       if (event.kind === 'message' && this.#storeFailure !== undefined) return
       if (event.kind === 'machine-changed') this.#components.overlay.linksChanged()
-      this.#push(event)
+      this.push(event)
     })
-    this.#overlayTimer = setInterval(() => this.#observeOverlay(), overlayIntervalMs)
-    void this.#k3s.watch()
+    const reconcile = (): void => this.#observeOverlay()
+    return [k3s, { name: 'overlay', everyMs: overlayIntervalMs, pausesFirst: true, reconcile }]
   }
 
   /** Notifies the other nodes that the agent is stopping, and drains the queue. The overlay and k3s keep running. */
   async stop(): Promise<void> {
-    this.#push({ kind: 'stopping' })
+    this.push({ kind: 'stopping' })
     this.#stopping = true
-    clearInterval(this.#overlayTimer)
-    this.#k3s.stop()
-    this.#wake?.()
     await this.#loop
-    await this.#components.system.stop()
     await this.#components.network.stop()
     await this.#components.overlay.stop()
   }
 
-  /** Call this once the running image has passed its trial and can no longer be rolled back. */
-  proven(): void {
-    this.#push({ kind: 'proven' })
-  }
-
-  /** Publishes this node's backups in its record. */
-  showBackups(shown: ShownBackups): void {
-    this.#push({ kind: 'backups', shown })
+  /** Queues an input for the core. */
+  push(input: Input): void {
+    this.#eventLoop.push(input)
+    this.#wake()
   }
 
   /** Publishes the live peers to which this node gets no link, so that every node's status names the pair. */
@@ -145,17 +106,12 @@ export class Agent {
       withUnreached({}, peers)['unreached'] !== view.own.specKeys['unreached'] &&
       this.storeFailure === undefined
     )
-      this.#push({ kind: 'unreached', peers })
-  }
-
-  /** Passes on what this node has found in the site's channel. */
-  reportChannel(report: ChannelReport): void {
-    this.#push({ kind: 'channel', report })
+      this.push({ kind: 'unreached', peers })
   }
 
   /** The current state of the node. Its time advances even while the core is blocked on an unwritable disk. */
   view(): NodeView {
-    return { ...this.#components.node.view(), now: Math.round(this.#components.clock.now()) }
+    return { ...this.#components.node.view(), now: this.#components.time.now() }
   }
 
   /** Why the state directory cannot be written; undefined if it can. */
@@ -165,11 +121,15 @@ export class Agent {
 
   /** Resolves with the error that ended the loop: this process must then end. Without such an error, never resolves. */
   get failure(): Promise<unknown> {
-    return this.#failure
+    return this.#failure.promise
+  }
+
+  fail(error: unknown): void {
+    this.#failure.resolve(error)
   }
 
   /** Grows with each turn of the loop and each failed write, which shows a watchdog that the loop is alive. */
-  get turns(): number {
+  get heartbeats(): number {
     return this.#eventLoop.count + this.#failedWrites
   }
 
@@ -184,7 +144,7 @@ export class Agent {
     }
     return new Promise((resolve) => {
       this.#requests.push({ request, isWanted, resolve })
-      this.#wake?.()
+      this.#wake()
     })
   }
 
@@ -201,7 +161,7 @@ export class Agent {
     for (;;) {
       await this.#waitForWork()
       this.#takeRequests()
-      await this.#applyEffects(this.#eventLoop.take(this.#components.clock.now()))
+      await this.#applyEffects(this.#eventLoop.take(this.#components.time.now()))
       this.#notifyWatchers()
       if (this.#stopping && this.#eventLoop.idle) return
     }
@@ -222,20 +182,14 @@ export class Agent {
 
   async #waitForWork(): Promise<void> {
     if (!this.#eventLoop.idle || this.#requests.length > 0 || this.#stopping) return
-    const waitMs = Math.max(0, this.#eventLoop.nextDeadline() - this.#components.clock.now())
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, Math.min(waitMs, 1_000))
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-    })
-    this.#wake = undefined
+    const waitMs = Math.max(0, this.#eventLoop.nextDeadline() - this.#components.time.now())
+    this.#waiting = new AbortController()
+    await this.#components.time.sleep(Math.min(waitMs, 1_000), this.#waiting.signal)
+    this.#waiting = undefined
   }
 
-  #push(input: Input | NetworkEvent): void {
-    this.#eventLoop.push(input)
-    this.#wake?.()
+  #wake(): void {
+    this.#waiting?.abort('input')
   }
 
   async #applyEffects(effects: readonly Effect[]): Promise<void> {
@@ -243,7 +197,7 @@ export class Agent {
   }
 
   async #applyEffect(effect: Effect): Promise<void> {
-    const { network, logger } = this.#components
+    const { network, overlay, logger } = this.#components
     switch (effect.kind) {
       case 'persist':
         return this.#persist(effect)
@@ -261,14 +215,14 @@ export class Agent {
       case 'pace':
         return network.setPace(effect.pace)
       case 'overlay':
-        return this.#runInBackground(async () => {
-          await this.#components.overlay.apply(effect.intent)
-          this.#observeOverlay()
-        })
+        return void overlay
+          .apply(effect.intent)
+          .then(() => this.#observeOverlay())
+          .catch((error: unknown) => logger.error({ reason: 'EffectFailed' }, errorText(error)))
       case 'k3s':
-        return void this.#k3s.runStep(effect.step)
+        return void this.#machine.k3s.runStep(effect.step)
       case 'system':
-        return this.#components.system.want(effect.intent)
+        return this.#machine.system.want(effect.intent)
       case 'identity':
         return this.#endQuarantine(effect)
       case 'answer':
@@ -301,14 +255,14 @@ export class Agent {
   }
 
   async #endQuarantine({ verdict, reason }: Extract<Effect, { kind: 'identity' }>): Promise<void> {
-    const { distribution, identity, logger } = this.#components
+    const { identity, logger } = this.#components
     if (verdict === 'keep') {
       await this.#writeWithRetry(() => identity.keep())
       logger.info({ reason: 'IdentityKept' }, reason)
-      return this.#push({ kind: 'identity-kept' })
+      return this.push({ kind: 'identity-kept' })
     }
     // k3s has a copy of another machine's etcd data: it must not run, whatever its identity.
-    const stopped = await distribution.run({ kind: 'stop' })
+    const stopped = await this.#machine.distribution.run({ kind: 'stop' })
     if (stopped.kind === 'failed') logger.error({ reason: 'K3sStepFailed' }, stopped.detail)
     await this.#writeWithRetry(() => identity.abandon())
     throw new MusterError('ERR_IDENTITY_CLONED', { detail: reason })
@@ -335,28 +289,23 @@ export class Agent {
         }
         this.#failedWrites += 1
         if (this.#stopping) throw error
-        await new Promise((resolve) => setTimeout(resolve, persistRetryMs))
+        await this.#components.time.sleep(persistRetryMs)
       }
     }
   }
 
-  #runInBackground(work: () => Promise<void>): void {
-    const { logger } = this.#components
-    work().catch((error: unknown) => logger.error({ reason: 'EffectFailed' }, errorText(error)))
-  }
-
   /** Notifies the core when the wall clock is stepped, because expiry dates and schedules depend on it. */
   #observeClock(): void {
-    const seconds = Date.now() / 1_000
-    const startedAt = seconds - this.#components.clock.now() / 1_000
+    const seconds = this.#components.time.wallMs() / 1_000
+    const startedAt = seconds - this.#components.time.now() / 1_000
     if (this.#clockOrigin !== undefined && Math.abs(startedAt - this.#clockOrigin) < clockStepSeconds) return
-    if (this.#clockOrigin !== undefined) this.#push({ kind: 'clock', seconds })
+    if (this.#clockOrigin !== undefined) this.push({ kind: 'clock', seconds })
     this.#clockOrigin = startedAt
   }
 
   #observeOverlay(): void {
     this.#observeClock()
-    this.#push({ kind: 'overlay-observed', state: this.#components.overlay.state() })
+    this.push({ kind: 'overlay-observed', state: this.#components.overlay.state() })
   }
 }
 

@@ -9,9 +9,6 @@ import type { Time } from '../system/time.ts'
  */
 const followMs = 10_000
 
-/** Delay before the same peer is asked again. */
-const pauseMs = 200
-
 /** How long a peer is skipped after it was slow or did not respond. */
 const backoffMs = 30_000
 
@@ -19,10 +16,13 @@ const backoffMs = 30_000
 const slowMs = 5_000
 
 /**
- * The download fails after this long without a chunk, and restarts when the sources change: while it runs, nothing else
- * can modify this machine's images. A `busy` reply resets the timeout.
+ * The delay before the same peer is asked again, and how long a chunk may take. A `spreading` one, of a release, may still be
+ * on its way to the peers, and a `busy` reply resets its timeout. A `stored` one, of a backup, is there or not.
  */
-const stallTimeoutMs = 60_000
+const paces = { spreading: { pauseMs: 200, stallMs: 60_000 }, stored: { pauseMs: 500, stallMs: 45_000 } }
+
+/** How often a peer with this answer is asked for a stored chunk. A slow disk also answers `absent`. */
+const roundsMax = { absent: 2, silent: 4, busy: Number.POSITIVE_INFINITY }
 
 type Answer = Uint8Array | 'absent' | 'busy' | 'silent'
 
@@ -42,19 +42,26 @@ export interface ChunkFetcherInit {
  */
 export class ChunkFetcher {
   readonly #init: ChunkFetcherInit
+  readonly #kind: keyof typeof paces
   #shared = new SharedChunks()
   /** Peers in backoff, and until when. */
   readonly #backoffUntil = new Map<NodeId, number>()
   /** The followed peer, and its deadline for the next chunk. */
   #followed: { readonly id: NodeId; readonly until: number } | undefined
 
-  constructor(init: ChunkFetcherInit) {
+  constructor(init: ChunkFetcherInit, kind: 'spreading' | 'stored' = 'spreading') {
+    this.#kind = kind
     this.#init = init
   }
 
   /** Fetches a chunk. Rejects with a readable reason if no peer sends it in time, or if the signal is aborted. */
   fetch(chunk: Hash, signal: AbortSignal): Promise<Uint8Array> {
-    return this.#shared.get(chunk, () => this.#fetch(chunk, signal))
+    return this.#shared.get(chunk, async () => {
+      const { origin, sources } = this.#init
+      const bytes = (origin && (await origin(chunk))) ?? (await this.download(chunk, signal))
+      if (bytes === undefined) throw new Error(describeStall(sources().length))
+      return bytes
+    })
   }
 
   /** A chunk that is in flight or has just arrived, for the peer that follows this node. */
@@ -67,22 +74,28 @@ export class ChunkFetcher {
     this.#shared = new SharedChunks()
   }
 
-  async #fetch(chunk: Hash, signal: AbortSignal): Promise<Uint8Array> {
-    const { time, sources, origin } = this.#init
-    const pulled = origin && (await origin(chunk))
-    if (pulled !== undefined) return pulled
-    let giveUpAt = time.now() + stallTimeoutMs
-    for (;;) {
+  /** Without the cache. Undefined if no peer sends it in time. */
+  async download(chunk: Hash, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const { time } = this.#init
+    const { pauseMs, stallMs } = paces[this.#kind]
+    const isSpreading = this.#kind === 'spreading'
+    let giveUpAt = time.now() + stallMs
+    for (let round = 1; ; round++) {
+      let shouldRetry = isSpreading
       for (const source of this.#candidates()) {
-        const answer = await this.#requestWithFallback(source, chunk, signal)
+        const answer = await (isSpreading
+          ? this.#requestWithFallback(source, chunk, signal)
+          : this.#request(source, chunk, signal))
         signal.throwIfAborted()
         if (typeof answer !== 'string') return answer
+        shouldRetry ||= round < roundsMax[answer]
+        if (!isSpreading) continue
         if (answer === 'silent') this.#backoffUntil.set(source, time.now() + backoffMs)
-        if (answer === 'busy') giveUpAt = time.now() + stallTimeoutMs
+        if (answer === 'busy') giveUpAt = time.now() + stallMs
         const isFollowed = source === this.#followed?.id && time.now() < this.#followed.until
         if (isFollowed && answer !== 'silent') break
       }
-      if (time.now() >= giveUpAt) throw new Error(describeStall(sources().length))
+      if (!shouldRetry || time.now() >= giveUpAt) return undefined
       await time.sleep(pauseMs, signal)
       signal.throwIfAborted()
     }

@@ -1,9 +1,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { backoffMs } from '../system/backoff.ts'
 
-/** Delay after the second consecutive failed start. It doubles with each further one, up to the limit. */
-const pauseMs = 4_000
-const pauseMsMax = 300_000
+/** From the second consecutive failed start on. */
+const pauses = { firstMs: 4_000, maxMs: 300_000 }
 
 /**
  * Backs off an agent that cannot start. systemd restarts it immediately, forever. That is right after a crash, since
@@ -36,7 +36,7 @@ export class FailedStarts {
       return
     }
     if (before === 0) return
-    const timer = setTimeout(() => undefined, Math.min(pauseMs * 2 ** (before - 1), pauseMsMax))
+    const timer = setTimeout(() => undefined, backoffMs(pauses, before - 1))
     signal.addEventListener('abort', () => {
       clearTimeout(timer)
       this.forget()

@@ -1,9 +1,11 @@
 import type { K3sObservation, K3sStep, K3sUnseen } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
-import type { Logger } from '../components/index.ts'
 import { errorText } from '../errors/index.ts'
+import { within } from '../system/time.ts'
 import type { EventLoop } from './event-loop.ts'
 import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
+import type { Controller, NextPass } from './runtime/controller.ts'
+import type { Uses } from './runtime/feature.ts'
 
 /** Timeout for polling k3s, generous enough for a slow machine. A disk that dropped out may never respond. */
 const pollTimeoutMs = 60_000
@@ -12,10 +14,11 @@ const timedOut: K3sUnseen = {
   unseen: `checking k3s timed out after ${pollTimeoutMs / 1_000} s; a disk may be hung`,
 }
 
-/** What `LocalK3s` needs. */
-export interface LocalK3sInit {
-  readonly distribution: Pick<Distribution, 'run' | 'observe'>
-  readonly logger: Logger
+/** The part of k3s that the core drives. */
+export type K3sSteps = Pick<Distribution, 'run' | 'observe'>
+
+interface LocalK3sInit extends Uses<'time' | 'logger'> {
+  readonly distribution: K3sSteps
   readonly eventLoop: EventLoop
   /** Called after an input is queued on the event loop. */
   readonly onInput: () => void
@@ -25,10 +28,9 @@ export interface LocalK3sInit {
  * Connects the agent's loop to the local k3s: runs its steps and polls its state. A problem may last for months, so it
  * is logged only when it starts, changes or ends.
  */
-export class LocalK3s {
+export class LocalK3s implements Controller {
+  readonly name = 'k3s'
   readonly #init: LocalK3sInit
-  #timer: NodeJS.Timeout | undefined
-  #isStopped = false
   /** A poll has outlived its timeout. It may block a thread forever, so no other poll starts until it returns. */
   #isHanging = false
   /** Why the last poll failed. */
@@ -40,15 +42,8 @@ export class LocalK3s {
     this.#init = init
   }
 
-  /** Polls k3s from now on, even after failures: without observations, the core would never act again. */
-  async watch(): Promise<void> {
-    const nextPollMs = await this.#poll()
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.watch(), nextPollMs)
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    clearTimeout(this.#timer)
+  async reconcile(): Promise<NextPass> {
+    return { afterMs: await this.#poll() }
   }
 
   /** Runs one step, reports its result to the core, and polls k3s for the outcome. Never throws. */
@@ -79,9 +74,9 @@ export class LocalK3s {
    * slow machine is not kept busy by it.
    */
   async #poll(): Promise<number> {
-    const { distribution, eventLoop, onInput } = this.#init
+    const { distribution, eventLoop, onInput, time } = this.#init
     const finishPoll = eventLoop.look()
-    const startedAt = performance.now()
+    const startedAt = time.now()
     const report = (observation: K3sObservation | K3sUnseen): number => {
       const nextPollMs = finishPoll(observation)
       onInput()
@@ -94,12 +89,12 @@ export class LocalK3s {
       .observe()
       .catch((error: unknown) => ({ unseen: `cannot check k3s: ${errorText(error)}` }))
       .then(report)
-    const nextPollMs = await within(pollTimeoutMs, poll)
+    const nextPollMs = await within(time, pollTimeoutMs, poll)
     if (nextPollMs === undefined) {
       this.#isHanging = true
       void poll.finally(() => (this.#isHanging = false))
     }
-    const backoffMs = Math.min(pollBackoffFactor * (performance.now() - startedAt), pollBackoffMsMax)
+    const backoffMs = Math.min(pollBackoffFactor * (time.now() - startedAt), pollBackoffMsMax)
     return Math.max(nextPollMs ?? report(timedOut), backoffMs)
   }
 
@@ -133,16 +128,4 @@ function describeStep(step: K3sStep): string {
     case 'configure':
       return `rewriting the k3s ${step.role} configuration`
   }
-}
-
-/** The result, or undefined if it takes longer. */
-async function within<T>(ms: number, result: Promise<T>): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined
-  const end = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), ms)
-    timer.unref()
-  })
-  const first = await Promise.race([result, end])
-  clearTimeout(timer)
-  return first
 }

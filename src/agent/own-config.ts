@@ -1,12 +1,19 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SiteConfig } from '../site-config/site-config.ts'
 import { siteConfigOfAgent, siteConfigOfMachine } from '../site-config/site-config.ts'
-import type { ConfigSource } from '../config/index.ts'
-import { withSiteFile } from '../config/index.ts'
-import { errorText } from '../errors/index.ts'
+import type { AgentConfig, ConfigSource } from '../config/index.ts'
+import {
+  formatDiagnostic,
+  readConfig,
+  renderTemplate,
+  withEnvironmentFiles,
+  withSiteFile,
+} from '../config/index.ts'
+import { errorText, MusterError } from '../errors/index.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import { configDirectory, readConfigFiles } from './config-files.ts'
+import { tokenFileRule } from './token-config.ts'
 
 /** Which files an agent reads. */
 export interface ConfigPlaces {
@@ -52,4 +59,38 @@ export async function openOwnConfig({ configFiles, root }: ConfigPlaces): Promis
   } catch (error) {
     return { ...own, site, note: `cannot try the rolled-out configuration: ${errorText(error)}` }
   }
+}
+
+/** The configuration that the agent runs with. Prints its diagnostics, and throws ERR_CONFIG_INVALID. */
+export function configOf(
+  { sources }: Pick<OwnConfig, 'sources'>,
+  { root }: Pick<ConfigPlaces, 'root'>,
+): AgentConfig {
+  const reader = isMachine(root) ? 'machine' : 'agent'
+  const { config, diagnostics } = readConfig(sources, reader, [tokenFileRule(root)])
+  for (const diagnostic of diagnostics)
+    process.stderr.write(`${formatDiagnostic(diagnostic, { colour: false })}\n`)
+  if (config === undefined) {
+    const count = diagnostics.filter(({ severity }) => severity === 'error').length
+    throw new MusterError('ERR_CONFIG_INVALID', { count })
+  }
+  // On another system, these files may be left over from an earlier k3s.
+  if (reader === 'agent') return config
+  return withEnvironmentFiles(config, (path) =>
+    existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8') : '',
+  )
+}
+
+/** The configured host name with its template filled in; undefined: the machine's own. */
+export function hostnameOf(config: AgentConfig, root: string): string | undefined {
+  if (config.hostname === undefined) return undefined
+  const textOf = (path: string): string =>
+    existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8').trim() : ''
+  const rendered = renderTemplate(config.hostname, {
+    MachineID: textOf('/etc/machine-id'),
+    UUID: textOf('/sys/class/dmi/id/product_uuid').toLowerCase(),
+  })
+  if (rendered.kind === 'error')
+    throw new MusterError('ERR_USAGE', { detail: `hostname: ${rendered.message}` })
+  return rendered.text
 }

@@ -1,5 +1,7 @@
+import { isPodCondition } from '../core/model/readiness.ts'
+import { splitRelays } from '../core/model/relay.ts'
 import type { ConditionDraft, ConditionLog } from '../core/status/condition-log.ts'
-import { waitFor } from '../core/status/condition-log.ts'
+import { draft, waitFor } from '../core/status/condition-log.ts'
 import { buildStatus } from '../core/status/build-status.ts'
 import type { NodeId } from '../core/model/ids.ts'
 import { unreachedPeers } from '../core/status/paths.ts'
@@ -7,34 +9,20 @@ import { correctNumber } from '../core/status/phrases.ts'
 import type { NodeStatus, StatusInput } from '../core/status/types.ts'
 import { otherEpochOf } from '../core/status/other-epoch.ts'
 import type { NodeView } from '../core/node.ts'
-import { volumesAvailable } from './features/volumes/condition.ts'
-import type { VolumeInventory } from './features/volumes/index.ts'
+import type { Context, Feature } from './runtime/feature.ts'
 
 /** What the agent knows and its core does not. */
-export interface StatusSurroundings {
+export interface StatusSurroundings extends Partial<
+  Pick<StatusInput, 'dials' | 'namedPeers' | 'relays' | 'publicDht' | 'clock'>
+> {
   /** Whether the token contains the bootstrap setting. */
   readonly bootstrapInToken: boolean
   /** Why the state directory cannot be written; undefined if it can. */
   readonly storeFailure: string | undefined
   /** Milliseconds until the next discovery round; undefined if discovery is disabled. */
   readonly nextCallInMs: number | undefined
-  /** What the network knows of each peer. */
-  readonly dials?: StatusInput['dials']
-  /** The addresses that the token or the configuration says to contact first. */
-  readonly namedPeers?: readonly string[] | undefined
-  readonly relays?: StatusInput['relays']
-  readonly publicDht?: StatusInput['publicDht']
-  readonly pods?: StatusInput['pods']
-  /** The condition of the API's address; undefined: none is configured. */
-  readonly apiAddress?: ConditionDraft | undefined
-  /** Undefined: the cluster is not active. */
-  readonly backedUp?: ConditionDraft | undefined
-  /** Undefined: this is not the muster OS. */
-  readonly diskEncrypted?: ConditionDraft | undefined
-  readonly manifestsCurrent?: ConditionDraft | undefined
-  readonly volumes?: Pick<VolumeInventory, 'items'> | undefined
-  /** The conditions of the clock and the certificates. */
-  readonly time?: readonly ConditionDraft[] | undefined
+  /** Those of the features. */
+  readonly conditions?: readonly ConditionDraft[]
 }
 
 /** Hints for a node that refuses to vote for an initial plan, by reason. */
@@ -45,41 +33,42 @@ const refusalHints: Readonly<Record<string, string>> = {
   TooManyForAuto: 'Set `muster.bootstrap.expect` to the number of nodes, on every node.',
 }
 
+/** The status of a running agent. What its features wait for comes first, in the order in which a step meets them. */
+export function agentStatus(context: Context, features: readonly Feature[], log: ConditionLog): NodeStatus {
+  const { agent, network, config, token } = context
+  const view = agent.view()
+  const surroundings = {
+    clock: context.time.wallMs() / 1_000,
+    bootstrapInToken: token.bootstrap !== undefined,
+    storeFailure: agent.storeFailure,
+    nextCallInMs: network.nextCallInMs(),
+    dials: network.peers(),
+    namedPeers: [...config.discovery.staticPeers, ...splitRelays(token.bootstrapPeers).peers],
+    relays: context.namedRelays(),
+    publicDht: context.publicDht(),
+    conditions: features.flatMap((one) => one.conditions?.(view) ?? []).filter((one) => one !== undefined),
+  }
+  const status = nodeStatus(view, surroundings, log)
+  const waiting = features.toReversed().flatMap((one) => one.waiting?.() ?? [])
+  return { ...status, waiting: [...waiting, ...status.waiting] }
+}
+
 /** Builds the status of a node from the view of its core and its surroundings. */
 export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log: ConditionLog): NodeStatus {
-  const { storeFailure, apiAddress, backedUp, diskEncrypted } = surroundings
+  const { storeFailure } = surroundings
   const status = buildStatus(statusInput(view, surroundings), log)
-  const [stateWritable, ...others] = log.stamp(
-    [
-      {
-        type: 'StateWritable',
-        status: storeFailure === undefined ? 'true' : 'false',
-        reason: storeFailure === undefined ? 'Written' : 'CannotWrite',
-        message: storeFailure ?? 'The state directory is writable.',
-        hint:
-          storeFailure === undefined
-            ? ''
-            : 'Free up disk space or repair the disk. This node stays offline until it can write.',
-      },
-      ...(surroundings.time ?? []),
-      ...(apiAddress === undefined ? [] : [apiAddress]),
-      ...(backedUp === undefined ? [] : [backedUp]),
-      ...(diskEncrypted === undefined ? [] : [diskEncrypted]),
-      ...[volumesAvailable(surroundings.volumes?.items(view) ?? []), surroundings.manifestsCurrent].filter(
-        (one) => one !== undefined,
-      ),
-    ],
-    view.now,
-  )
-  const conditions = [
-    ...status.conditions,
-    ...(stateWritable === undefined ? [] : [stateWritable]),
-    ...others,
-  ]
+  const hint = 'Free up disk space or repair the disk. This node stays offline until it can write.'
+  const writable =
+    storeFailure === undefined
+      ? draft('StateWritable', 'true', 'Written', 'The state directory is writable.')
+      : draft('StateWritable', 'false', 'CannotWrite', storeFailure, hint)
+  const others = surroundings.conditions?.filter((one) => !isPodCondition(one)) ?? []
+  const own = log.stamp([writable, ...others], view.now)
+  const conditions = [...status.conditions, ...own]
   if (storeFailure === undefined) return { ...status, conditions }
   // While the disk is unwritable, the core is blocked and its view is stale, so this wait comes first.
   const message = `Waiting for the state directory to become writable: ${storeFailure}`
-  const disk = { ...waitFor('disk', message), since: stateWritable?.since ?? view.now }
+  const disk = { ...waitFor('disk', message), since: own[0]?.since ?? view.now }
   return { ...status, ready: false, waiting: [disk, ...status.waiting], conditions }
 }
 
@@ -125,7 +114,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
   const idle = consensus.stage === 'idle'
   return {
     now: view.now,
-    clock: Date.now() / 1_000,
+    clock: surroundings.clock ?? Date.now() / 1_000,
     self: view.self,
     view: view.membership,
     bootstrap: view.bootstrap,
@@ -178,7 +167,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
     refusedPlan: view.refusedPlan,
     overlay: view.overlay,
     k3s: view.k3sObservation,
-    pods: surroundings.pods,
+    pods: surroundings.conditions?.filter(isPodCondition),
     k3sCondition: view.k3s?.condition,
     isRidOfSecrets: view.isRidOfSecrets,
     k3sFailure: view.k3sFailure,

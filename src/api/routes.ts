@@ -39,6 +39,7 @@ import type {
   WhyResource,
 } from './resources.ts'
 import type {
+  ControllerList,
   EventList,
   EventQuery,
   PlanHistory,
@@ -99,6 +100,8 @@ export interface Routes {
   'GET /v1/netcheck': Call<NetcheckResource>
   /** This node's conditions. */
   'GET /v1/conditions': Call<ConditionList>
+  /** The loops of this node's agent, and whether they work. */
+  'GET /v1/controllers': Call<ControllerList>
   /** The overlay addresses and their nodes. */
   'GET /v1/addresses': Call<AddressList>
   /** The local volumes and their nodes. It needs no quorum. */

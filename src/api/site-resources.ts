@@ -300,3 +300,19 @@ export interface VolumeList extends Resource<'VolumeList'> {
   readonly source: 'cluster' | 'cache' | 'none'
   readonly items: readonly VolumeItem[]
 }
+
+/** One of the agent's loops. */
+export interface ControllerItem {
+  readonly name: string
+  /** `failing`: every pass for five minutes. `hung`: a pass has made no progress for ten minutes or more. */
+  readonly state: 'idle' | 'running' | 'done' | 'failing' | 'hung'
+  /** Both count from the start of the agent. */
+  readonly passes: number
+  readonly failures: number
+  /** Empty if the last pass succeeded. */
+  readonly lastError: string
+}
+
+export interface ControllerList extends Resource<'ControllerList'> {
+  readonly items: readonly ControllerItem[]
+}

@@ -7,7 +7,7 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
-import type { VolumeItem, VolumeList } from '../api/site-resources.ts'
+import type { ControllerItem, VolumeItem, VolumeList } from '../api/site-resources.ts'
 import { roleText } from '../terminal/role-text.ts'
 import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
@@ -111,6 +111,14 @@ export function conditionColumns(now: Instant): readonly Column<Condition>[] {
     { title: 'HINT', of: ({ hint }) => hint, wide: true },
   ]
 }
+
+export const controllerColumns: readonly Column<ControllerItem>[] = [
+  { title: 'CONTROLLER', of: ({ name }) => name, sorts: true },
+  { title: 'STATE', of: ({ state }) => state },
+  { title: 'PASSES', of: ({ passes }) => String(passes) },
+  { title: 'FAILURES', of: ({ failures }) => String(failures) },
+  { title: 'LAST ERROR', of: ({ lastError }) => lastError },
+]
 
 /** Columns of `get addresses`. */
 export const addressColumns: readonly Column<AddressItem>[] = [

@@ -16,7 +16,14 @@ import type {
   StatusResource,
   WhyResource,
 } from '../api/resources.ts'
-import type { EventList, EventQuery, PlanHistory, SiteResource, VolumeList } from '../api/site-resources.ts'
+import type {
+  ControllerList,
+  EventList,
+  EventQuery,
+  PlanHistory,
+  SiteResource,
+  VolumeList,
+} from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -132,6 +139,11 @@ export class MusterClient {
   /** The overlay addresses and their nodes. */
   addresses(options?: RequestOptions): Promise<AddressList> {
     return this.#session(options).call('GET /v1/addresses')
+  }
+
+  /** The loops of the agent, and whether they work. */
+  controllers(options?: RequestOptions): Promise<ControllerList> {
+    return this.#session(options).call('GET /v1/controllers')
   }
 
   /** The local volumes and their nodes. */

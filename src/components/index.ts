@@ -21,7 +21,6 @@ import { createOverlayDevice, kernelEnds } from '../adapters/tun/overlay-device.
 import { kernelDialer } from '../adapters/tun/relay-dialer.ts'
 import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
-import { sharedApiAddress } from './api-address.ts'
 import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
@@ -160,7 +159,6 @@ export interface Components {
 
 export { tokenPrimitives } from '../adapters/crypto.ts'
 export type { OperatorGate } from '../adapters/libp2p/index.ts'
-export { isStreamFault } from '../adapters/libp2p/index.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat, Logger } from '../adapters/log.ts'
 
@@ -366,7 +364,11 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       run: runProgram,
       apiAddress:
         config.k3s.apiAddress &&
-        sharedApiAddress({ services, exec: runProgram }, config.k3s.apiAddress, root),
+        (await import('./api-address.ts')).sharedApiAddress(
+          { services, exec: runProgram },
+          config.k3s.apiAddress,
+          root,
+        ),
       notifier: createServiceNotifier(),
       self,
       facts,

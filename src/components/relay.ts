@@ -8,7 +8,6 @@ import { startFrameRelay } from '../adapters/tun/frame-relay.ts'
 import { errorText, MusterError } from '../errors/index.ts'
 import { serveWebSockets } from '../system/web-socket.ts'
 
-export { isStreamFault } from '../adapters/libp2p/stream-fault.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat } from '../adapters/log.ts'
 

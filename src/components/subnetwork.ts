@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { tokenPrimitives } from '../adapters/crypto.ts'
 import { identityFromSeed } from '../adapters/crypto/identity.ts'
 import type { Logger } from '../adapters/log.ts'
@@ -12,6 +11,7 @@ import type { Network, NetworkEvent } from '../core/ports.ts'
 import { utf8 } from '../core/token/primitives.ts'
 import { errorText } from '../errors/index.ts'
 import { readIfThere, writeDurably } from '../system/files.ts'
+import { aborted } from '../system/time.ts'
 
 // Kairos' `p2p.network_id` splits the machines of one token into clusters that never meet (docs/decisions/0032). The id is
 // mixed into the keys of links. Releases before 0.3.0 ignore it, so their clusters use the plain keys, forever.
@@ -44,8 +44,8 @@ export interface Subnetwork {
   readonly listenMs: number
   /** Whether an event is about a scout that this node has nothing to tell, and must not count as a machine. */
   isOfScout(event: NetworkEvent): boolean
-  /** Looks for a cluster that ignores the id until this node has a plan, and restarts the agent to join one. */
-  watch(agent: { hasPlan(): boolean; restart(): void }, end: AbortSignal): void
+  /** On a new machine with an id: looks for a cluster that ignores it, and restarts the agent to join one. Never rejects. */
+  readonly search?: (until: AbortSignal, restart: () => void) => Promise<void>
 }
 
 /** Decides which id is in effect. A node with a plan keeps the one with which it joined. */
@@ -70,6 +70,18 @@ export async function openSubnetwork(init: SubnetworkInit): Promise<Subnetwork> 
   const scoutId = identityFromSeed(seed).nodeId
   const isOurs = ({ facts, specKeys }: MemberRecord): boolean =>
     announced(facts.version).level < 3 || specKeys['network'] === digest
+  const search = async (until: AbortSignal, restart: () => void): Promise<void> => {
+    const reason = 'NetworkIdIgnored'
+    try {
+      await scout(await init.createScout(seed), isOurs, until)
+      if (until.aborted) return
+      logger.info({ reason }, 'an existing cluster ignores p2p.network_id: restarting to join it')
+      await writeDurably(path, '', 0o600)
+      restart()
+    } catch (error) {
+      logger.warn({ reason }, `cannot look for an older cluster: ${errorText(error)}`)
+    }
+  }
   return {
     linkSecret: (secret) => subnetworkSecret(secret, id),
     ignored,
@@ -77,21 +89,7 @@ export async function openSubnetwork(init: SubnetworkInit): Promise<Subnetwork> 
     isOfScout: (event) =>
       (event.kind === 'message' ? event.from : 'peer' in event && event.peer) === scoutId &&
       (ignored === undefined || !hasPlan),
-    watch: (agent, end) => {
-      if (!isScouting) return
-      const look = async (): Promise<void> => {
-        if (!(await scout(await init.createScout(seed), isOurs, () => end.aborted || agent.hasPlan()))) return
-        logger.info(
-          { reason: 'NetworkIdIgnored' },
-          'an existing cluster ignores p2p.network_id: restarting to join it',
-        )
-        await writeDurably(path, '', 0o600)
-        agent.restart()
-      }
-      look().catch((error: unknown) =>
-        logger.warn({ reason: 'NetworkIdIgnored' }, `cannot look for an older cluster: ${errorText(error)}`),
-      )
-    },
+    ...(isScouting && { search }),
   }
 }
 
@@ -106,13 +104,13 @@ export function subnetworkSecret(secret: Uint8Array, id: string): Uint8Array {
   )
 }
 
-/** Whether a peer on this network shows a matching record before the search is over. */
+/** Resolves when a peer on this network shows a matching record, or the signal aborts. */
 async function scout(
   network: Network,
   matches: (record: MemberRecord) => boolean,
-  isOver: () => boolean,
-): Promise<boolean> {
-  const search = { isFound: false }
+  until: AbortSignal,
+): Promise<void> {
+  const found = Promise.withResolvers<void>()
   try {
     await network.start((event) => {
       if (event.kind === 'peer-up') network.send(event.peer, { kind: 'records-request', ids: [event.peer] })
@@ -120,11 +118,10 @@ async function scout(
       const { message, from } = event
       const records =
         message.kind === 'hello' ? [message.record] : message.kind === 'gossip' ? message.records : []
-      search.isFound ||= records.some(({ record }) => record.nodeId === from && matches(record))
+      if (records.some(({ record }) => record.nodeId === from && matches(record))) found.resolve()
     })
-    while (!search.isFound && !isOver()) await sleep(200, undefined, { ref: false })
+    await Promise.race([found.promise, aborted(until)])
   } finally {
     await network.stop()
   }
-  return !isOver()
 }

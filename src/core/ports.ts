@@ -329,8 +329,6 @@ export interface MachineSystem {
   want(intent: SystemIntent): void
   /** Reports are handed to `onReport` when they change, at least one for each intent. */
   watch(onReport: (report: SystemReport) => void): void
-  /** Ends the work in the background. What is on the disk already is used again after the next start. */
-  stop(): Promise<void>
 }
 
 /** The target of a rollout. */

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+
 /** The clocks and a sleep, which tests replace. */
 export interface Time {
   /** Whole milliseconds of a monotonic clock. */
@@ -23,4 +25,28 @@ export const realTime: Time = {
       const timer = setTimeout(wake, ms).unref()
       signal?.addEventListener('abort', wake)
     }),
+}
+
+/** Calls `work` after a while, unless the returned function is called first. */
+export function later(time: Time, ms: number, work: () => void): () => void {
+  const cancelled = new AbortController()
+  void time.sleep(ms, cancelled.signal).then(() => cancelled.signal.aborted || work())
+  return () => cancelled.abort('cancelled')
+}
+
+/** The result, or undefined if it takes longer. */
+export function within<T>(time: Time, ms: number, result: Promise<T>): Promise<T | undefined> {
+  const { promise, resolve } = Promise.withResolvers<undefined>()
+  return Promise.race([result, promise]).finally(later(time, ms, () => resolve(undefined)))
+}
+
+/** Like `AbortSignal.timeout`. */
+export function timeout(time: Time, ms: number): AbortSignal {
+  const over = new AbortController()
+  later(time, ms, () => over.abort())
+  return over.signal
+}
+
+export async function aborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort')
 }

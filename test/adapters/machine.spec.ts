@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createClock } from '../../src/adapters/clock.ts'
 import { runProgram } from '../../src/adapters/exec.ts'
 import { localNetworks, readFacts } from '../../src/adapters/facts.ts'
 import { fetchBytes } from '../../src/adapters/fetch.ts'
 import { birthCodec } from '../../src/core/identity/birth.ts'
+import { realTime } from '../../src/system/time.ts'
 
 describe('fetchBytes', () => {
   it('says what cannot be fetched without the secrets of its URL', async () => {
@@ -91,9 +91,9 @@ describe('runProgram', () => {
   })
 })
 
-describe('createClock', () => {
+describe('realTime', () => {
   it('gives whole milliseconds that do not go back', async () => {
-    const clock = createClock()
+    const clock = realTime
     const before = clock.now()
     await sleep(5)
     expect(Number.isInteger(before)).toBe(true)

@@ -4,14 +4,18 @@
 import { describe, expect, it } from 'vitest'
 import { Agent } from '../../src/agent/agent.ts'
 import type { AgentComponents } from '../../src/agent/agent.ts'
+import type { K3sSteps } from '../../src/agent/local-k3s.ts'
 import type { Effect } from '../../src/core/effect.ts'
 import type { Input } from '../../src/core/input.ts'
-import type { AccessList, NetworkEvent } from '../../src/core/ports.ts'
+import type { AccessList, MachineSystem, NetworkEvent } from '../../src/core/ports.ts'
 import { hex } from '../../src/core/token/primitives.ts'
 import { MusterError } from '../../src/errors/index.ts'
+import { realTime } from '../../src/system/time.ts'
+import { runControllers } from '../support/controllers.ts'
 
 interface World {
   readonly agent: Agent
+  readonly start: () => Promise<unknown>
   /** What was done, in order. */
   readonly done: string[]
   readonly inputs: Input[]
@@ -47,7 +51,7 @@ function world(failures: Failures = {}): World {
     done.push(name)
   }
   const components = {
-    clock: { now: () => performance.now() },
+    time: realTime,
     node: {
       handle: (input: Input) => inputs.push(input),
       drain: () => effects.splice(0),
@@ -77,15 +81,16 @@ function world(failures: Failures = {}): World {
       },
       observe: failures.observe ?? (() => new Promise(() => undefined)),
     },
-    system: { watch: () => undefined, stop: act('system stop') },
+    system: { watch: () => undefined },
     logger: { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined },
-  } as unknown as AgentComponents
+  } as unknown as AgentComponents & { distribution: K3sSteps; system: MachineSystem }
   const agent = new Agent(components)
   const ask = (...more: Effect[]): void => {
     effects = [...effects, ...more]
     void agent.request({ kind: 'leave', cancel: true })
   }
-  return { agent, done, inputs, ask, hear: () => hear() }
+  const start = async () => runControllers(await agent.start(components.distribution, components.system))
+  return { agent, start, done, inputs, ask, hear: () => hear() }
 }
 
 async function until(condition: () => boolean): Promise<void> {
@@ -93,8 +98,8 @@ async function until(condition: () => boolean): Promise<void> {
 }
 
 it('tells the network who may come in, after the disk', async () => {
-  const { agent, done, ask } = world()
-  await agent.start()
+  const { agent, start, done, ask } = world()
+  await start()
   ask(
     persist,
     { kind: 'door', door: { banned: ['thief'], members: [] } },
@@ -108,17 +113,17 @@ it('tells the network who may come in, after the disk', async () => {
 describe('a disk that fails', () => {
   it('is waited for when it is full: nothing is said before it is written', async () => {
     let full = true
-    const { agent, done, inputs, ask, hear } = world({
+    const { agent, start, done, inputs, ask, hear } = world({
       persist: () => (full ? new MusterError('ERR_STATE_FULL', { path: '/x' }) : undefined),
     })
-    await agent.start()
+    await start()
     ask(persist, send)
     await until(() => agent.storeFailure !== undefined)
     expect(agent.storeFailure).toMatch(/^ERR_STATE_FULL/)
     expect(done).not.toContain('send')
     // A watchdog sees that it lives: killed, it would not come up again while the disk is full.
-    const { turns } = agent
-    await until(() => agent.turns > turns)
+    const { heartbeats } = agent
+    await until(() => agent.heartbeats > heartbeats)
     // Whoever asks is told, and surprised by nothing later.
     const leave = { kind: 'leave', cancel: false } as const
     expect(await agent.request(leave)).toMatchObject({ accepted: false, reason: 'CannotWrite' })
@@ -138,8 +143,8 @@ describe('a disk that fails', () => {
 
   it('is no reason to be silent when it is full and nobody waits for what is written', async () => {
     let error: Error | undefined = new MusterError('ERR_STATE_FULL', { path: '/x' })
-    const { agent, done, ask } = world({ persist: () => error })
-    await agent.start()
+    const { agent, start, done, ask } = world({ persist: () => error })
+    await start()
     ask({ ...persist, optional: true }, send)
     await until(() => done.includes('send'))
     expect(agent.storeFailure).toBeUndefined()
@@ -157,13 +162,13 @@ describe('a disk that fails', () => {
 
   it('ends the agent when nobody knows what it holds now: no word, no second try', async () => {
     let tries = 0
-    const { agent, done, ask } = world({
+    const { agent, start, done, ask } = world({
       persist: () => {
         tries += 1
         return new MusterError('ERR_STATE_UNSURE', { path: '/x', detail: 'EIO' })
       },
     })
-    await agent.start()
+    await start()
     ask(persist, send)
     expect(await agent.failure).toMatchObject({ code: 'ERR_STATE_UNSURE' })
     ask(persist, send)
@@ -175,8 +180,8 @@ describe('a disk that fails', () => {
 
 describe('a change of the links', () => {
   it('is told to the overlay and to the core', async () => {
-    const { agent, done, inputs } = world()
-    await agent.start()
+    const { agent, start, done, inputs } = world()
+    await start()
     expect(done).toEqual(['links changed'])
     await until(() => inputs.includes(machineChanged))
     await agent.stop()
@@ -186,13 +191,13 @@ describe('a change of the links', () => {
 describe('a look at k3s that fails', () => {
   it('is made again', async () => {
     let looks = 0
-    const { agent, inputs } = world({
+    const { agent, start, inputs } = world({
       observe: () => {
         looks += 1
         return looks === 1 ? Promise.reject(new Error('half a file')) : Promise.resolve({ ready: true })
       },
     })
-    await agent.start()
+    await start()
     await until(() => inputs.some(({ kind }) => kind === 'k3s-observed'))
     await agent.stop()
   })
@@ -200,8 +205,8 @@ describe('a look at k3s that fails', () => {
 
 describe('the end of a quarantine', () => {
   it('writes the machine of now down before the core goes on with the key', async () => {
-    const { agent, done, inputs, ask } = world()
-    await agent.start()
+    const { agent, start, done, inputs, ask } = world()
+    await start()
     ask({ kind: 'identity', verdict: 'keep', reason: 'the voters heard nothing' })
     await until(() => inputs.some(({ kind }) => kind === 'identity-kept'))
     expect(done).toContain('keep')
@@ -209,8 +214,8 @@ describe('the end of a quarantine', () => {
   })
 
   it('stops k3s, puts the state aside and ends the agent when the key is another machine\u2019s', async () => {
-    const { agent, done, ask } = world()
-    await agent.start()
+    const { agent, start, done, ask } = world()
+    await start()
     ask({ kind: 'identity', verdict: 're-key', reason: 'the original is alive' })
     expect(await agent.failure).toMatchObject({
       code: 'ERR_IDENTITY_CLONED',

@@ -1,29 +1,16 @@
 // Proves that only servers of an active cluster take part in holding the API's address, what people are told about it,
 // and that the kubeconfig names it.
-import type { NetworkToken } from '../../src/core/token/token.ts'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { clusterFeature } from '../../src/agent/features/cluster/index.ts'
 import { callAgent } from '../../src/api/call.ts'
-import type { ApiComponents } from '../../src/agent/api/server.ts'
-import { ApiServer } from '../../src/agent/api/server.ts'
 import { ApiAddressController } from '../../src/agent/features/api-address/index.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { ApiAddressBlocker, ApiAddressPlace } from '../../src/core/ports.ts'
+import { contextWith, runControllers, serveRoutes, statusOfView } from '../support/controllers.ts'
 import { VirtualCluster } from '../support/virtual-cluster.ts'
-
-/** No test here joins a network. */
-const token: NetworkToken = {
-  version: 1,
-  name: 'test',
-  secret: new Uint8Array(32),
-  operatorKey: 'none',
-  addresses4: '10.144.0.0/16',
-  bootstrapPeers: [],
-}
+import { VirtualTime } from '../support/virtual-time.ts'
 
 const address = '192.0.2.10'
 let before: NodeView
@@ -45,13 +32,14 @@ beforeAll(() => {
 let calls: string[] = []
 let place: ApiAddressPlace = { kind: 'nowhere' }
 let blocker: ApiAddressBlocker | undefined
+let time: VirtualTime
 let view: NodeView
-const keepers: ApiAddressController[] = []
 
 /** A keeper that has looked once. */
 async function keeperOf(seen: NodeView): Promise<ApiAddressController> {
   view = seen
   calls = []
+  time = new VirtualTime()
   const port = {
     address,
     takePart: async () => {
@@ -62,14 +50,13 @@ async function keeperOf(seen: NodeView): Promise<ApiAddressController> {
     find: async () => place,
   }
   const logger = { info: () => undefined, warn: () => undefined } as never
-  const keeper = new ApiAddressController({ port, view: () => view, logger })
-  keepers.push(keeper)
-  await keeper.start()
+  const keeper = new ApiAddressController({ view: () => view, logger, now: () => time.now() }, port)
+  runControllers([keeper], time)
+  await time.pass(0)
   return keeper
 }
 
 afterEach(() => {
-  for (const keeper of keepers.splice(0)) keeper.stop()
   place = { kind: 'nowhere' }
   blocker = undefined
 })
@@ -91,7 +78,8 @@ it('nobody takes part before the cluster is active, then only servers', async ()
 it('a server that the newest plan makes a worker gives the address away within a second or so', async () => {
   await keeperOf(server)
   view = worker
-  await vi.waitFor(() => expect(calls).toEqual(['take part', 'give away']), 5_000)
+  await time.pass(1_000)
+  expect(calls).toEqual(['take part', 'give away'])
 })
 
 const missing = { reason: 'KeepalivedMissing', message: 'It is not installed.', hint: 'Install it.' }
@@ -146,27 +134,17 @@ describe('people are told', () => {
 })
 
 it('the kubeconfig leads to the address, unless clients would refuse it', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'muster-kubeconfig-'))
-  const socketPath = join(directory, 'agent.sock')
-  const components = {
+  view = server
+  const context = contextWith({
     agent: { view: () => view },
-    network: { peers: () => [], nextCallInMs: () => undefined },
-    keeper: { drains: [] },
-    backups: {},
+    status: () => statusOfView(view),
     distribution: { kubeconfig: async (url: string) => url },
-    apiAddress: await keeperOf(server),
-  }
-  const init = { socketPath, token, imageKeys: [] }
-  const api = new ApiServer(components as unknown as ApiComponents, init)
-  await api.start()
-  try {
-    const kubeconfig = () => callAgent(socketPath, 'GET', '/v1/kubeconfig')
-    expect(await kubeconfig()).toMatchObject({ kubeconfig: `https://${address}:6443` })
-    const { address4 } = assignmentOf(server.chain.newest!.plan.body, server.self)!
-    view = { ...server, spec: defaultSpec }
-    expect(await kubeconfig()).toMatchObject({ kubeconfig: `https://${address4}:6443` })
-  } finally {
-    await api.stop()
-    rmSync(directory, { recursive: true })
-  }
+    apiAddress: { address },
+  })
+  const socketPath = await serveRoutes(clusterFeature(context, {} as never).routes)
+  const kubeconfig = () => callAgent(socketPath, 'GET', '/v1/kubeconfig')
+  expect(await kubeconfig()).toMatchObject({ kubeconfig: `https://${address}:6443` })
+  const { address4 } = assignmentOf(server.chain.newest!.plan.body, server.self)!
+  view = { ...server, spec: defaultSpec }
+  expect(await kubeconfig()).toMatchObject({ kubeconfig: `https://${address4}:6443` })
 })

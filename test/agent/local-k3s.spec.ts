@@ -6,7 +6,9 @@ import type { LoopNode } from '../../src/agent/event-loop.ts'
 import { EventLoop } from '../../src/agent/event-loop.ts'
 import type { Input } from '../../src/core/input.ts'
 import type { K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
+import { realTime } from '../../src/system/time.ts'
 import { blank } from '../core/k3s/support.ts'
+import { runControllers } from '../support/controllers.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -31,7 +33,13 @@ function watched(observe: () => Promise<K3sObservation>, run?: () => Promise<K3s
     observe: vi.fn(observe),
     run: run ?? (async () => ({ kind: 'done' as const, step: step.kind })),
   }
-  const k3s = new LocalK3s({ distribution, logger, eventLoop, onInput: () => void eventLoop.take(0) })
+  const k3s = new LocalK3s({
+    time: realTime,
+    distribution,
+    logger,
+    eventLoop,
+    onInput: () => void eventLoop.take(0),
+  })
   /** Whether the core was told last that k3s is ready; undefined: that nobody can see it. */
   const ready = (): boolean | undefined => {
     const last = heard.findLast((input) => input.kind === 'k3s-observed')?.observation
@@ -45,7 +53,7 @@ const seen = async (): Promise<K3sObservation> => ({ ...blank, ready: true })
 it('a disk that drops out ends what was seen, and is logged once until it is back', async () => {
   let isGone = false
   const { k3s, log, ready } = watched(() => (isGone ? Promise.reject(new Error('EIO')) : seen()))
-  void k3s.watch()
+  runControllers([k3s])
   await vi.advanceTimersByTimeAsync(10_000)
   expect(ready()).toBe(true)
 
@@ -61,7 +69,6 @@ it('a disk that drops out ends what was seen, and is logged once until it is bac
   await vi.advanceTimersByTimeAsync(2_000)
   expect(ready()).toBe(true)
   expect(log).toHaveLength(2)
-  k3s.stop()
 })
 
 it('a look that hangs is given up, and none begins beside it', async () => {
@@ -70,7 +77,7 @@ it('a look that hangs is given up, and none begins beside it', async () => {
   const { k3s, log, ready, distribution } = watched(() =>
     ++looks === 2 ? new Promise((resolve) => (answer = resolve)) : seen(),
   )
-  void k3s.watch()
+  runControllers([k3s])
   await vi.advanceTimersByTimeAsync(10_000)
   expect(ready()).toBe(true)
   await vi.advanceTimersByTimeAsync(3 * minuteMs)
@@ -83,7 +90,6 @@ it('a look that hangs is given up, and none begins beside it', async () => {
   await vi.advanceTimersByTimeAsync(1)
   expect(ready()).toBe(true)
   expect(distribution.observe).toHaveBeenCalledTimes(2)
-  k3s.stop()
 })
 
 it('a step that fails again and again is logged when it begins, when its error changes, and when it works', async () => {

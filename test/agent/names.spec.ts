@@ -7,10 +7,11 @@ import { mergePatch } from '../../simulations/k3s-contract/api.ts'
 import { writeHostsFile } from '../../src/adapters/hosts-file.ts'
 import { writeCoreDns } from '../../src/adapters/k3s/coredns.ts'
 import type { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
-import { NameController } from '../../src/agent/features/names/index.ts'
+import { namesFeature } from '../../src/agent/features/names/index.ts'
 import type { NodeGlance } from '../../src/core/node.ts'
 import { node } from '../core/planner/site.ts'
 import { running } from '../core/status/support.ts'
+import { contextWith, onePass } from '../support/controllers.ts'
 
 const [one, two] = [
   { name: 'h1', address: '10.144.0.1' },
@@ -92,7 +93,12 @@ describe('a node', () => {
       onNode: async ({ length }: readonly unknown[]) => void (counts.onNode = length),
       inPods: async ({ length }: readonly unknown[]) => void (counts.inPods = length),
     }
-    await new NameController({ service, isEnabled, view, logger: { warn: () => undefined } }).sync()
+    const context = contextWith({
+      kubernetes: { names: service },
+      config: { hasNames: isEnabled },
+      glance: view,
+    })
+    await namesFeature(context).controllers![0]!.reconcile(onePass)
     return counts
   }
 

@@ -8,6 +8,8 @@ import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { signRequest } from '../../src/components/keys.ts'
 import type { BootJob } from '../../src/components/netboot.ts'
 import { configForNewMachine, readConfig } from '../../src/config/index.ts'
+import { realTime } from '../../src/system/time.ts'
+import { runControllers } from '../support/controllers.ts'
 
 const { token, operatorKey } = newNetwork({ name: 'shop' })
 const terms = { machines: 2, seconds: 60, macs: [] }
@@ -26,6 +28,8 @@ function node(more = '') {
     membership: { members },
   }
   const netboot = new Netboot({
+    now: () => realTime.now(),
+    signal: new AbortController().signal,
     view: () => view as never,
     token: readToken(token),
     crypto: createCrypto({ identity: identityFromSeed(generateSeed()) }),
@@ -37,6 +41,7 @@ function node(more = '') {
       return { serving: {} as never, ended, stop }
     },
   })
+  runControllers([netboot])
   const request = (key = operatorKey, changes = {}) => {
     const { networkId, nodeId, nonce } = netboot.status()
     const { signer, signature } = signRequest(

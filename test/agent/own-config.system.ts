@@ -1,5 +1,7 @@
 // Proves that a real agent which cannot start with the configuration of an order goes on with the former one at once, in the
 // same process: nobody has to start it again.
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,7 +43,7 @@ it('knows the token that a rollout brought, and that of the replaced file if it 
 
 describe.skipIf(!canNetns)('an agent (skipped without root and network namespaces)', () => {
   it(
-    'that cannot start with an ordered configuration goes back by itself',
+    'that cannot start with an ordered configuration goes back by itself, and ends although a controller hangs',
     async () => {
       const root = mkdtempSync(join(tmpdir(), 'muster-own-config-'))
       const lab = await createNetLab('muster-own', [{ ipv4: '10.9.0.1/24' }])
@@ -52,6 +54,8 @@ describe.skipIf(!canNetns)('an agent (skipped without root and network namespace
         const { release, pieces } = configRelease(textOf(4720), 'today')
         await site.prepare(release, pieces.get(release.id)!)
         await site.tryNext('', null)
+        // Reading it blocks a thread forever, as a dead disk does.
+        execFileSync('mkfifo', [join(root, 'etc/hosts')])
         const other = lab.host(0).spawn(process.execPath, ['-e', listener])
         await other.until('its port', (line) => line as object)
         const agent = lab.host(0).node(main, 'agent', '--root', root, '--services', 'process')
@@ -66,6 +70,8 @@ describe.skipIf(!canNetns)('an agent (skipped without root and network namespace
         const ask = (): Promise<unknown> => callAgent<SiteConfigResource>(socket, 'GET', '/v1/site-config')
         await expect.poll(() => ask().catch(() => undefined), patience).toMatchObject({ text: textOf(4710) })
         expect(agent.child.exitCode).toBeNull()
+        agent.child.kill()
+        expect(await once(agent.child, 'exit')).toEqual([null, 'SIGTERM'])
       } finally {
         await lab.close()
         rmSync(root, { recursive: true, force: true })

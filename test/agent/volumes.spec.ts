@@ -61,10 +61,10 @@ function newSite() {
     const inventory = new VolumeInventory({
       volumes: new Volumes(layoutUnder(join(root, self)), { ask }),
       cache: new JsonCache(join(root, `${self}.json`)),
-      ...{ view, now: () => world.now, logger: { warn: () => undefined } },
+      glance: view,
+      now: () => world.now,
     })
-    // With an aborted signal, it polls once.
-    return () => inventory.run(AbortSignal.abort()).then(() => volumesAvailable(inventory.items(view())))
+    return () => inventory.reconcile().then(() => volumesAvailable(inventory.items(view())))
   }
   return { world, start, data: join(root, 'h2', path) }
 }

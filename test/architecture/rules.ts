@@ -19,6 +19,7 @@ export type RuleName =
   | 'file-name'
   | 'import-extension'
   | 'text-read'
+  | 'timer-loop'
   | 'routes-in-client'
   | 'client-without-terminal'
 
@@ -183,8 +184,32 @@ const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/(agent\/)?api\//
 export function findViolations(tree: SourceTree): readonly Violation[] {
   return [...tree].flatMap(([path, text]) => [
     ...checkFile(parseSource(path, text)),
+    ...checkTimers(path, text),
     ...checkClientBoundary(path, text),
   ])
+}
+
+/** The waits outside the runtime, by file below `src/agent`. Each ends with the request or the step that began it. */
+const waits: Readonly<Record<string, readonly string[]>> = {
+  'agent.ts': ['the event loop, whose failure must end the process', 'a write that blocks it'],
+  'chunk-fetcher.ts': ['a slow peer', 'the next round for a chunk'],
+  'failed-starts.ts': ['the exit after a failed start'],
+  'features/backups/controller.ts': ['a request for a backup'],
+  'features/clock/controller.ts': ['a start of k3s'],
+  'features/nodes/demotion.ts': ['the removal of an etcd member'],
+  'features/site/index.ts': ['the next line for a watcher'],
+  'features/site/observer.ts': ['the expiry of reports', 'the expiry of support files'],
+  'features/status/index.ts': ['the next line for a watcher'],
+}
+
+/** Any timer can be made into a loop, so each one has to be listed. */
+function checkTimers(file: string, text: string): Violation[] {
+  if (!/^src\/(agent\/(?!runtime\/)|components\/)/.test(file)) return []
+  const found = text.match(/\b(setInterval|setTimeout|setImmediate|sleep|later)\(|node:timers/g) ?? []
+  if (found.length <= (waits[file.replace('src/agent/', '')]?.length ?? 0)) return []
+  return [
+    { rule: 'timer-loop', file, detail: `uses \`${found.at(-1)}\`: a loop of the agent is a controller` },
+  ]
 }
 
 /** The command line reaches an agent only through the client, and the client knows no command line. */

@@ -17,7 +17,10 @@ describe('completion', () => {
 
   const answers: readonly (readonly [line: string, expected: readonly string[]])[] = [
     ['muster st', ['start', 'status']],
-    ['muster get ', ['addresses', 'conditions', 'members', 'nodes', 'peers', 'plan', 'volumes']],
+    [
+      'muster get ',
+      ['addresses', 'conditions', 'controllers', 'members', 'nodes', 'peers', 'plan', 'volumes'],
+    ],
     ['muster status --w', ['--watch']],
     [
       'muster lab up --network ',

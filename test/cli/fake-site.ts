@@ -6,7 +6,6 @@ import { newNetwork } from '../../src/client/operator.ts'
 import { Intake } from '../../src/agent/features/releases/intake.ts'
 import type {
   SignedRequestBody,
-  ReleaseEvent,
   RolloutItem,
   RolloutResource,
   SiteConfigResource,
@@ -19,8 +18,8 @@ import { hasTarget, rolloutOf } from '../../src/core/model/rollout.ts'
 import type { RolloutStatement } from '../../src/core/model/statement.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import type { Installations, Releases } from '../../src/core/ports.ts'
-import type { MusterError } from '../../src/errors/index.ts'
-import { errorBody, FakeAgent, type Ran } from './fake-agent.ts'
+import { realTime } from '../../src/system/time.ts'
+import { FakeAgent, type Ran } from './fake-agent.ts'
 
 const { operatorKey } = newNetwork({ name: 'site' })
 
@@ -90,7 +89,9 @@ export class FakeSite {
   readonly orders: RolloutStatement[] = []
   /** What the machine that is asked runs and prepares. */
   installations: Pick<Installations, 'prepare'> = { prepare: () => Promise.resolve() }
-  readonly #intake = new Intake({ prepare: (...words) => this.installations.prepare(...words) })
+  readonly #intake = new Intake({ prepare: (...words) => this.installations.prepare(...words) }, () =>
+    Promise.reject(new Error('there is no registry')),
+  )
 
   async listen(): Promise<void> {
     await this.agent.listen()
@@ -126,9 +127,7 @@ export class FakeSite {
       return void response.end('{}')
     }
     const releases = JSON.parse(await text(request)) as Releases
-    const failed = (error: unknown): ReleaseEvent =>
-      errorBody((error as MusterError).code, (error as Error).message, 1) as ReleaseEvent
-    await this.#intake.receive(releases, response, failed)
+    await this.#intake.receive(releases, response, realTime)
   }
 
   /** Puts a program in the place of `ssh`, which runs the far side on this machine. Returns the PATH that has it. */

@@ -8,7 +8,8 @@ import { zstdDecompressSync } from 'node:zlib'
 import { Decrypter } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { SealInput } from '../../src/adapters/backups/seal.ts'
-import { type ApiComponents, type ApiInit, ApiServer } from '../../src/agent/api/server.ts'
+import { ApiServer, type Handlers } from '../../src/agent/api/server.ts'
+import { backupRoutes } from '../../src/agent/features/backups/index.ts'
 import {
   downloadBackup,
   listBackups,
@@ -20,6 +21,7 @@ import { KeyFile, newOperatorKey, writeOperatorKey } from '../../src/client/oper
 import { Session } from '../../src/client/session.ts'
 import { readDestination } from '../../src/client/ssh/destination.ts'
 import { RemoteAgent } from '../../src/client/ssh/remote-agent.ts'
+import { realTime } from '../../src/system/time.ts'
 import { FakeAgent, muster } from '../cli/fake-agent.ts'
 import { BackupSite, inParts, secrets, siteConfig, snapshotOf, spoil } from '../support/backup-site.ts'
 
@@ -41,10 +43,7 @@ beforeAll(async () => {
   for (const each of [site, other]) {
     await each.pass()
     for (const [index, { backups }] of each.nodes.entries()) {
-      const server = new ApiServer(
-        { backups, agent: {} } as unknown as ApiComponents,
-        { socketPath: socketOf(each, index) } as ApiInit,
-      )
+      const server = new ApiServer(backupRoutes(backups, realTime) as Handlers, socketOf(each, index))
       await server.start()
       servers.push(server)
     }

@@ -1,6 +1,6 @@
 // Proves that the environment files which the k3s manual names reach k3s on a machine, without what would mislead it.
 import { expect, it, onTestFinished } from 'vitest'
-import { configOf } from '../../src/agent/main.ts'
+import { configOf } from '../../src/agent/own-config.ts'
 import { parseEnvironment } from '../../src/config/index.ts'
 import { applyEarly } from '../../src/os/boot/apply.ts'
 import { DirectoryMachine } from '../os/boot/directory-machine.ts'

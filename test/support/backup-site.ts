@@ -2,12 +2,12 @@ import { createHash, randomBytes } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { vi } from 'vitest'
 import { createCrypto } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
 import { BackupController } from '../../src/agent/features/backups/controller.ts'
-import type { Time } from '../../src/system/time.ts'
+import { Runtime } from '../../src/agent/runtime/runtime.ts'
+import { realTime, type Time } from '../../src/system/time.ts'
 import { newOperatorKey, type OperatorKey } from '../../src/client/operator.ts'
 import { type BackupFiles, createBackupFiles, sha256 } from '../../src/components/backups.ts'
 import type { BackupConfig } from '../../src/config/backup.ts'
@@ -50,6 +50,7 @@ export interface SiteNode {
   readonly crypto: Crypto
   readonly log: string[]
   isOn: boolean
+  stopping: AbortController
   /** Its etcd has no quorum. */
   isCutOff: boolean
   specKeys: MemberRecord['specKeys']
@@ -87,8 +88,8 @@ export class BackupSite implements AsyncDisposable {
     wallMs: () => Date.now(),
     // Only a controller's tick waits for the test.
     sleep: (ms, signal) =>
-      ms < 1_000
-        ? sleep(1)
+      ms !== 1_000
+        ? realTime.sleep(ms < 1_000 ? 1 : ms, signal)
         : new Promise((resolve) => {
             this.#sleepers.add(resolve)
             if (signal?.aborted === true) resolve()
@@ -178,7 +179,9 @@ export class BackupSite implements AsyncDisposable {
     Object.assign(node, { isOn: true, specKeys: {} })
     node.files = createBackupFiles({ ...node, config: this.#offsite, logger })
     this.setFreeShare(node, 0.5)
+    const { signal } = (node.stopping = new AbortController())
     node.backups = new BackupController({
+      signal,
       files: node.files,
       crypto: node.crypto,
       distribution: {
@@ -211,11 +214,12 @@ export class BackupSite implements AsyncDisposable {
       time: this.#time,
     })
     node.backups.sharedChunks().serve(async () => undefined)
-    void node.backups.start()
+    new Runtime({ time: this.#time, logger, signal }).start(node.backups)
   }
 
   async stop(node: SiteNode): Promise<void> {
     node.isOn = false
+    node.stopping.abort()
     await node.backups.stop()
   }
 

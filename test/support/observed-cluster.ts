@@ -10,6 +10,7 @@ import type { Statement } from '../../src/core/model/statement.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import { ConditionLog } from '../../src/core/status/condition-log.ts'
 import type { NodeStatus } from '../../src/core/status/types.ts'
+import { realTime } from '../../src/system/time.ts'
 import type { VirtualOptions } from './virtual-cluster.ts'
 import { networkId, VirtualCluster, virtualCrypto } from './virtual-cluster.ts'
 
@@ -146,7 +147,7 @@ export class ObservedCluster {
       entries: () => watched.entries,
       support: async () => ({ status: '', peers: '', config: '', log: `log of ${index}`, k3sLog: '' }),
       scrub,
-      timeMs,
+      time: { ...realTime, wallMs: timeMs },
     })
     return (watched.run = { boots, recorder, observer, status })
   }

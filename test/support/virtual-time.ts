@@ -9,6 +9,10 @@ export class VirtualTime implements Time {
     return this.#now
   }
 
+  get sleepers(): number {
+    return this.#sleepers.size
+  }
+
   wallMs(): number {
     return Date.UTC(2027, 0, 1) + this.#now
   }

@@ -1,3 +1,5 @@
+import type { Time } from '../../system/time.ts'
+
 /** A larger drift between the wall clock and the agent's monotonic clock means that the wall clock was set. */
 const clockStepMs = 1_000
 
@@ -6,17 +8,16 @@ const clockStepMs = 1_000
  * programs.
  */
 export class Dates {
-  readonly #now: () => number
+  readonly #time: Pick<Time, 'now' | 'wallMs'>
   /** Milliseconds from 1970 to instant 0. Kept, so that a moment has the same date in all responses. */
   #zeroMs = Number.NaN
 
-  /** `now`: the time on the agent's own clock. */
-  constructor(now: () => number) {
-    this.#now = now
+  constructor(time: Pick<Time, 'now' | 'wallMs'>) {
+    this.#time = time
   }
 
   addTo<T extends object>(body: T): T {
-    const zeroMs = Date.now() - this.#now()
+    const zeroMs = this.#time.wallMs() - this.#time.now()
     if (!(Math.abs(zeroMs - this.#zeroMs) <= clockStepMs)) this.#zeroMs = zeroMs
     return dated(body, this.#zeroMs) as T
   }

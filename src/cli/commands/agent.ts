@@ -13,6 +13,15 @@ export const configFlags: Readonly<Record<'config' | 'root', Flag>> = {
   root: { type: 'string', value: 'DIR', summary: 'prefix for all paths of the machine' },
 }
 
+/** Work that a stopped agent has left behind gets this long. The next start repeats it. */
+const lingerMs = 500
+
+/** `process.exit` would wait for a thread that is blocked on a file. For systemd, SIGTERM is a clean end too. */
+function exitNow(): void {
+  if (!process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))) process.exit()
+  process.removeAllListeners('SIGTERM').kill(process.pid, 'SIGTERM')
+}
+
 export const agentCommand: Command = {
   path: ['agent'],
   summary: 'Run the agent in the foreground',
@@ -64,5 +73,6 @@ Logs every state change to stderr. Normally started by systemd.`,
       },
       signal,
     )
+    setTimeout(exitNow, lingerMs).unref()
   },
 }

@@ -9,6 +9,7 @@ import {
   addressColumns,
   assignmentColumns,
   conditionColumns,
+  controllerColumns,
   explanationText,
   nodeColumns,
   peerColumns,
@@ -69,6 +70,12 @@ export const getCommands: readonly Command[] = [
     "List this node's conditions",
     (client, options) => client.conditions(options),
     ({ now, items }, view) => formatTable(conditionColumns(now), items, view),
+  ),
+  readCommand(
+    'get controllers',
+    "List the loops of this node's agent, and whether they work",
+    (client, options) => client.controllers(options),
+    ({ items }, view) => formatTable(controllerColumns, items, view),
   ),
   readCommand(
     'get addresses',

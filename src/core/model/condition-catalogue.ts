@@ -1434,4 +1434,18 @@ export const conditionCatalogue = {
       },
     ],
   },
+  ControllersHealthy: {
+    meaning:
+      "Whether all of the agent's loops work. Shown only when one does not; it never affects readiness.",
+    cases: [
+      {
+        status: 'false',
+        reasons: ['Failing', 'Hung'],
+        cause:
+          'A controller has failed for five minutes, or made no progress for ten or more. The others go on.',
+        action:
+          'Fix what `muster get controllers` reports. If one hangs, check the disks and restart the agent.',
+      },
+    ],
+  },
 } as const

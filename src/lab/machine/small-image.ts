@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { encodeRecipes, recipeOf, recipesSection } from '../../components/entry-recipes.ts'
+import { encodeRecipes, recipeOf, recipesSection } from '../../components/netboot.ts'
 import { levelMax } from '../../core/model/level.ts'
 import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'

@@ -3,7 +3,6 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
-import { createClock } from '../../../src/adapters/clock.ts'
 import { runProgram } from '../../../src/adapters/exec.ts'
 import { createLinks } from '../../../src/adapters/netlink/links.ts'
 import type { OverlayEnds, UserspaceOverlay } from '../../../src/adapters/tun/overlay-device.ts'
@@ -13,6 +12,7 @@ import { SessionTable } from '../../../src/adapters/tun/session-table.ts'
 import { TunFile } from '../../../src/adapters/tun/tun-file.ts'
 import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
 import { MusterError } from '../../../src/errors/index.ts'
+import { realTime } from '../../../src/system/time.ts'
 import { seal } from './frames.ts'
 
 /** What the test may ask for. */
@@ -50,7 +50,7 @@ const plainEnds: OverlayEnds = {
 }
 const ends = without === 'offload' ? plainEnds : kernelEnds
 const overlay: UserspaceOverlay = createOverlayDevice(
-  { links: createLinks({ run: runProgram }), clock: createClock(), ends },
+  { links: createLinks({ run: runProgram }), clock: realTime, ends },
   {
     ...{ psk, self, port: Number(port), ...(memory === '' ? {} : { memory }) },
     ...{ relayKey: psk, relayBytesPerSecond: 1e12 },

@@ -1,10 +1,10 @@
-// Proves that an agent loads the code for age, compression and S3 only when it needs it.
+// Proves that an agent loads the code for age, compression, S3 and optional features only when it needs it.
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 
-it('no static import leads from the agent to age, zlib or S3', () => {
+it('no static import leads from the agent to age, zlib, S3 or an optional feature', () => {
   const loaded = new Set([fileURLToPath(new URL('../../../src/agent/main.ts', import.meta.url))])
   for (const file of loaded) {
     if (!file.startsWith('/')) continue
@@ -16,4 +16,7 @@ it('no static import leads from the agent to age, zlib or S3', () => {
   const matching = (pattern: RegExp): readonly string[] => [...loaded].filter((name) => pattern.test(name))
   expect(matching(/adapters\/backups\/store\.ts$/)).toHaveLength(1)
   expect(matching(/^(age-encryption|node:zlib|@noble|@scure)|\/s3\.ts$/)).toEqual([])
+  expect(matching(/api-address\/|features\/(manifests|metrics|witness)|os\/netboot|channel-poller/)).toEqual(
+    [],
+  )
 })

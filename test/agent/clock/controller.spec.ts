@@ -4,6 +4,8 @@ import { clockAgreed } from '../../../src/agent/features/clock/conditions.ts'
 import { ClockController } from '../../../src/agent/features/clock/controller.ts'
 import type { RememberedTime } from '../../../src/agent/features/clock/memory.ts'
 import type { ClockReport } from '../../../src/core/model/time-choice.ts'
+import { realTime } from '../../../src/system/time.ts'
+import { runControllers } from '../../support/controllers.ts'
 
 const dayMs = 24 * 3_600_000
 const rightMs = Date.UTC(2027, 0, 1)
@@ -29,7 +31,7 @@ beforeEach(() => {
 })
 afterEach(() => void vi.useRealTimers())
 
-function boot(self: string, machine: Machine): ClockController {
+function boot(self: string, machine: Machine, stop = new AbortController()): ClockController {
   const controller = new ClockController({
     wall: {
       builtAtMs,
@@ -41,7 +43,9 @@ function boot(self: string, machine: Machine): ClockController {
         machine.offsetMs = timeMs - Date.now()
       },
     },
-    exchange: {
+    time: realTime,
+    signal: stop.signal,
+    clocks: {
       serve: (report) => reports.set(self, report),
       read: async (peer) => {
         const report = reports.get(peer)
@@ -54,7 +58,7 @@ function boot(self: string, machine: Machine): ClockController {
     now: () => Date.now() - rightMs,
     logger: { warn: () => undefined, debug: () => undefined },
   })
-  controller.start()
+  runControllers([controller], realTime, stop)
   return controller
 }
 
@@ -162,8 +166,8 @@ it('during an upgrade, the first new server does not give its wrong time to a wo
 })
 
 it('an agent that stops does not start k3s', async () => {
-  const controller = boot('a', { offsetMs: -rightMs })
-  const opened = controller.beforeK3s()
-  controller.stop()
+  const stop = new AbortController()
+  const opened = boot('a', { offsetMs: -rightMs }, stop).beforeK3s()
+  stop.abort()
   expect(await opened).toBe(false)
 })

@@ -39,7 +39,6 @@ function rig(
     version: async () => '',
   }
   const k3s = new TimedK3s({
-    distribution: inner,
     repair: {
       inspect: async () => ({ certificates: [authority], hasJumped: false, ...findings }),
       renewServingSecret: async () => ++seen.renewals > 0,
@@ -49,7 +48,7 @@ function rig(
     planHash: () => seen.plan,
     now: () => seen.elapsedMs,
     logger: { warn: () => undefined },
-  }).distribution()
+  }).around(inner)
   return { k3s, seen, end: async () => (await k3s.observe()).certificatesEnd }
 }
 

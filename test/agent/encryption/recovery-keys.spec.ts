@@ -13,6 +13,7 @@ import type { Crypto } from '../../../src/core/model/crypto.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import type { MachineProtection } from '../../../src/core/model/protection.ts'
 import type { SiteResponder } from '../../../src/core/model/site-ports.ts'
+import { realTime } from '../../../src/system/time.ts'
 
 interface TestNode {
   readonly id: string
@@ -54,6 +55,7 @@ async function addNode(isEncrypted: boolean): Promise<TestNode> {
   const store = await RecordStore.open(join(directory, id))
   let respond: SiteResponder
   const keys = new RecoveryKeys({
+    time: realTime,
     ...{ self: id, store, crypto, plan, now: () => now },
     connected: () => online.flatMap((node) => (node.id === id ? [] : node.id)),
     own: isEncrypted

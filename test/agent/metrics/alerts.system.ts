@@ -45,6 +45,7 @@ function exported(site: ObservedCluster, more: Partial<MetricsInput> = {}): stri
     certificates: [{ path: 'a.crt', kind: 'leaf', fromMs: 0, untilMs: 365 * dayMs }],
     overlay: new OverlayTotals(),
     events: new Map(),
+    controllers: [{ name: 'k3s', state: 'idle', passes: 1, failures: 0, lastError: '' }],
     ...more,
   })
 }
@@ -94,7 +95,7 @@ const faults: Readonly<Record<string, () => string>> = {
     const { chain, membership } = site.view(0)
     const survey = surveyOf(chain.newest!.plan, membership, {})
     site.host(0).surroundings = {
-      backedUp: backedUp({ survey, hasOperator: true, ageMs: dayMs, shortForMs: 0 }),
+      conditions: [backedUp({ survey, hasOperator: true, ageMs: dayMs, shortForMs: 0 })],
     }
   }),
   MusterCertificateExpiring: () =>

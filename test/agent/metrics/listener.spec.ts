@@ -3,10 +3,12 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, it, vi } from 'vitest'
-import { serveMetrics } from '../../../src/agent/features/metrics/index.ts'
+import { metricsFeature } from '../../../src/agent/features/metrics/index.ts'
 import { OverlayTotals } from '../../../src/agent/features/metrics/overlay-totals.ts'
 import { readConfig } from '../../../src/config/index.ts'
 import type { OverlayState } from '../../../src/core/overlay/intent.ts'
+import { realTime } from '../../../src/system/time.ts'
+import { contextWith, runControllers, silent } from '../../support/controllers.ts'
 import { ObservedCluster } from '../../support/observed-cluster.ts'
 
 it.each([
@@ -28,27 +30,33 @@ it('waits for a port that is in use, and then serves only /metrics', async () =>
   await once(other, 'listening')
   const { port } = other.address() as AddressInfo
   const site = ObservedCluster.active({ count: 1 })
-  const input = {
-    view: site.view(0),
-    status: site.status(0),
-    timeMs: 0,
-    clock: { kind: 'no-plan' },
-    certificates: [],
-    events: new Map(),
-  } as const
-  const logger = { info: vi.fn(), warn: vi.fn(() => void other.close()) }
-  const stop = serveMetrics({ host: '127.0.0.1', port }, () => input, logger)
+  const logger = { ...silent, info: vi.fn(), warn: vi.fn(() => void other.close()) }
+  const runtime = runControllers([], realTime, undefined, logger)
+  const config = { metrics: { host: '127.0.0.1', port } }
+  const context = contextWith({
+    config,
+    runtime,
+    logger,
+    view: () => site.view(0),
+    status: () => site.status(0),
+  })
+  const clock = { clock: { state: { kind: 'no-plan' } }, k3s: { certificates: [] } }
+  const metrics = metricsFeature(context, clock as never, { counts: new Map() } as never)
+  runtime.start(...metrics.controllers!)
   try {
     await vi.waitFor(() => expect(logger.info).toHaveBeenCalled(), 120_000)
     expect(logger.warn).toHaveBeenCalledOnce()
     const request = (path: string, method = 'GET'): Promise<Response> =>
       fetch(`http://127.0.0.1:${port}${path}`, { method })
     expect(await (await request('/metrics')).text()).toContain('\nmuster_ready 1\n')
+    expect(await (await request('/metrics')).text()).toContain(
+      'muster_controller_healthy{controller="metrics"} 1',
+    )
     expect([(await request('/v1/token')).status, (await request('/metrics', 'POST')).status]).toEqual([
       404, 405,
     ])
   } finally {
-    stop()
+    await metrics.stop?.(true)
   }
 })
 

@@ -8,6 +8,7 @@ import type { NodeAssignment } from '../../../src/core/model/plan.ts'
 import { defaultTimers } from '../../../src/core/model/spec.ts'
 import type { NodeView } from '../../../src/core/node.ts'
 import type { Distribution, KubeNode } from '../../../src/core/ports.ts'
+import { realTime } from '../../../src/system/time.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 import { VirtualNodes } from '../../support/virtual-nodes.ts'
 
@@ -173,7 +174,7 @@ describe('a server that becomes a worker', () => {
 
   /** The k3s of the first server, under a plan that removes the second one from etcd. */
   function remover(liveness: 'alive' | 'left' | 'dead'): {
-    readonly k3s: Distribution
+    readonly k3s: Pick<Distribution, 'run'>
     readonly name: string
   } {
     const [first, second] = assignments('control-plane')
@@ -196,7 +197,8 @@ describe('a server that becomes a worker', () => {
     } as unknown as Distribution
     // Time passes only between steps: each waits once.
     const now = (): number => (cluster.now += 15_000)
-    const k3s = new Demotions({ distribution, nodes: kube, view: () => glance, now }).distribution()
+    const demotions = new Demotions({ nodes: kube, glance: () => glance, now, time: realTime })
+    const k3s = { run: (one: K3sStep) => demotions.run(one, distribution) }
     return { k3s, name: second!.name }
   }
 

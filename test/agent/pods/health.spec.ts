@@ -39,7 +39,7 @@ function node({ isEnabled = true, obstacle = undefined as string | undefined } =
   const health = new PodHealth({ probe, isEnabled, view, now: () => now })
   const [log, recorder] = [new ConditionLog(), new StatusEvents()]
   const around = { bootstrapInToken: true, storeFailure: undefined, nextCallInMs: undefined }
-  const status = () => nodeStatus(view(), { ...around, pods: health.conditions(view()) }, log)
+  const status = () => nodeStatus(view(), { ...around, conditions: health.conditions(view()) }, log)
   const events: string[] = []
   const pass = async (seconds: number) => {
     for (const end = now + seconds * 1_000; now < end; now += 2_000) {

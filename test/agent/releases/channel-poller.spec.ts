@@ -1,5 +1,5 @@
 // Proves what the node that polls a channel offers, and when it downloads for the others.
-import { afterEach, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { ChannelPoller } from '../../../src/agent/features/releases/channel-poller.ts'
 import type { RolloutItem, RolloutResource } from '../../../src/api/resources.ts'
 import type { PublishedImage } from '../../../src/components/registry.ts'
@@ -8,6 +8,7 @@ import type { Release, Rollout } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { machine } from '../../cli/fake-site.ts'
+import { runControllers } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 import { imageSetId, imageSetSuffix } from '../../../src/system/image-set-id.ts'
 
@@ -22,9 +23,6 @@ const imageOf = (version: string): Release => ({
   bytes: 1,
   k3sVersion: '',
 })
-
-let stop = new AbortController()
-afterEach(() => stop.abort())
 
 class Rig {
   readonly time = new VirtualTime()
@@ -47,8 +45,7 @@ class Rig {
   })
 
   async start(): Promise<this> {
-    stop = new AbortController()
-    void this.poller.run(stop.signal)
+    runControllers([this.poller], this.time)
     await this.time.pass(10_000)
     return this
   }

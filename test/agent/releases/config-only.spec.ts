@@ -8,10 +8,10 @@ import { newNetwork } from '../../../src/client/operator.ts'
 import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
 import type { ConfigHealth } from '../../../src/agent/features/releases/config-only.ts'
-import { configOnlyInstallations, judgeConfig } from '../../../src/agent/features/releases/config-only.ts'
+import { configOnlyInstallations, configTrial } from '../../../src/agent/features/releases/config-only.ts'
 import { configRelease } from '../../../src/site-config/config-release.ts'
-import type { TrialEnd } from '../../../src/site-config/site-config.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
+import { onePass } from '../../support/controllers.ts'
 
 const { token } = newNetwork({ name: 'test' })
 const textOf = (level: string): string => `muster: {token: ${token}, log_level: ${level}}\n`
@@ -55,20 +55,27 @@ async function order({ site }: OwnConfig): Promise<number> {
 }
 
 /** Judges in a time that passes as fast as the disk is. */
-function judge({ site }: OwnConfig, checkHealth: () => ConfigHealth): Promise<TrialEnd | undefined> {
+async function judge({ site }: OwnConfig, checkHealth: () => ConfigHealth): Promise<string> {
   let now = 0
-  const time = { wallMs: () => 0, now: () => now, sleep: async (ms: number) => void (now += ms) }
-  return judgeConfig({ site, checkHealth, time }, new AbortController().signal)
+  let outcome = 'stays'
+  const restartAgent = (): void => void (outcome = 'restarts')
+  const trial = configTrial(
+    { site, checkHealth, restartAgent },
+    () => now,
+    (error) => expect.unreachable(String(error)),
+  )
+  while ((await trial.reconcile(onePass)) !== 'done') now += trial.everyMs!
+  return `${outcome} after ${now / 1_000} s`
 }
 
 it('starts again with it, and keeps it when the machine is as well as before', async () => {
   expect(await order(await start())).toBe(1)
   const second = await start()
   expect(usedBy(second)).toBe(textOf('debug'))
-  expect(await judge(second, () => ({ peers: ['b'], k3sReady: true }))).toMatchObject({ end: 'good' })
+  expect(await judge(second, () => ({ peers: ['b'], k3sReady: true }))).toBe('stays after 10 s')
   expect(readFileSync(file, 'utf8')).toBe(textOf('debug'))
   expect(await second.site.look(release)).toMatchObject({ state: 'done' })
-  expect(await judge(await start(), () => well)).toBeUndefined()
+  expect(await judge(await start(), () => well)).toBe('stays after 0 s')
 })
 
 it.each<readonly [string, ConfigHealth, string]>([
@@ -77,7 +84,7 @@ it.each<readonly [string, ConfigHealth, string]>([
 ])('goes back if %s', async (_, look, reason) => {
   await order(await start())
   const second = await start()
-  expect(await judge(second, () => look)).toMatchObject({ end: 'bad' })
+  expect(await judge(second, () => look)).toBe('restarts after 300 s')
   const third = await start()
   expect(usedBy(third)).toBe(textOf('info'))
   const { state, detail } = await third.site.look(release)

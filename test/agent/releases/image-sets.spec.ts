@@ -30,6 +30,7 @@ it.each([
       node: { restart: () => ({ isOver: true, message: '' }), stay: quiet },
       run: async () => ({ exitCode: 0, stdout: '', stderr: '' }),
       logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
+      signal: new AbortController().signal,
       time: new VirtualTime(),
     })
     const work = {
@@ -41,6 +42,5 @@ it.each([
     controller.want({ ...intent, image: release })
     expect((await readers[0]!('chunk'))?.toString()).toBe(served)
     expect(calls).toEqual(expected)
-    await controller.stop()
   },
 )

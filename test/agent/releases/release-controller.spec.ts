@@ -164,7 +164,8 @@ describe('a restart', () => {
     await rig.time.pass(60_000)
     expect(rig.last).toMatchObject({ turn: 7, answers: rig.wanted?.number })
     expect(rig.restarts).toHaveLength(1)
-    await rig.keeper.stop()
+    rig.stop.abort()
+    await rig.runtime.stopped()
   })
 
   it('does not wait for ever for a node that cannot be drained', async () => {

@@ -1,5 +1,6 @@
 import type { DrainProgress } from '../../../src/agent/features/nodes/own-node.ts'
 import { ReleaseController } from '../../../src/agent/features/releases/release-controller.ts'
+import type { Runtime } from '../../../src/agent/runtime/runtime.ts'
 import type { Release, SystemIntent, SystemReport } from '../../../src/core/model/rollout.ts'
 import type {
   Installations,
@@ -10,6 +11,7 @@ import type {
   Releases,
   RunProgram,
 } from '../../../src/core/ports.ts'
+import { runControllers } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 export const image: Release = {
@@ -51,6 +53,8 @@ export const newDisk = (): Disk => ({
 /** A keeper in virtual time, with a machine and a site in memory. */
 export class Rig implements Installations, ChunkExchange {
   readonly time = new VirtualTime()
+  readonly stop = new AbortController()
+  readonly runtime: Runtime
   readonly disk: Disk
   readonly keeper: ReleaseController
   readonly reports: SystemReport[] = []
@@ -89,6 +93,7 @@ export class Rig implements Installations, ChunkExchange {
       pods: { watch: () => () => this.podFailure },
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,
+      signal: this.stop.signal,
       time: this.time,
       logger: { debug: quiet, info: quiet, warn: quiet, error: quiet },
       node: {
@@ -103,6 +108,7 @@ export class Rig implements Installations, ChunkExchange {
         },
       },
     })
+    this.runtime = runControllers([this.keeper, this.keeper.check], this.time, this.stop)
     this.keeper.watch((report) => void this.reports.push(report))
   }
 

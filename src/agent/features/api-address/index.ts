@@ -1,4 +1,3 @@
-import type { Logger } from '../../../components/index.ts'
 import { isWitness } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { NodeView } from '../../../core/node.ts'
@@ -8,10 +7,9 @@ import type { ApiAddress, ApiAddressBlocker, ApiAddressPlace } from '../../../co
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { draft } from '../../../core/status/condition-log.ts'
 import { otherEpochOf } from '../../../core/status/other-epoch.ts'
-import { errorText } from '../../../errors/index.ts'
 import type { StatusResource } from '../../../api/resources.ts'
-
-const reconcileIntervalMs = 1_000
+import type { Controller, NextPass } from '../../runtime/controller.ts'
+import type { Context, Feature, Uses } from '../../runtime/feature.ts'
 
 /** How often a node that does not hold the address probes it. Kept long because there may be many nodes. */
 const locateIntervalMs = { answered: 15_000, silent: 3_000 }
@@ -19,50 +17,36 @@ const locateIntervalMs = { answered: 15_000, silent: 3_000 }
 /** Blockers that are reported even by the server that holds the address. */
 const conflicts: readonly string[] = ['AddressInUse', 'VrrpIdInUse']
 
+export type ApiAddressFeature = Feature & { report(): StatusResource['apiAddress'] }
+
+export function apiAddressFeature(context: Context, port: ApiAddress): ApiAddressFeature {
+  const holder = new ApiAddressController(context, port)
+  return { controllers: [holder], conditions: () => [holder.condition], report: () => holder.report }
+}
+
 /**
  * Runs this node's part in holding the API's virtual IP: only once the cluster is active, and only while the newest
  * plan makes this node a server. A witness has no API, and takes no part.
  */
-export class ApiAddressController {
+export class ApiAddressController implements Controller {
+  readonly name = 'api-address'
+  readonly everyMs = 1_000
+  readonly failure = { reason: 'ApiAddress' }
   readonly #port: ApiAddress
-  readonly #view: () => NodeView
-  readonly #logger: Logger
-  #timer: NodeJS.Timeout | undefined
-  #isStopped = false
+  readonly #init: Uses<'view' | 'now' | 'logger'>
   #blocker: ApiAddressBlocker | undefined
   #place: ApiAddressPlace | undefined
   #locateAtMs = 0
-  #lastError = ''
 
-  constructor({ port, view, logger }: { port: ApiAddress; view: () => NodeView; logger: Logger }) {
+  constructor(init: Uses<'view' | 'now' | 'logger'>, port: ApiAddress) {
+    this.#init = init
     this.#port = port
-    this.#view = view
-    this.#logger = logger
   }
 
-  /** Reconciles once a second from now on. */
-  async start(): Promise<void> {
-    const startedAtMs = performance.now()
-    try {
-      await this.#reconcile()
-      this.#lastError = ''
-    } catch (error) {
-      const message = errorText(error)
-      if (message !== this.#lastError) this.#logger.warn({ reason: 'ApiAddress' }, message)
-      this.#lastError = message
-    }
-    const delayMs = Math.max(reconcileIntervalMs / 4, startedAtMs + reconcileIntervalMs - performance.now())
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.start(), delayMs)
-  }
-
-  /** The address survives the few seconds that an agent restart takes. */
-  stop(): void {
-    this.#isStopped = true
-    clearTimeout(this.#timer)
-  }
-
-  async #reconcile(): Promise<void> {
-    const view = this.#view()
+  /** The address survives the few seconds without a pass that an agent restart takes. */
+  async reconcile(): Promise<NextPass> {
+    const nextAt = this.#init.now() + this.everyMs
+    const view = this.#init.view()
     const { isActive, isServer } = roleIn(view)
     // Clients must not alternate between two databases.
     if (isActive && isServer && !isWitness(view.own) && otherEpochOf(view)?.epoch !== 'later')
@@ -72,27 +56,27 @@ export class ApiAddressController {
       await this.#port.giveAway()
     }
     if (!isActive) this.#place = undefined
-    else if (this.#place?.kind === 'here' || performance.now() >= this.#locateAtMs) await this.#locate()
+    else if (this.#place?.kind === 'here' || this.#init.now() >= this.#locateAtMs) await this.#locate()
+    return { afterMs: Math.max(this.everyMs / 4, nextAt - this.#init.now()) }
   }
 
   async #locate(): Promise<void> {
     const before = this.#place?.kind
     this.#place = await this.#port.find()
     const isSilent = this.#place.kind === 'nowhere'
-    this.#locateAtMs = performance.now() + locateIntervalMs[isSilent ? 'silent' : 'answered']
+    this.#locateAtMs = this.#init.now() + locateIntervalMs[isSilent ? 'silent' : 'answered']
     if ((this.#place.kind === 'here') === (before === 'here')) return
     const verb = before === 'here' ? 'no longer holds' : 'holds'
-    this.#logger.info({ reason: 'ApiAddress' }, `this server ${verb} the API address ${this.#port.address}`)
-  }
-
-  get address(): string {
-    return this.#port.address
+    this.#init.logger.info(
+      { reason: 'ApiAddress' },
+      `this server ${verb} the API address ${this.#port.address}`,
+    )
   }
 
   /** Where the address is; undefined before the cluster is active. */
   get report(): StatusResource['apiAddress'] {
     if (this.#place === undefined) return undefined
-    const view = this.#view()
+    const view = this.#init.view()
     const { kind } = this.#place
     return {
       address: this.#port.address,
@@ -104,7 +88,7 @@ export class ApiAddressController {
   /** The condition `ApiAddress`. */
   get condition(): ConditionDraft {
     const { address } = this.#port
-    const view = this.#view()
+    const view = this.#init.view()
     const type = 'ApiAddress'
     if (this.#place === undefined) {
       const message = `A server will hold the API address ${address} once the cluster is active.`

@@ -18,7 +18,8 @@ import { sameData } from '../../../core/model/same-data.ts'
 import type { AsideSource, Backups, ChunkExchange, Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { Time } from '../../../system/time.ts'
+import { type Time, within } from '../../../system/time.ts'
+import type { Controller } from '../../runtime/controller.ts'
 import { Holdings } from './holdings.ts'
 import { Job } from './job.ts'
 import type { SealerInit } from './sealer.ts'
@@ -29,7 +30,6 @@ import type { Situation } from './taker.ts'
 import { Taker } from './taker.ts'
 import { Trials } from './trials.ts'
 
-const tickMs = 1_000
 const stopMs = 500
 
 /** How often the disk's space is read, expired backups are pruned, and checks that are due are run. */
@@ -53,15 +53,18 @@ export interface BackupControllerInit extends Pick<
   readonly show: (shown: ShownBackups) => void
   readonly logger: Logger
   readonly time: Time
+  readonly signal: AbortSignal
 }
 
 /**
  * This node's part in backups. Nodes coordinate through their records alone: each shows what it holds and what it asks for,
  * and all apply the rules of `core/backups`.
  */
-export class BackupController implements Backups {
+export class BackupController implements Backups, Controller {
+  readonly name = 'backups'
+  readonly everyMs = 1_000
+  readonly failure = { reason: 'BackupFailed', level: 'error' } as const
   readonly #init: BackupControllerInit
-  readonly #stopping = new AbortController()
   readonly #holdings: Holdings
   readonly #sources: Sources
   readonly #sealer: Sealer
@@ -80,9 +83,8 @@ export class BackupController implements Backups {
   #published: ShownBackups = {}
 
   constructor(init: BackupControllerInit) {
-    const { files, time, logger } = init
+    const { files, time, logger, signal } = init
     const now = (): number => time.now()
-    const { signal } = this.#stopping
     const warn = (reason: string, what: string) => (error: unknown) =>
       signal.aborted || logger.warn({ reason }, `${what}: ${causeOf(error)}`)
     this.#init = init
@@ -90,7 +92,7 @@ export class BackupController implements Backups {
     const sealer = (this.#sealer = new Sealer(init))
     const trials = (this.#trials = new Trials(init))
     this.#sources = new Sources({ ...init, holdings })
-    this.#tracker = new SituationTracker(init.crypto, now)
+    this.#tracker = new SituationTracker(init.crypto, time)
     this.#taker = new Taker({
       ...init,
       holdings,
@@ -113,26 +115,14 @@ export class BackupController implements Backups {
     this.#requesting = new Job({ now, retryMs: 0, onError: () => undefined })
   }
 
-  async start(): Promise<void> {
-    const { time, logger } = this.#init
-    const { signal } = this.#stopping
+  async reconcile(): Promise<void> {
     await this.#load()
-    while (!signal.aborted) {
-      try {
-        this.#tick()
-      } catch (error) {
-        logger.error({ reason: 'BackupFailed' }, causeOf(error))
-      }
-      await time.sleep(tickMs, signal)
-    }
+    this.#tick()
   }
 
   /** Does not wait long for the work under way: the next start removes what it leaves. */
   async stop(): Promise<void> {
-    this.#stopping.abort()
-    const waiting = new AbortController()
-    await Promise.race([this.settled(), this.#init.time.sleep(stopMs, waiting.signal)])
-    waiting.abort()
+    await within(this.#init.time, stopMs, this.settled())
   }
 
   /** Resolves when the work under way has ended. */
@@ -200,7 +190,7 @@ export class BackupController implements Backups {
 
   async #ask(onWait: (message: string) => void, signal: AbortSignal): Promise<Hash> {
     const { time } = this.#init
-    const ending = AbortSignal.any([signal, this.#stopping.signal])
+    const ending = AbortSignal.any([signal, this.#init.signal])
     const request = (this.#request = randomBytes(4).toString('hex'))
     let giveUpAt = time.now() + unservedMs
     try {
@@ -218,7 +208,7 @@ export class BackupController implements Backups {
             ? `Taking a backup on ${progress.server}.`
             : 'Waiting for a server to take a backup.',
         )
-        await time.sleep(tickMs / 4, ending)
+        await time.sleep(this.everyMs / 4, ending)
       }
     } finally {
       this.#request = undefined
@@ -233,7 +223,7 @@ export class BackupController implements Backups {
     await this.#load()
     const here = files.store.find(id)
     const isGood = here !== undefined && (await files.store.check(this.#holdings.use(here)))
-    const parts = this.#sources.read(id, this.#stopping.signal)
+    const parts = this.#sources.read(id, this.#init.signal)
     const backup = isGood ? here : await this.#store(parts, { id, isImported: true, isUrgent: true })
     return files.unpack(this.#holdings.use(backup), key, snapshotPath)
   }
@@ -261,7 +251,7 @@ export class BackupController implements Backups {
   #tick(): void {
     const { time, show, connected } = this.#init
     const plan = this.#plan
-    if (plan === undefined || this.#stopping.signal.aborted) return
+    if (plan === undefined || this.#init.signal.aborted) return
     if (time.now() >= this.#upkeepAt) this.#upkeep.offer(() => this.#keepUp(plan))
     const situation = this.#hasOperator ? this.#situation() : undefined
     if (situation !== undefined) {
@@ -280,7 +270,7 @@ export class BackupController implements Backups {
   async #keepUp(plan: ClusterPlan): Promise<void> {
     this.#upkeepAt = this.#init.time.now() + upkeepMs
     this.#hasRoom = await this.#holdings.hasRoom()
-    await this.#holdings.checkDue(this.#stopping.signal)
+    await this.#holdings.checkDue(this.#init.signal)
     await this.#holdings.prune(contextOf(plan))
   }
 
@@ -297,7 +287,7 @@ export class BackupController implements Backups {
       }
     }
     try {
-      await this.#store(parts(this.#sources.read(id, this.#stopping.signal)), { id })
+      await this.#store(parts(this.#sources.read(id, this.#init.signal)), { id })
     } catch (error) {
       if (error instanceof MusterError && error.code === 'ERR_BACKUP_WRITE')
         this.#fullUntil = this.#init.time.now() + fullMs

@@ -1,75 +1,61 @@
 import { once } from 'node:events'
-import type { ServerResponse } from 'node:http'
-import type { BackupData, BackupEvent, BackupUpload, ErrorResource } from '../../../api/resources.ts'
-import type { Hash } from '../../../core/model/ids.ts'
-import type { BackupController } from './controller.ts'
+import { apiVersion, type BackupData, type BackupEvent } from '../../../api/resources.ts'
+import { siteText } from '../../../config/index.ts'
+import type { Time } from '../../../system/time.ts'
+import { streamLines } from '../../api/respond.ts'
+import type { Context, Serving } from '../../runtime/feature.ts'
+import type { EncryptionFeature } from '../encryption/index.ts'
+import { BackupController } from './controller.ts'
 
-export type BackupService = Pick<BackupController, 'condition' | 'list' | 'take' | 'read' | 'import'>
-
-/** A line is sent this often, so that the client knows that the node is alive. */
-const heartbeatMs = 5_000
-
-type Failed = (error: unknown) => ErrorResource
-
-/** Responds with what a fresh backup is waiting for, and last with the backup. */
-export function streamTaking(
-  backups: BackupService,
-  response: ServerResponse,
-  failed: Failed,
-): Promise<void> {
-  return streamLines<BackupEvent>(response, failed, async (send, signal) => {
-    let last = ''
-    const item = await backups.take((message) => {
-      if (message !== last) send({ kind: 'Waiting', message }).catch(() => undefined)
-      last = message
-    }, signal)
-    await send({ kind: 'Done', item })
+/** Takes, copies and serves the cluster's backups. */
+export function backupsFeature(
+  context: Context,
+  { records }: EncryptionFeature,
+): Serving<'backups'> & { readonly service: BackupController } {
+  const service = new BackupController({
+    ...context,
+    files: context.backupFiles,
+    state: context.store,
+    view: context.glance,
+    siteConfig: () => context.ownConfig.site.own().then((file) => file && siteText(file.text)),
+    recoveryKeys: records,
+    show: (shown) => context.agent.push({ kind: 'backups', shown }),
   })
-}
-
-/** Responds with the bytes of a backup. */
-export function streamBackup(
-  backups: BackupService,
-  id: Hash,
-  response: ServerResponse,
-  failed: Failed,
-): Promise<void> {
-  return streamLines<BackupData>(response, failed, async (send, signal) => {
-    for await (const { buffer, byteOffset, length } of backups.read(id, signal))
-      await send({ kind: 'Data', data: Buffer.from(buffer, byteOffset, length).toString('base64') })
-    await send({ kind: 'Done' })
-  })
-}
-
-/** Stores an uploaded backup. After a failure, it reads the rest, because the client sees no response before. */
-export async function receiveBackup(backups: BackupService, { id, parts }: BackupUpload): Promise<void> {
-  try {
-    await backups.import(parts, id)
-  } catch (error) {
-    for await (const _ of parts);
-    throw error
+  return {
+    service,
+    controllers: [service],
+    conditions: () => [service.condition],
+    routes: backupRoutes(service, context.time),
+    stop: () => service.stop(),
   }
 }
 
-async function streamLines<Line extends object>(
-  response: ServerResponse,
-  failed: Failed,
-  work: (send: (line: Line) => Promise<void>, signal: AbortSignal) => Promise<void>,
-): Promise<void> {
-  const ending = new AbortController()
-  const { signal } = ending
-  response.on('close', () => ending.abort())
-  response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders()
-  const write = (line: object): boolean => signal.aborted || response.write(`${JSON.stringify(line)}\n`)
-  const heartbeat = setInterval(() => response.writableNeedDrain || write({ kind: 'Heartbeat' }), heartbeatMs)
-  try {
-    await work(async (line) => {
-      if (!write(line)) await once(response, 'drain', { signal })
-    }, signal)
-  } catch (error) {
-    write(failed(error))
-  } finally {
-    clearInterval(heartbeat)
-    response.end()
+export function backupRoutes(backups: BackupController, time: Time): Serving<'backups'>['routes'] {
+  return {
+    'GET /v1/backups': async () => ({ apiVersion, kind: 'BackupList', items: await backups.list() }),
+    'GET /v1/backups/download': ({ id }, response) =>
+      streamLines<BackupData>(response, time, async (send, signal) => {
+        for await (const { buffer, byteOffset, length } of backups.read(id, signal))
+          if (!send({ kind: 'Data', data: Buffer.from(buffer, byteOffset, length).toString('base64') }))
+            await once(response, 'drain', { signal })
+        send({ kind: 'Done' })
+      }),
+    'POST /v1/backups': (_, response) =>
+      streamLines<BackupEvent>(response, time, async (send, signal) => {
+        let last = ''
+        const item = await backups.take((message) => {
+          if (message !== last) send({ kind: 'Waiting', message })
+          last = message
+        }, signal)
+        send({ kind: 'Done', item })
+      }),
+    'POST /v1/backups/import': async ({ id, parts }) => {
+      await backups.import(parts, id).catch(async (error: unknown) => {
+        // The client sees no response before it has sent everything.
+        for await (const _ of parts);
+        throw error
+      })
+      return { apiVersion, kind: 'ImportedBackup' }
+    },
   }
 }

@@ -1,3 +1,5 @@
+import { backoffMs } from '../../../system/backoff.ts'
+
 /** What `Job` needs. */
 export interface JobInit {
   readonly now: () => number
@@ -48,7 +50,7 @@ export class Job {
       this.#retryAt = Number.NEGATIVE_INFINITY
       return value
     } catch (error) {
-      this.#retryAt = now() + retryMs * 2 ** Math.min(3, this.#failures++)
+      this.#retryAt = now() + backoffMs({ firstMs: retryMs, maxMs: 8 * retryMs }, this.#failures++)
       onError(error)
       throw error
     } finally {

@@ -18,6 +18,7 @@ import { rolloutOf } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { AsideSource, Distribution, Store } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
+import type { Time } from '../../../system/time.ts'
 
 export interface SealerInit {
   readonly files: Pick<BackupFiles, 'seal'>
@@ -27,6 +28,7 @@ export interface SealerInit {
   readonly siteConfig: () => Promise<string | undefined>
   readonly recoveryKeys?: () => readonly RecoveryRecord[]
   readonly view: () => NodeGlance
+  readonly time: Time
   readonly crypto: Crypto
 }
 
@@ -99,7 +101,7 @@ export class Sealer {
       caHash: secrets.caHash,
       k3sVersion: membersById(membership).get(membership.self)?.record.facts.k3sVersion.slice(0, 64) ?? '',
       encryptsSecrets: choicesOfCharter(chain, body.spec.k3s).encryptsSecrets,
-      takenAt: Math.max(0, Math.floor(Date.now() / 1_000)),
+      takenAt: Math.max(0, Math.floor(this.#init.time.wallMs() / 1_000)),
       operators: accessOf(body).operators,
       releases: releasesDigest(plan.plan, crypto),
       signer: membership.self,

@@ -16,6 +16,7 @@ import { hasTarget, rolloutOf } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { serversOf } from '../../../core/planner/evidence.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
+import type { Time } from '../../../system/time.ts'
 import { releasesDigest } from './sealer.ts'
 import type { Situation } from './taker.ts'
 
@@ -24,7 +25,7 @@ const shownDigits = 12
 /** Follows the cluster's backups over time: how old the latest one is, and for how long copies have been missing. */
 export class SituationTracker {
   readonly #crypto: Crypto
-  readonly #now: () => number
+  readonly #time: Time
   readonly #startedAt: number
   #inputs: { plan: ClusterPlan; view: MembershipView; own: ShownBackups } | undefined
   #known: Pick<Situation, 'survey' | 'wanted' | 'context'> | undefined
@@ -32,10 +33,10 @@ export class SituationTracker {
   #latest: { readonly backup: ShownBackup | undefined; readonly at: number } | undefined
   #shortSince: number | undefined
 
-  constructor(crypto: Crypto, now: () => number) {
+  constructor(crypto: Crypto, time: Time) {
     this.#crypto = crypto
-    this.#now = now
-    this.#startedAt = now()
+    this.#time = time
+    this.#startedAt = time.now()
   }
 
   /** @param plan that of an active cluster */
@@ -55,12 +56,12 @@ export class SituationTracker {
       }
       this.#note(this.#known.survey)
     }
-    const now = this.#now()
+    const now = this.#time.now()
     return { ...this.#known, ageMs: now - (this.#latest?.at ?? now), uptimeMs: now - this.#startedAt }
   }
 
   condition({ survey, ageMs }: Situation, plan: ClusterPlan): ConditionDraft {
-    const shortForMs = this.#now() - (this.#shortSince ?? Number.POSITIVE_INFINITY)
+    const shortForMs = this.#time.now() - (this.#shortSince ?? Number.POSITIVE_INFINITY)
     return backedUp({ survey, ageMs, shortForMs, hasOperator: accessOf(plan.body).operators.length > 0 })
   }
 
@@ -77,7 +78,7 @@ export class SituationTracker {
   }
 
   #note(survey: Survey): void {
-    const now = this.#now()
+    const now = this.#time.now()
     const { latest: backup } = survey
     const isShort = backup !== undefined && isShortOfHolders(survey)
     this.#shortSince = isShort ? (this.#shortSince ?? now) : undefined
@@ -86,7 +87,8 @@ export class SituationTracker {
     const isSuccessor =
       backup !== undefined && before?.backup?.epoch === backup.epoch && before.backup.serial <= backup.serial
     const previousAgeMs = isSuccessor ? now - before.at : Number.POSITIVE_INFINITY
-    const ageMs = backup === undefined ? 0 : ageAtFirstSightMs(backup, Date.now() / 1_000, previousAgeMs)
+    const ageMs =
+      backup === undefined ? 0 : ageAtFirstSightMs(backup, this.#time.wallMs() / 1_000, previousAgeMs)
     this.#latest = { backup, at: now - ageMs }
   }
 

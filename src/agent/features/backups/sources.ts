@@ -12,15 +12,12 @@ import type { MemberRecord } from '../../../core/model/member.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { ChunkExchange } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { Time } from '../../../system/time.ts'
+import { type Time, timeout } from '../../../system/time.ts'
+import { ChunkFetcher } from '../../chunk-fetcher.ts'
 import type { Holdings } from './holdings.ts'
 
 /** How long a peer may take to send its catalogue. */
 const catalogueMs = 6_000
-
-/** How long peers that are busy or silent are retried for one chunk. */
-const stallMs = 45_000
-const pauseMs = 500
 
 export interface SourcesInit {
   readonly holdings: Holdings
@@ -64,7 +61,8 @@ export class Sources {
     const catalogue = shownBackups(peer).store?.catalogue ?? ''
     if (catalogue === '') return []
     try {
-      const bytes = await this.#fetch(catalogue, () => [peer.nodeId], AbortSignal.timeout(catalogueMs))
+      const fetcher = new ChunkFetcher({ ...this.#init, sources: () => [peer.nodeId] }, 'stored')
+      const bytes = await fetcher.download(catalogue, timeout(this.#init.time, catalogueMs))
       return (bytes === undefined ? [] : decodeCatalogue(bytes)).flatMap(({ id, signed }) => {
         const manifest = verifiedManifest(signed, crypto)
         return manifest !== undefined && isPlausible(manifest, view().chain, crypto) ? [{ id, manifest }] : []
@@ -76,18 +74,17 @@ export class Sources {
 
   /** The bytes of a backup. Each chunk comes from whichever node has a good copy. Throws ERR_BACKUP_NOT_FOUND. */
   async *read(id: Hash, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    let last: NodeId | undefined
     const rank = (peer: MemberRecord): number => {
       const { latest, store } = shownBackups(peer)
-      return peer.nodeId === last ? 0 : latest?.id === id ? 1 : store?.catalogue === '' ? 3 : 2
+      return latest?.id === id ? 1 : store?.catalogue === '' ? 3 : 2
     }
     const sources = (): readonly NodeId[] =>
       this.#peers()
         .toSorted((a, b) => rank(a) - rank(b))
         .map(({ nodeId }) => nodeId)
+    const fetcher = new ChunkFetcher({ ...this.#init, sources }, 'stored')
     const get = async (chunk: Hash): Promise<Uint8Array | undefined> =>
-      (await this.#init.holdings.readChunk(chunk)) ??
-      this.#fetch(chunk, sources, signal, (source) => (last = source))
+      (await this.#init.holdings.readChunk(chunk)) ?? fetcher.download(chunk, signal)
     const index = await get(id)
     const chunks = index && chunksOf(index)
     if (chunks === undefined) throw notFound(id, 'no reachable node has it')
@@ -96,31 +93,6 @@ export class Sources {
       const bytes = await get(chunk)
       if (bytes === undefined) throw notFound(id, 'no reachable node has an undamaged copy')
       yield bytes
-    }
-  }
-
-  async #fetch(
-    chunk: Hash,
-    sources: () => readonly NodeId[],
-    signal: AbortSignal,
-    onSource?: (source: NodeId) => void,
-  ): Promise<Uint8Array | undefined> {
-    const { chunks, time } = this.#init
-    const giveUpAt = time.now() + stallMs
-    for (let round = 0; ; round++) {
-      let shouldRetry = false
-      for (const source of sources()) {
-        const answer = await chunks.fetch(source, chunk, signal).catch(() => 'silent' as const)
-        signal.throwIfAborted()
-        if (typeof answer !== 'string') {
-          onSource?.(source)
-          return answer
-        }
-        // A slow disk also answers `absent`, so everyone is asked twice.
-        shouldRetry ||= answer === 'busy' || round < (answer === 'silent' ? 3 : 1)
-      }
-      if (!shouldRetry || time.now() >= giveUpAt) return undefined
-      await time.sleep(pauseMs, signal)
     }
   }
 

@@ -1,6 +1,8 @@
 import type { Logger } from '../../../components/index.ts'
-import type { ClockExchange, WallClock } from '../../../core/model/time-ports.ts'
+import type { WallClock } from '../../../core/model/time-ports.ts'
 import { errorText } from '../../../errors/index.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { ClockStep, TimeAgreementInit } from './agreement.ts'
 import { TimeAgreement } from './agreement.ts'
 import type { ClockState } from './conditions.ts'
@@ -8,27 +10,27 @@ import { offsetText, sourceTexts } from './conditions.ts'
 import type { TimeMemory } from './memory.ts'
 import { askedBy, roundOf } from './survey.ts'
 
-const tickMs = 1_000
-
 /** What `ClockController` needs. */
-export interface ClockControllerInit extends Pick<TimeAgreementInit, 'maySet' | 'peers' | 'now'> {
+export interface ClockControllerInit
+  extends Pick<TimeAgreementInit, 'maySet' | 'peers' | 'now'>, Uses<'clocks' | 'time' | 'signal'> {
   readonly wall: WallClock
-  readonly exchange: ClockExchange
   readonly memory: TimeMemory
   readonly logger: Pick<Logger, 'warn' | 'debug'>
 }
 
 /** Reads the clocks of the other nodes and sets this machine's, as `TimeAgreement` decides. */
-export class ClockController {
+export class ClockController implements Controller {
+  readonly name = 'clock'
+  readonly everyMs = 1_000
+  readonly pausesFirst = true
+  readonly failure = { reason: 'Clock' }
   readonly #init: ClockControllerInit
   readonly #agreement: TimeAgreement
-  #timer: NodeJS.Timeout | undefined
-  #ticking: Promise<void> | undefined
-  #isStopped = false
+  #comparing: Promise<void> | undefined
   #heldSince: number | undefined
 
   constructor(init: ClockControllerInit) {
-    const { memory, logger, exchange } = init
+    const { memory, logger, clocks } = init
     this.#init = init
     this.#agreement = new TimeAgreement({
       ...init,
@@ -37,7 +39,7 @@ export class ClockController {
       remember: (time) =>
         void memory.save(time).catch((error: unknown) => logger.debug({ reason: 'Clock' }, errorText(error))),
     })
-    exchange.serve(() => this.#agreement.report())
+    clocks.serve(() => this.#agreement.report())
   }
 
   /** The result of the last comparison. */
@@ -50,46 +52,34 @@ export class ClockController {
     return this.#heldSince
   }
 
-  start(): void {
-    this.#timer = setInterval(() => void this.#tick(), tickMs)
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    clearInterval(this.#timer)
-  }
-
   /**
    * Resolves when k3s may start, which is a minute after the first plan at the latest. A clock that seems right does not
    * wait, except for one round at the node's very first start. Returns false if the agent is stopping.
    */
   async beforeK3s(): Promise<boolean> {
-    if (this.#agreement.announceK3s()) await this.#tick()
-    while (!this.#isStopped && this.#agreement.holdsK3s) {
+    if (this.#agreement.announceK3s()) await this.reconcile().catch(() => undefined)
+    while (!this.#init.signal.aborted && this.#agreement.holdsK3s) {
       this.#heldSince ??= this.#init.now()
-      await new Promise((resolve) => setTimeout(resolve, tickMs / 10))
+      await this.#init.time.sleep(this.everyMs / 10)
     }
     this.#heldSince = undefined
-    return !this.#isStopped
+    return !this.#init.signal.aborted
   }
 
-  #tick(): Promise<void> {
-    this.#ticking ??= this.#compareIfDue()
-      .catch((error: unknown) => this.#init.logger.warn({ reason: 'Clock' }, errorText(error)))
-      .finally(() => (this.#ticking = undefined))
-    return this.#ticking
+  reconcile(): Promise<void> {
+    return (this.#comparing ??= this.#compareIfDue().finally(() => (this.#comparing = undefined)))
   }
 
   async #compareIfDue(): Promise<void> {
-    const { now, exchange } = this.#init
+    const { now, clocks } = this.#init
     const agreement = this.#agreement
     const peers = agreement.beginRound()
     if (peers === undefined) return
     const asked = askedBy(peers, agreement.report())
     const answers = await Promise.all(
-      asked.map(async (id) => ({ id, answer: await exchange.read(id), at: now() })),
+      asked.map(async (id) => ({ id, answer: await clocks.read(id), at: now() })),
     )
-    if (this.#isStopped) return
+    if (this.#init.signal.aborted) return
     const step = agreement.endRound(roundOf(peers, answers, agreement.report(), now()))
     if (step !== undefined) agreement.stepped(step, await this.#step(step))
   }

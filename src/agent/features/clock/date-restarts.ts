@@ -2,10 +2,11 @@ import { unitAlive } from '../../../core/k3s/decision.ts'
 import type { K3sObservation } from '../../../core/k3s/types.ts'
 import type { DateFindings } from '../../../core/model/time-ports.ts'
 import { replaceable } from '../../../core/model/time-ports.ts'
+import { backoffMs } from '../../../system/backoff.ts'
 import type { ClockState } from './conditions.ts'
 
 /** If a restart has not helped, the next one waits this long, and twice as long each time. */
-const backoffMs = { first: 120_000, max: 3_600_000 }
+const retries = { firstMs: 120_000, maxMs: 3_600_000 }
 /** A clock this close to the agreed time judges certificates well enough: they begin an hour early. */
 const usableOffsetMs = 1_800_000
 
@@ -54,9 +55,7 @@ export class DateRestarts {
 
   /** @param isRepair k3s was restarted with invalid certificates */
   started(isRepair: boolean): void {
-    if (isRepair)
-      this.#restartsFrom =
-        this.#init.now() + Math.min(backoffMs.first * 2 ** this.#failedRepairs++, backoffMs.max)
+    if (isRepair) this.#restartsFrom = this.#init.now() + backoffMs(retries, this.#failedRepairs++)
     // What was found before the start must not cause another one.
     const certificates = this.#findings.certificates.filter(({ kind }) => kind === 'authority')
     this.#findings = { certificates, hasJumped: false }

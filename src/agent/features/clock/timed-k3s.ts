@@ -2,10 +2,10 @@ import type { Logger } from '../../../components/index.ts'
 import type { K3sObservation, K3sStep, K3sStepResult } from '../../../core/k3s/types.ts'
 import type { Waiting } from '../../../core/model/condition.ts'
 import type { DateRepair } from '../../../core/model/time-ports.ts'
-import type { Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { waitFor } from '../../../core/status/condition-log.ts'
 import { errorText } from '../../../errors/index.ts'
+import type { K3sSteps } from '../../local-k3s.ts'
 import { certificatesValid, clockAgreed } from './conditions.ts'
 import type { ClockController } from './controller.ts'
 import { DateRestarts } from './date-restarts.ts'
@@ -15,7 +15,6 @@ const inspectMs = 10_000
 
 /** What `TimedK3s` needs. */
 export interface TimedK3sInit {
-  readonly distribution: Distribution
   readonly repair: DateRepair
   readonly clock: Pick<ClockController, 'state' | 'beforeK3s' | 'holdsK3sSince'>
   readonly wallMs: () => number
@@ -56,18 +55,12 @@ export class TimedK3s {
     return since === undefined ? [] : [{ ...waitFor('clock', message), since }]
   }
 
-  distribution(): Distribution {
-    const { distribution } = this.#init
-    return {
-      run: (step) => this.#run(step),
-      observe: () => this.#observe(),
-      kubeconfig: (serverUrl) => distribution.kubeconfig(serverUrl),
-      version: () => distribution.version(),
-    }
+  around(k3s: K3sSteps): K3sSteps {
+    return { run: (step) => this.#run(step, k3s), observe: () => this.#observe(k3s) }
   }
 
-  async #run(step: K3sStep): Promise<K3sStepResult> {
-    const { distribution, clock, planHash } = this.#init
+  async #run(step: K3sStep, distribution: K3sSteps): Promise<K3sStepResult> {
+    const { clock, planHash } = this.#init
     if (step.kind !== 'start') return distribution.run(step)
     const decidedUnder = planHash()
     if (!(await clock.beforeK3s()))
@@ -87,10 +80,9 @@ export class TimedK3s {
     return result
   }
 
-  async #observe(): Promise<K3sObservation> {
-    const { distribution, now } = this.#init
+  async #observe(distribution: K3sSteps): Promise<K3sObservation> {
     const observation = await distribution.observe()
-    if (now() >= this.#inspectsAt) await this.#inspect(observation)
+    if (this.#init.now() >= this.#inspectsAt) await this.#inspect(observation)
     return this.#restarts.judge(observation)
   }
 

@@ -8,6 +8,7 @@ import { assignmentOf } from '../../../core/model/plan.ts'
 import type { RecoveryRecord } from '../../../core/model/recovery-record.ts'
 import { recoveryRecordsCodec } from '../../../core/model/recovery-record.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
+import { type Time, timeout } from '../../../system/time.ts'
 import type { RecordStore } from './record-store.ts'
 import { isGenuine, signRecord } from './record-store.ts'
 
@@ -37,6 +38,7 @@ export interface RecoveryKeysInit {
   readonly own: OwnRecoveryKey | undefined
   readonly plan: () => ClusterPlan | undefined
   readonly connected: () => readonly NodeId[]
+  readonly time: Time
   readonly now: () => number
 }
 
@@ -100,7 +102,7 @@ export class RecoveryKeys {
     const before = store.get(self)
     if (before?.codes.map(({ operator }) => operator).join() !== operators.join()) {
       // The clock, because this node may have lost an earlier record that others still hold.
-      const serial = Math.max((before?.serial ?? 0) + 1, Math.floor(Date.now() / 1_000))
+      const serial = Math.max((before?.serial ?? 0) + 1, Math.floor(this.#init.time.wallMs() / 1_000))
       const record = signRecord({ nodeId: self, serial, codes: await own.seal(operators) }, crypto)
       await store.add([record], nodesOf(body))
     }
@@ -146,7 +148,7 @@ export class RecoveryKeys {
     wanted: readonly NodeId[],
   ): Promise<ReturnType<typeof responseCodec.read> | undefined> {
     const request = encodeCanonical({ records, wanted })
-    const response = await this.#init.port.request(peer, request, AbortSignal.timeout(timeoutMs))
+    const response = await this.#init.port.request(peer, request, timeout(this.#init.time, timeoutMs))
     try {
       return typeof response === 'string' ? undefined : decodeStrict(responseCodec, response)
     } catch {

@@ -1,10 +1,10 @@
 import type { Logger } from '../../../components/index.ts'
 import type { Kubernetes, Manifest } from '../../../components/kubernetes.ts'
-import type { Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { draft } from '../../../core/status/condition-log.ts'
 import { listed } from '../../../core/status/phrases.ts'
 import type { JsonCache } from '../../../system/json-cache.ts'
+import type { K3sSteps } from '../../local-k3s.ts'
 import type { ConfigState, Verdict, Versions } from './verdict.ts'
 import { observeVersions, verdictOf } from './verdict.ts'
 
@@ -40,15 +40,13 @@ export class ManifestGuard {
   }
 
   /** A server starts only once its manifests are withheld: it has no API yet to compare them with. */
-  guarding(k3s: Distribution): Distribution {
+  guarding(k3s: K3sSteps): K3sSteps {
     return {
       run: async (step) => {
         if (step.kind === 'start' && step.role !== 'agent') await this.#enqueue(false)
         return k3s.run(step)
       },
       observe: () => k3s.observe(),
-      kubeconfig: (serverUrl) => k3s.kubeconfig(serverUrl),
-      version: () => k3s.version(),
     }
   }
 

@@ -1,3 +1,4 @@
+import type { ControllerItem } from '../../../api/site-resources.ts'
 import { conditionCatalogue } from '../../../core/model/condition-catalogue.ts'
 import { shownBackups } from '../../../core/backups/shown.ts'
 import { majorityOf } from '../../../core/model/majority.ts'
@@ -8,6 +9,7 @@ import type { NodeView } from '../../../core/node.ts'
 import { rolloutSummary } from '../../../core/status/rollout.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 import { version } from '../../../version.ts'
+import { isFaulty } from '../../runtime/runtime.ts'
 import type { ClockState } from '../clock/conditions.ts'
 import { eventCatalogue } from '../events/catalogue.ts'
 import { siteNodeIds } from '../site/present-site.ts'
@@ -26,6 +28,7 @@ export interface MetricsInput {
   readonly clock: ClockState
   readonly certificates: readonly CertificateDates[]
   readonly overlay: Pick<OverlayTotals, 'sentBytes' | 'receivedBytes' | 'drops'>
+  readonly controllers: readonly ControllerItem[]
   readonly events: ReadonlyMap<string, number>
 }
 
@@ -215,6 +218,13 @@ export const metricCatalogue: readonly Metric[] = [
     help: 'Events that this node has recorded since its agent started.',
     labels: ['code'],
     read: ({ events }) => Object.keys(eventCatalogue).map((code) => [events.get(code) ?? 0, code]),
+  },
+  {
+    name: 'muster_controller_healthy',
+    type: 'gauge',
+    help: '0 for a controller of the agent that keeps failing or hangs, otherwise 1.',
+    labels: ['controller'],
+    read: ({ controllers }) => controllers.map((one) => [Number(!isFaulty(one)), one.name]),
   },
   {
     name: 'process_start_time_seconds',

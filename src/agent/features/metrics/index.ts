@@ -1,7 +1,10 @@
+import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { Logger } from '../../../components/index.ts'
-import type { MetricsConfig } from '../../../config/metrics.ts'
 import { errorText } from '../../../errors/index.ts'
+import type { NextPass } from '../../runtime/controller.ts'
+import type { Context, Feature } from '../../runtime/feature.ts'
+import type { ClockFeature } from '../clock/index.ts'
+import type { EventsFeature } from '../events/index.ts'
 import type { MetricsInput } from './catalogue.ts'
 import { metricsText } from './exposition.ts'
 import { OverlayTotals } from './overlay-totals.ts'
@@ -14,13 +17,25 @@ const reuseMs = 500
 const connectionsMax = 16
 const idleMs = 10_000
 
-/** Serves `GET /metrics` and nothing else, until the returned function is called. An address that is not available is retried. */
-export function serveMetrics(
-  { host, port }: MetricsConfig,
-  read: () => Omit<MetricsInput, 'overlay'>,
-  logger: Pick<Logger, 'info' | 'warn'>,
-): () => void {
+/** Serves `GET /metrics` and nothing else. An address that is not available is retried. */
+export function metricsFeature(
+  context: Context,
+  { clock, k3s }: ClockFeature,
+  events: EventsFeature,
+): Feature {
+  const { config, view, status, time, runtime, logger } = context
+  const { host, port } = config.metrics!
   const totals = new OverlayTotals()
+  const read = (): MetricsInput => ({
+    view: view(),
+    status: status(),
+    timeMs: time.wallMs(),
+    clock: clock.state,
+    certificates: k3s.certificates,
+    events: events.counts,
+    controllers: runtime.items,
+    overlay: totals.add(view().overlay),
+  })
   let last = { text: '', at: Number.NEGATIVE_INFINITY }
   const server = createServer(
     { requestTimeout: idleMs, connectionsCheckingInterval: idleMs },
@@ -30,13 +45,7 @@ export function serveMetrics(
       if (request.method !== 'GET' && request.method !== 'HEAD')
         return void response.writeHead(405, { allow: 'GET, HEAD' }).end()
       try {
-        if (performance.now() - last.at >= reuseMs) {
-          const input = read()
-          last = {
-            text: metricsText({ ...input, overlay: totals.add(input.view.overlay) }),
-            at: performance.now(),
-          }
-        }
+        if (time.now() - last.at >= reuseMs) last = { text: metricsText(read()), at: time.now() }
         response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(last.text)
       } catch (error) {
         logger.warn({ reason: 'Metrics' }, `cannot read the metrics: ${errorText(error)}`)
@@ -47,18 +56,16 @@ export function serveMetrics(
   server.maxConnections = connectionsMax
   server.timeout = idleMs
   const address = `${host.includes(':') ? `[${host}]` : host}:${port}`
-  const listen = (): void => void server.listen(host === '' ? { port } : { host, port })
-  let retry: NodeJS.Timeout | undefined
-  server.on('listening', () => logger.info({ reason: 'Metrics' }, `serving metrics at ${address}`))
-  server.on('error', (error) => {
-    if (server.listening) return
-    if (retry === undefined)
-      logger.warn({ reason: 'Metrics' }, `cannot serve metrics at ${address}, retrying: ${errorText(error)}`)
-    retry = setTimeout(listen, retryMs)
-  })
-  listen()
-  return () => {
-    clearTimeout(retry)
-    server.close().closeAllConnections()
+  // A connection that cannot be accepted must not end the agent.
+  server.on('error', () => undefined)
+  const failure = { reason: 'Metrics', what: `cannot serve metrics at ${address}, retrying` }
+  const reconcile = async (): Promise<NextPass> => {
+    await once(server.listen(host === '' ? { port } : { host, port }), 'listening')
+    logger.info({ reason: 'Metrics' }, `serving metrics at ${address}`)
+    return 'done'
+  }
+  return {
+    controllers: [{ name: 'metrics', everyMs: retryMs, failure, reconcile }],
+    stop: () => server.close().closeAllConnections(),
   }
 }

@@ -6,32 +6,28 @@ import type {
   NetbootTerms,
 } from '../../../api/netboot-resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
-import type { Logger } from '../../../components/index.ts'
-import type { BootJob, BootProcess } from '../../../components/netboot.ts'
+import { type BootJob, type BootProcess, startBootProcess } from '../../../components/netboot.ts'
 import { configForNewMachine, machineKeysChanged, readConfig } from '../../../config/index.ts'
 import { accessOf } from '../../../core/model/access.ts'
-import type { Crypto } from '../../../core/model/crypto.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { counted, formatAge } from '../../../core/status/phrases.ts'
-import type { NetworkToken } from '../../../core/token/token.ts'
 import { MusterError } from '../../../errors/index.ts'
 import { presentToken } from '../../api/present-access.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import type { Context, Uses } from '../../runtime/feature.ts'
 
-export interface NetbootInit {
-  readonly view: () => NodeView
-  /** The one in this node's configuration. */
-  readonly token: NetworkToken
-  readonly crypto: Pick<Crypto, 'verifyOperator'>
+interface NetbootInit extends Uses<'view' | 'token' | 'crypto' | 'now' | 'logger' | 'signal'> {
   readonly siteFile: () => Promise<string | undefined>
   /** Undefined unless this is the muster OS. */
   readonly start:
     | ((job: BootJob, onMachine: (machine: NetbootMachine) => void) => Promise<BootProcess>)
     | undefined
-  readonly logger: Logger
 }
 
 interface OpenedWindow {
   readonly terms: NetbootTerms
+  readonly signer: string
+  readonly token: string
   readonly server: BootProcess
   readonly endsAt: number
   readonly machines: ReadonlyMap<string, NetbootMachine>
@@ -41,11 +37,20 @@ interface OpenedWindow {
 /** Per-node keys that two machines must not share. The others apply as they would from one ISO. */
 const addressKey = /^write_files\.|\.(external_ip|announce)$/
 
-/** How often an open window checks that its token and its signer are still valid. */
-const checkIntervalMs = 2_000
+export function netbootOf(context: Context): Netboot {
+  const netboot = new Netboot({
+    ...context,
+    siteFile: async () => (await context.ownConfig.site.own())?.text,
+    start: context.installations && ((job, onMachine) => startBootProcess(context.root, job, onMachine)),
+  })
+  context.runtime.start(netboot)
+  return netboot
+}
 
 /** Boots new machines from this node, inside a window that an operator has signed. Nothing is stored: a restart closes it. */
-export class Netboot {
+export class Netboot implements Controller {
+  readonly name = 'netboot'
+  readonly everyMs = 2_000
   readonly #init: NetbootInit
   #nonce = newNonce()
   #window: OpenedWindow | undefined
@@ -55,12 +60,19 @@ export class Netboot {
     this.#init = init
   }
 
+  reconcile(): void {
+    if (this.#window?.closed !== '') return
+    const { server, signer, token } = this.#window
+    if (!this.#isOperator(signer)) server.stop('the key that signed it was removed')
+    else if (this.#currentToken() !== token) server.stop('the token has changed')
+  }
+
   status(): NetbootResource {
     const { networkId, self: nodeId } = this.#init.view()
     const about = { apiVersion, kind: 'Netboot', networkId, nodeId, nonce: this.#nonce } as const
     if (this.#window === undefined) return { ...about, window: null }
     const { terms, server, endsAt, machines, closed } = this.#window
-    const secondsLeft = closed === '' ? Math.max(0, Math.round((endsAt - performance.now()) / 1_000)) : 0
+    const secondsLeft = closed === '' ? Math.max(0, Math.round((endsAt - this.#init.now()) / 1_000)) : 0
     return {
       ...about,
       window: { ...server.serving, terms, closed, secondsLeft, machines: [...machines.values()] },
@@ -73,6 +85,7 @@ export class Netboot {
       const { start, view, logger } = this.#init
       const { terms, signer } = request
       this.#authorize(request)
+      if (this.#init.signal.aborted) throw cannot('the agent is stopping', 'Try again.')
       if (start === undefined)
         throw cannot('this node does not run the muster OS', 'Use `muster netboot ISO` instead.')
       const token = this.#currentToken()
@@ -90,25 +103,15 @@ export class Netboot {
             )
         },
       )
-      const window = {
-        terms,
-        server,
-        endsAt: performance.now() + terms.seconds * 1_000,
-        machines,
-        closed: '',
-      }
+      const endsAt = this.#init.now() + terms.seconds * 1_000
+      const window = { terms, signer, token, server, endsAt, machines, closed: '' }
       this.#window = window
       const scope = `${counted(terms.machines, 'machine')} and ${formatAge(terms.seconds * 1_000)}`
       logger.info(
         { reason: 'NetbootOpened' },
         `opened a network boot window for ${scope}, signed by the key ${signer.slice(0, 12)}`,
       )
-      const check = setInterval(() => {
-        if (!this.#isOperator(signer)) server.stop('the key that signed it was removed')
-        else if (this.#currentToken() !== token) server.stop('the token has changed')
-      }, checkIntervalMs)
       void server.ended.then((reason) => {
-        clearInterval(check)
         window.closed = reason
         logger.info({ reason: 'NetbootClosed' }, `closed the network boot window: ${reason}`)
       })

@@ -1,23 +1,16 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { K3sStep, K3sStepResult } from '../../../core/k3s/types.ts'
 import { membersById } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
-import type { NodeGlance } from '../../../core/node.ts'
-import type { Distribution, KubeNodes } from '../../../core/ports.ts'
+import type { KubeNodes } from '../../../core/ports.ts'
+import type { K3sSteps } from '../../local-k3s.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { Drain, drainMsDefault } from './drain.ts'
 
 /** Longest wait within one step, since other k3s steps such as a restart may be due. */
 const stepMsMax = 20_000
 const pauseMs = 2_000
 
-/** What `Demotions` needs. */
-export interface DemotionsInit {
-  readonly distribution: Distribution
-  readonly nodes: KubeNodes
-  readonly view: () => NodeGlance
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
-}
+type DemotionsInit = Uses<'glance' | 'now' | 'time'> & { readonly nodes: KubeNodes }
 
 /**
  * Drains a server that is being demoted before this node removes its etcd member: once the member is gone, its k3s
@@ -38,40 +31,28 @@ export class Demotions {
     return this.#last?.drain.isOver === false ? this.#last.drain : undefined
   }
 
-  /** The distribution, whose steps wait for these drains. */
-  distribution(): Distribution {
-    const { distribution } = this.#init
-    return {
-      run: (step) => this.#run(step),
-      observe: () => distribution.observe(),
-      kubeconfig: (serverUrl) => distribution.kubeconfig(serverUrl),
-      version: () => distribution.version(),
-      ...(distribution.snapshot && { snapshot: distribution.snapshot.bind(distribution) }),
-      ...(distribution.rehearse && { rehearse: distribution.rehearse.bind(distribution) }),
-    }
-  }
-
-  async #run(step: K3sStep): Promise<K3sStepResult> {
+  /** Runs a step, after the drain that it needs. */
+  async run(step: K3sStep, k3s: K3sSteps): Promise<K3sStepResult> {
     const drain = step.kind === 'remove-member' ? this.#drainBefore(step.memberId) : undefined
     if (drain !== undefined) await this.#advance(drain)
     // The core retries the step.
     if (drain?.isOver === false) return { kind: 'failed', step: step.kind, detail: drain.message }
-    return this.#init.distribution.run(step)
+    return k3s.run(step)
   }
 
   async #advance(drain: Drain): Promise<void> {
-    const { now } = this.#init
+    const { now, time } = this.#init
     const end = now() + stepMsMax
     for (;;) {
       await drain.step()
       if (drain.isOver || now() + pauseMs > end) return
-      await sleep(pauseMs)
+      await time.sleep(pauseMs)
     }
   }
 
   #drainBefore(memberId: string): Drain | undefined {
-    const { nodes, view, now } = this.#init
-    const { chain, membership } = view()
+    const { nodes, glance, now } = this.#init
+    const { chain, membership } = glance()
     const plan = chain.newest?.plan
     const change = plan?.header.openChange
     if (plan === undefined || change?.kind !== 'remove' || change.etcdMemberId !== memberId) return undefined

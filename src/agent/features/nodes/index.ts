@@ -1,89 +1,48 @@
-import type { Logger } from '../../../components/index.ts'
-import type { Kubernetes } from '../../../components/kubernetes.ts'
-import type { NodeView } from '../../../core/node.ts'
-import type { KubeNodes } from '../../../core/ports.ts'
-import { errorText } from '../../../errors/index.ts'
-import type { Agent } from '../../agent.ts'
-import { AddonSpreader } from '../pods/addons.ts'
-import { PodHealth, readyNodeOf } from '../pods/health.ts'
-import { NodeReconciler } from './reconciler.ts'
-import type { Demotions } from './demotion.ts'
-import type { Drain } from './drain.ts'
+import { apiVersion } from '../../../api/resources.ts'
+import { waitFor } from '../../../core/status/condition-log.ts'
+import { acceptedOrThrow, submit } from '../../api/respond.ts'
+import type { Context, Serving } from '../../runtime/feature.ts'
+import { Demotions } from './demotion.ts'
 import { OwnNode } from './own-node.ts'
+import { NodeReconciler } from './reconciler.ts'
 
-const tickIntervalMs = 2_000
-const externalIpIntervalMs = 15_000
-
-/** What `NodeController` needs. */
-export interface NodeControllerInit {
-  readonly nodes: KubeNodes
-  readonly pods: Kubernetes
-  /** `muster.k3s.pod_checks` */
-  readonly checksPods: boolean
-  readonly agent: Agent
-  readonly demotions: Demotions
-  readonly logger: Logger
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
+export type NodesFeature = Serving<'leave' | 'drain'> & {
+  readonly own: OwnNode
+  readonly reconciler: NodeReconciler
 }
 
-/** Runs everything that this agent does with Kubernetes Node objects and pods. Nothing in the plan depends on it. */
-export class NodeController {
-  readonly own: OwnNode
-  readonly podHealth: PodHealth
-  readonly #spreader: AddonSpreader
-  readonly #init: NodeControllerInit
-  readonly #reconciler: NodeReconciler
-  readonly #timers = new Set<NodeJS.Timeout>()
-  #publishAt = 0
-  #isStopped = false
+/** For the controllers that work with Kubernetes objects. Nothing in the plan depends on them. */
+export const kubernetesPace = { everyMs: 2_000, failure: { reason: 'NodesUnseen', level: 'debug' } } as const
 
-  constructor(init: NodeControllerInit) {
-    const { nodes, pods, checksPods, agent, logger, now } = init
-    const view = (): NodeView => agent.view()
-    this.#init = init
-    this.own = new OwnNode({ nodes, agent, logger, now })
-    this.#reconciler = new NodeReconciler({ nodes, view, logger, now })
-    this.podHealth = new PodHealth({ probe: pods.probe, isEnabled: checksPods, view, now })
-    const isActing = (): boolean => this.#reconciler.isServing
-    this.#spreader = new AddonSpreader({ addons: pods.addons, nodes, isActing, logger, now })
-  }
-
-  /** The drains that this node is currently running. */
-  get drains(): readonly Drain[] {
-    return [this.own.drain, this.#init.demotions.drain].filter((drain) => drain !== undefined)
-  }
-
-  start(): void {
-    void this.#repeat(() => this.own.tick())
-    void this.#repeat(() => this.#reconciler.tick())
-    void this.#repeat(() => this.podHealth.tick())
-    void this.#repeat(() => this.#spreader.tick())
-    void this.#repeat(() => this.#publishExternalIp())
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    for (const timer of this.#timers) clearTimeout(timer)
-  }
-
-  async #publishExternalIp(): Promise<void> {
-    const { agent, pods, now } = this.#init
-    const node = now() < this.#publishAt ? undefined : readyNodeOf(agent.view())
-    if (node === undefined) return
-    this.#publishAt = now() + externalIpIntervalMs
-    await pods.externalIp.publish(node.name, node.spec)
-  }
-
-  async #repeat(tick: () => Promise<void>): Promise<void> {
-    await tick().catch((error: unknown) =>
-      this.#init.logger.debug({ reason: 'NodesUnseen' }, errorText(error)),
-    )
-    if (this.#isStopped) return
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer)
-      void this.#repeat(tick)
-    }, tickIntervalMs)
-    this.#timers.add(timer)
+/** Drains nodes, and keeps their Node objects in line with the plan. */
+export function nodesFeature(context: Context): NodesFeature {
+  const init = { ...context, nodes: context.kubernetes.nodes }
+  const [own, reconciler, demotions] = [new OwnNode(init), new NodeReconciler(init), new Demotions(init)]
+  // A pass makes requests for each of hundreds of nodes or pods.
+  const pace = { ...kubernetesPace, hangsAfterMs: 3_600_000 }
+  return {
+    own,
+    reconciler,
+    controllers: [
+      { name: 'drain', ...pace, reconcile: () => own.tick() },
+      { name: 'node-objects', ...pace, reconcile: () => reconciler.tick() },
+    ],
+    waiting: () =>
+      [own.drain, demotions.drain].flatMap((drain) =>
+        drain ? { ...waitFor('drain', drain.message), since: drain.startedAt } : [],
+      ),
+    aroundK3s: (k3s) => ({ run: (step) => demotions.run(step, k3s), observe: () => k3s.observe() }),
+    routes: {
+      'POST /v1/leave': async ({ cancel, drainMs }, response) => {
+        if (!cancel && drainMs !== undefined) return acceptedOrThrow(await own.leave(drainMs))
+        own.stay()
+        return submit(context.agent, { kind: 'leave', cancel }, response)
+      },
+      'POST /v1/drain': ({ cancel, drainMs }) => {
+        if (cancel) own.stay()
+        const progress = cancel ? { isOver: true, message: 'the drain is cancelled' } : own.restart(drainMs)
+        return { apiVersion, kind: 'Drain', over: progress.isOver, message: progress.message }
+      },
+    },
   }
 }

@@ -1,13 +1,14 @@
 import type { Logger } from '../../../components/index.ts'
 import type { Addon, AddonPod, ReadAddons } from '../../../core/model/pod-ports.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
+import { backoffMs } from '../../../system/backoff.ts'
 
 /** Delay between two passes. A pass over a large cluster takes longer, and so does the delay after it. */
 const intervalMs = { min: 10_000, max: 60_000 }
 const backoffFactor = 50
 
 /** The scheduler may put an evicted pod back where it was, for a reason that is not known here. */
-const evictionBackoffMs = { first: 30_000, max: 3_600_000 }
+const evictionBackoff = { firstMs: 30_000, maxMs: 3_600_000 }
 
 /** What `AddonSpreader` needs. */
 export interface AddonSpreaderInit {
@@ -27,10 +28,7 @@ export interface AddonSpreaderInit {
 export class AddonSpreader {
   readonly #init: AddonSpreaderInit
   /** The last eviction of each component that has not helped yet, and the nodes that could take the pod then. */
-  readonly #evictions = new Map<
-    string,
-    { readonly nodes: string; readonly at: number; readonly waitMs: number }
-  >()
+  readonly #evictions = new Map<string, { nodes: string; count: number; retryAt: number }>()
   #reconcileAt = 0
 
   constructor(init: AddonSpreaderInit) {
@@ -59,10 +57,11 @@ export class AddonSpreader {
       this.#evictions.delete(addon.name)
     const last = this.#evictions.get(addon.name)
     const pod = misplacedPod(addon)
-    if (pod === undefined || (last !== undefined && now() < last.at + last.waitMs)) return
+    if (pod === undefined || (last !== undefined && now() < last.retryAt)) return
     if ((await nodes.evict(pod)) !== '') return
-    const waitMs = last ? Math.min(2 * last.waitMs, evictionBackoffMs.max) : evictionBackoffMs.first
-    this.#evictions.set(addon.name, { nodes: candidates, at: now(), waitMs })
+    const count = last?.count ?? 0
+    const retryAt = now() + backoffMs(evictionBackoff, count)
+    this.#evictions.set(addon.name, { nodes: candidates, count: count + 1, retryAt })
     logger.info({ reason: 'AddonMoved' }, `evicted ${pod.name} from ${pod.node}, to run it on another node`)
   }
 }

@@ -10,14 +10,13 @@ import type { Channel, Rollout } from '../../../core/model/rollout.ts'
 import { isRunning } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { reasonOf, retryMs } from './failures.ts'
+import { backoffMs } from '../../../system/backoff.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import { reasonOf, retries } from './failures.ts'
 import type { Time } from '../../../system/time.ts'
 import { isMixed } from '../../../api/site-architectures.ts'
 import { type Architecture, architectureNamed } from '../../../system/architectures.ts'
 import { imageSetSuffix, isImageSet } from '../../../system/image-set-id.ts'
-
-/** How often a node checks whether it is the one that polls. */
-const tickMs = 2_000
 
 /** A node that has just started sees no others, and would take itself for the poller. */
 const settleMs = 6_000
@@ -47,7 +46,11 @@ export interface ChannelPollerInit {
  * Polls the channel that the site follows, if this is the node that does. It offers a newer image to the voters, and then
  * downloads its chunks for all nodes. It stores nothing, so any node can take over.
  */
-export class ChannelPoller {
+export class ChannelPoller implements Controller {
+  readonly name = 'channel'
+  readonly everyMs = 2_000
+  /** A slow registry, with mirrors and retries. */
+  readonly hangsAfterMs = 3_600_000
   readonly #init: ChannelPollerInit
   /** What the tag pointed to at the last poll, or why that is not known or not trusted. */
   #found: PublishedImage | { readonly error: unknown } | undefined
@@ -67,11 +70,7 @@ export class ChannelPoller {
     this.#init = init
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.#step()
-      await this.#init.time.sleep(tickMs, signal)
-    }
+  close(): void {
     this.#keep(undefined, undefined)
   }
 
@@ -99,7 +98,7 @@ export class ChannelPoller {
     })
   }
 
-  async #step(): Promise<void> {
+  async reconcile(): Promise<void> {
     const { situation, time } = this.#init
     const { rollout, isPoller } = situation() ?? {}
     const channel = isPoller === true ? rollout?.channel : undefined
@@ -137,7 +136,7 @@ export class ChannelPoller {
   #backoffMs(): number {
     const error = this.#found !== undefined && 'error' in this.#found ? this.#found.error : undefined
     if (error instanceof MusterError && error.code === 'ERR_REGISTRY_UNREACHABLE')
-      return retryMs(this.#failures++)
+      return backoffMs(retries, this.#failures++)
     this.#failures = 0
     return Number.POSITIVE_INFINITY
   }

@@ -1,10 +1,10 @@
 import { readConfigChunk, receiveConfig } from '../../../site-config/config-release.ts'
-import type { SiteConfig, TrialEnd } from '../../../site-config/site-config.ts'
+import type { SiteConfig } from '../../../site-config/site-config.ts'
 import type { Installations } from '../../../core/ports.ts'
 import type { Condition } from '../../../core/model/condition.ts'
 import { podBaseline, podRegression } from '../../../core/model/readiness.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { Time } from '../../../system/time.ts'
+import type { Controller, NextPass } from '../../runtime/controller.ts'
 
 // Without the muster image, a rollout can still deliver a configuration: only the agent restarts, while k3s and its
 // pods keep running. If the node is less healthy than before, the agent rolls back automatically.
@@ -52,35 +52,31 @@ export function configOnlyInstallations({ site, checkHealth, restartAgent }: Con
 
 /** How long the agent must stay healthy, and how long it gets to do so before it rolls back. */
 const [steadyMs, trialTimeoutMs] = [10_000, 300_000]
-const pollMs = 1_000
 
-/**
- * Evaluates the configuration on trial. Returns the outcome once it is on disk; undefined if there is no trial or the
- * signal came first.
- */
-export async function judgeConfig(
-  { site, checkHealth, time }: Pick<ConfigOnlyInit, 'site' | 'checkHealth'> & { readonly time: Time },
-  signal: AbortSignal,
-): Promise<TrialEnd | undefined> {
-  const tried = await site.tried()
-  if (tried === undefined) return undefined
-  await site.cameUp()
-  const before = tried.trial?.baseline ?? {}
-  const startedAt = time.now()
+/** Keeps the configuration on trial, or rolls it back. @param fail ends this start, which rolls it back too */
+export function configTrial(
+  { site, checkHealth, restartAgent }: ConfigOnlyInit,
+  now: () => number,
+  fail: (error: unknown) => void,
+): Controller {
+  let trial: { readonly baseline: Readonly<Record<string, unknown>>; readonly endsAt: number } | undefined
   let goodSince: number | undefined
-  while (!signal.aborted) {
-    const awaited = regressionOf(checkHealth(), before)
-    const now = time.now()
-    goodSince = awaited === '' ? (goodSince ?? now) : undefined
-    const isGood = goodSince !== undefined && now - goodSince >= steadyMs
-    if (isGood || now - startedAt >= trialTimeoutMs) {
-      const end: TrialEnd = { end: isGood ? 'good' : 'bad', awaited }
-      await site.conclude(end)
-      return end
+  const judge = async (): Promise<NextPass> => {
+    if (trial === undefined) {
+      const tried = await site.tried()
+      if (tried === undefined) return 'done'
+      await site.cameUp()
+      trial = { baseline: tried.trial?.baseline ?? {}, endsAt: now() + trialTimeoutMs }
     }
-    await time.sleep(pollMs, signal)
+    const awaited = regressionOf(checkHealth(), trial.baseline)
+    goodSince = awaited === '' ? (goodSince ?? now()) : undefined
+    const isGood = goodSince !== undefined && now() - goodSince >= steadyMs
+    if (!isGood && now() < trial.endsAt) return undefined
+    await site.conclude({ end: isGood ? 'good' : 'bad', awaited })
+    if (!isGood) restartAgent()
+    return 'done'
   }
-  return undefined
+  return { name: 'config-trial', everyMs: 1_000, reconcile: () => judge().catch(fail) }
 }
 
 /** How the node's health has regressed from the baseline; empty if it has not. */

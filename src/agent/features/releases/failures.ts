@@ -1,6 +1,7 @@
 import type { Installed } from '../../../core/ports.ts'
 import type { ErrorCode } from '../../../errors/index.ts'
 import { MusterError } from '../../../errors/index.ts'
+import type { Backoff } from '../../../system/backoff.ts'
 
 /** Errors that clear up without intervention. */
 const transient: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_READY', 'ERR_SLOT_BUSY']
@@ -15,14 +16,8 @@ export function failureOf(error: unknown, downloadError: string): Installed {
   return { state: isFinal ? 'unable' : 'getting', detail: reasonOf(error) }
 }
 
-const retryMsMin = 10_000
 /** Retries never stop: an operator may have freed space or replaced the disk. */
-const retryMsMax = 600_000
-
-/** Backoff after this many failed attempts. */
-export function retryMs(attempts: number): number {
-  return Math.min(retryMsMax, retryMsMin * 2 ** attempts)
-}
+export const retries: Backoff = { firstMs: 10_000, maxMs: 600_000 }
 
 /** The error's message, without the hint that a command would print. */
 export function reasonOf(error: unknown): string {

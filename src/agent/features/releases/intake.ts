@@ -11,10 +11,10 @@ import type {
   ReleasesRequest,
 } from '../../../api/resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
+import type { Time } from '../../../system/time.ts'
+import { streamLines } from '../../api/respond.ts'
 
-/** Progress is repeated this often, so that the uploader knows that the node is alive. */
-const heartbeatMs = 5_000
-
+type Send = (event: ReleaseEvent) => void
 type ChunkRequest = PromiseWithResolvers<Uint8Array>
 
 /**
@@ -25,13 +25,10 @@ export class Intake {
   readonly #installations: Pick<Installations, 'prepare'>
   readonly #requested = new Map<Hash, ChunkRequest>()
   readonly #open: OpenPublished
-  #isBusy = false
+  /** Of the upload that is under way. */
+  #progress: { readonly kind: 'Progress'; share: number } | undefined
 
-  /** @param open left out if this node does not run a muster image */
-  constructor(
-    installations: Pick<Installations, 'prepare'>,
-    open: OpenPublished = () => Promise.reject(new MusterError('ERR_SITE_ENTRY')),
-  ) {
+  constructor(installations: Pick<Installations, 'prepare'>, open: OpenPublished) {
     this.#installations = installations
     this.#open = open
   }
@@ -45,83 +42,77 @@ export class Intake {
   }
 
   /** Stages and verifies releases, and responds with one event per line. Stops when the connection closes. */
-  async receive(
-    { source, ...releases }: ReleasesRequest,
-    response: ServerResponse,
-    failed: (error: unknown) => ReleaseEvent,
-  ): Promise<void> {
-    if (this.#isBusy)
+  async receive(request: ReleasesRequest, response: ServerResponse, time: Time): Promise<void> {
+    if (this.#progress !== undefined)
       throw new MusterError('ERR_ORDER_REFUSED', { detail: 'this node is already receiving another upload' })
-    this.#isBusy = true
-    const ending = new AbortController()
-    response.on('close', () => ending.abort(new Error('the uploader disconnected')))
-    response.writeHead(200, { 'content-type': 'application/x-ndjson' })
-    let share = 0
-    const send = (event: ReleaseEvent): void => {
-      if (!response.destroyed) response.write(`${JSON.stringify(event)}\n`)
-    }
-    const sendProgress = (): void => send({ kind: 'Progress', share })
-    const heartbeat = setInterval(sendProgress, heartbeatMs)
-    const { signal } = ending
+    const progress = (this.#progress = { kind: 'Progress', share: 0 })
+    await streamLines(
+      response,
+      time,
+      (send, signal) => this.#stage(request, send, signal),
+      () => progress,
+    )
+  }
+
+  async #stage({ source, ...releases }: ReleasesRequest, send: Send, signal: AbortSignal): Promise<void> {
+    const progress = this.#progress!
     signal.addEventListener('abort', () => {
       for (const { reject } of this.#requested.values()) reject(signal.reason)
     })
     let published: PublishedImage | undefined
     // The process that writes the image passes on only the text of an error.
     let pullError: unknown
-    const pull = async (from: PublishedImage, piece: Hash): Promise<Uint8Array> => {
-      const bytes = await from.read(piece).catch((error: unknown) => {
+    const pull = async (from: PublishedImage, chunk: Hash): Promise<Uint8Array> => {
+      const bytes = await from.read(chunk).catch((error: unknown) => {
         throw (pullError ??= error)
       })
-      if (bytes === undefined) throw (pullError ??= damagedChunk(piece, 'the image in the registry lacks it'))
+      if (bytes === undefined) throw (pullError ??= damagedChunk(chunk, 'the image in the registry lacks it'))
       return bytes
     }
     try {
       if (source !== undefined) published = await this.#open(source)
       await this.#installations.prepare(releases, {
         signal,
-        fetch: (piece) => (published ? pull(published, piece) : this.#requestChunk(piece, signal, send)),
+        fetch: (chunk) => (published ? pull(published, chunk) : this.#requestChunk(chunk, signal, send)),
         onProgress: (done) => {
-          const hasAdvanced = Math.floor(done * 100) > Math.floor(share * 100)
-          share = done
-          if (hasAdvanced) sendProgress()
+          const hasAdvanced = Math.floor(done * 100) > Math.floor(progress.share * 100)
+          progress.share = done
+          if (hasAdvanced) send(progress)
         },
       })
       send({ kind: 'Done' })
     } catch (error) {
-      send(failed(pullError ?? error))
+      throw pullError ?? error
     } finally {
       await published?.close()
-      clearInterval(heartbeat)
       this.#requested.clear()
-      this.#isBusy = false
-      response.end()
+      this.#progress = undefined
     }
   }
 
   /** Accepts a chunk that this node has asked for. Throws ERR_IMAGE_DAMAGED, ERR_USAGE. */
-  acceptChunk({ piece, bytes }: ChunkUpload): void {
-    const request = this.#requested.get(piece)
+  acceptChunk({ piece: chunk, bytes }: ChunkUpload): void {
+    const request = this.#requested.get(chunk)
     if (request === undefined)
-      throw new MusterError('ERR_USAGE', { detail: `chunk ${piece} was not requested` })
-    if (createHash('sha256').update(bytes).digest('hex') !== piece)
-      throw damagedChunk(piece, 'its digest does not match')
-    this.#requested.delete(piece)
+      throw new MusterError('ERR_USAGE', { detail: `chunk ${chunk} was not requested` })
+    if (createHash('sha256').update(bytes).digest('hex') !== chunk)
+      throw damagedChunk(chunk, 'its digest does not match')
+    this.#requested.delete(chunk)
     request.resolve(bytes)
   }
 
-  #requestChunk(piece: Hash, signal: AbortSignal, send: (event: ReleaseEvent) => void): Promise<Uint8Array> {
+  #requestChunk(chunk: Hash, signal: AbortSignal, send: Send): Promise<Uint8Array> {
     signal.throwIfAborted()
-    const known = this.#requested.get(piece)
+    const known = this.#requested.get(chunk)
     if (known !== undefined) return known.promise
     const request: ChunkRequest = Promise.withResolvers()
-    this.#requested.set(piece, request)
-    send({ kind: 'Want', piece })
+    this.#requested.set(chunk, request)
+    send({ kind: 'Want', piece: chunk })
     return request.promise
   }
 }
 
 /** ERR_IMAGE_DAMAGED for a chunk. */
-export function damagedChunk(piece: Hash, detail: string): MusterError {
-  return new MusterError('ERR_IMAGE_DAMAGED', { file: `Chunk ${piece.slice(0, 12)}`, detail })
+export function damagedChunk(chunk: Hash, detail: string): MusterError {
+  return new MusterError('ERR_IMAGE_DAMAGED', { file: `Chunk ${chunk.slice(0, 12)}`, detail })
 }

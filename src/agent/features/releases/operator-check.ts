@@ -1,23 +1,22 @@
 import type { ShownCheck, SystemIntent } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
-import type { ProgramResult, RunProgram } from '../../../core/ports.ts'
+import type { ProgramResult } from '../../../core/ports.ts'
+import { type Controller, type NextPass, Wakeup } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { reasonOf } from './failures.ts'
-import type { Time } from '../../../system/time.ts'
 
 /** Timeout of one run. A hung check must not stall the rollout silently. */
 const runMsMax = 120_000
 /** Delay before a failed check is retried. */
 const pauseMs = 30_000
 
-/** What `OperatorCheck` needs. */
-export interface OperatorCheckInit {
-  readonly run: RunProgram
-  readonly time: Time
-  readonly onResult: () => void
-}
+type OperatorCheckInit = Uses<'run' | 'signal'> & { readonly onResult: () => void }
 
 /** Runs the operator's check command until it succeeds. The next node does not reboot before then. */
-export class OperatorCheck {
+export class OperatorCheck implements Controller {
+  readonly name = 'rollout-check'
+  readonly pausesFirst = true
+  readonly wakeup: Wakeup = new Wakeup()
   readonly #init: OperatorCheckInit
   #requested: SystemIntent['check'] = null
   #running = new AbortController()
@@ -39,22 +38,18 @@ export class OperatorCheck {
     this.#requested = check
     this.#running.abort()
     this.#running = new AbortController()
-    if (check !== null) void this.#repeat(check, this.#running.signal)
+    this.wakeup.wake()
   }
 
-  stop(): void {
-    this.#running.abort()
-  }
-
-  async #repeat({ since, command }: NonNullable<SystemIntent['check']>, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const result = await this.#runOnce(command, signal)
-      if (signal.aborted) return
-      this.#result = { since, ...result }
-      this.#init.onResult()
-      if (result.passed) return
-      await this.#init.time.sleep(pauseMs, signal)
-    }
+  async reconcile(): Promise<NextPass> {
+    if (this.#requested === null) return undefined
+    const { since, command } = this.#requested
+    const signal = AbortSignal.any([this.#running.signal, this.#init.signal])
+    const result = await this.#runOnce(command, signal)
+    if (signal.aborted) return undefined
+    this.#result = { since, ...result }
+    this.#init.onResult()
+    return result.passed ? undefined : { afterMs: pauseMs }
   }
 
   async #runOnce(command: string, signal: AbortSignal): Promise<Omit<ShownCheck, 'since'>> {

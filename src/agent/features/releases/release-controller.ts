@@ -13,14 +13,16 @@ import type {
   RunProgram,
 } from '../../../core/ports.ts'
 import { errorText, MusterError } from '../../../errors/index.ts'
+import { backoffMs } from '../../../system/backoff.ts'
+import { type Controller, type NextPass, type Pass, Wakeup } from '../../runtime/controller.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
 import type { PodHealth } from '../pods/health.ts'
-import { failureOf, reasonOf, retryMs } from './failures.ts'
+import { failureOf, reasonOf, retries } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from '../../chunk-fetcher.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
-import type { Time } from '../../../system/time.ts'
+import { aborted, type Time } from '../../../system/time.ts'
 import type { HoldsImageSets } from '../../../components/installations.ts'
 import { isImageSet } from '../../../system/image-set-id.ts'
 
@@ -34,9 +36,6 @@ const pollIntervalMs: Readonly<Record<ReleaseState, number>> = {
   unable: 300_000,
   foreign: 3_600_000,
 }
-
-/** Delay after the disk could not be read. Nothing is reported meanwhile, so the node keeps its turn. */
-const unreadableRetryMs = 30_000
 
 /** How often a node that does not reboot because its pods fail checks them again. */
 const podsRetryMs = 5_000
@@ -65,26 +64,35 @@ export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> 
   readonly run: RunProgram
   readonly logger: Logger
   readonly time: Time
+  readonly signal: AbortSignal
 }
 
 /**
- * Prepares the releases of a rollout, and reboots into them when the plan gives this node its turn. All state is read
+ * Prepares the releases of a rollout, and reboots into them when the plan gives this node a lease. All state is read
  * from the disk, so a process that is killed at any point resumes where it was.
  *
  * ```
  *   poll ──▶ getting ── prepare ──┐
- *    ▲  └──▶ ready ── turn ──▶ drain ──▶ reboot: cannot be cancelled from here on
+ *    ▲  └──▶ ready ── lease ──▶ drain ──▶ reboot: cannot be cancelled from here on
  *    └── after a delay, or when the intent changes
  * ```
  */
-export class ReleaseController implements MachineSystem {
+export class ReleaseController implements MachineSystem, Controller {
+  readonly name = 'rollout'
+  /** After the disk could not be read. Nothing is reported meanwhile, so the node keeps its lease. */
+  readonly everyMs = 30_000
+  readonly pausesFirst = true
+  readonly wakeup: Wakeup = new Wakeup()
+  /** A slow memory card takes long to sync and verify an image. */
+  readonly hangsAfterMs = 3_600_000
+  readonly failure = { reason: 'SystemUnseen' }
   readonly #init: ReleaseControllerInit
   readonly #fetcher: ChunkFetcher
-  readonly #check: OperatorCheck
+  readonly check: OperatorCheck
   #intent: SystemIntent | undefined
   /** State of the intent's releases on this machine; undefined before the first poll. */
   #status: Installed | undefined
-  #turn: number | null = null
+  #lease: number | null = null
   /** The machine may reboot at any moment, so nothing can be cancelled any more. */
   #isRestarting = false
   #report: SystemReport | undefined
@@ -100,20 +108,16 @@ export class ReleaseController implements MachineSystem {
   #heldUntil = 0
   #writing: Promise<void> = Promise.resolve()
   #failedRestarts = 0
-  /** After a failed reboot, the node leaves the turn to others until then. */
+  /** After a failed reboot, the node leaves the lease to others until then. */
   #backoffUntil = 0
   #preparing = new AbortController()
-  #sleeping = new AbortController()
-  /** The intent has changed since the loop last polled. */
-  #isDirty = false
-  readonly #stopping = new AbortController()
-  #loop: Promise<void> | undefined
 
   constructor(init: ReleaseControllerInit) {
-    const { chunks, run, time, origin } = init
+    const { chunks, time, origin, signal } = init
     this.#init = init
     this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
-    this.#check = new OperatorCheck({ run, time, onResult: () => this.#sendReport() })
+    this.check = new OperatorCheck({ ...init, onResult: () => this.#sendReport() })
+    signal.addEventListener('abort', () => this.#preparing.abort())
     chunks.serve((chunk) => this.#fetcher.find(chunk) ?? this.#read(chunk))
   }
 
@@ -123,9 +127,9 @@ export class ReleaseController implements MachineSystem {
 
   want(intent: SystemIntent): void {
     const before = this.#intent
-    if (this.#stopping.signal.aborted) return
+    if (this.#init.signal.aborted) return
     this.#intent = intent
-    this.#check.request(intent.check)
+    this.check.request(intent.check)
     const isSame = before !== undefined && sameData(releasesOf(before), releasesOf(intent))
     if (!isSame) {
       this.#podFailure = this.#init.pods?.watch()
@@ -137,8 +141,7 @@ export class ReleaseController implements MachineSystem {
     this.#sendReport()
     const hasOtherSources = this.#downloadError !== '' && !sameData(before?.sources, intent.sources)
     if (hasOtherSources) this.#retryAt = 0
-    if (!isSame || hasOtherSources || before.turn !== intent.turn) this.#wake()
-    this.#loop ??= this.#run()
+    if (!isSame || hasOtherSources || before.turn !== intent.turn) this.wakeup.wake()
   }
 
   /**
@@ -158,17 +161,8 @@ export class ReleaseController implements MachineSystem {
       waitMs = uploadHoldMs
     } finally {
       this.#heldUntil = time.now() + waitMs
-      this.#wake()
+      this.wakeup.wake()
     }
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    this.#check.stop()
-    this.#preparing.abort()
-    this.#wake()
-    // The reboot ends this process.
-    if (!this.#isRestarting) await this.#loop
   }
 
   /** Of an image set, this node also stores the image that it cannot run: no other node has it yet. */
@@ -199,35 +193,27 @@ export class ReleaseController implements MachineSystem {
     return pulled
   }
 
-  async #run(): Promise<void> {
-    let lastError = ''
-    while (!this.#stopping.signal.aborted && !this.#isRestarting) {
-      const delayMs = await this.#step(this.#intent!).catch((error: unknown) => {
-        if (errorText(error) !== lastError)
-          this.#init.logger.warn({ reason: 'SystemUnseen' }, errorText(error))
-        lastError = errorText(error)
-        return unreadableRetryMs
-      })
-      await this.#sleep(delayMs)
-    }
+  async reconcile(pass: Pass): Promise<NextPass> {
+    const afterMs = this.#intent ? await this.#step(this.#intent, pass) : Number.POSITIVE_INFINITY
+    return this.#isRestarting ? 'done' : { afterMs }
   }
 
   /** Does what is due, and returns the delay until the next poll. */
-  async #step(intent: SystemIntent): Promise<number> {
+  async #step(intent: SystemIntent, pass: Pass): Promise<number> {
     const { installations, time } = this.#init
     const releases = releasesOf(intent)
     if (time.now() < this.#backoffUntil) return this.#backoffUntil - time.now()
     const found = await installations.look(releases)
     if (!this.#isRequested(releases)) return 0
-    if (found.state === 'getting') return this.#prepare(releases)
+    if (found.state === 'getting') return this.#prepare(releases, pass)
     this.#attempts = this.#retryAt = 0
     this.#downloadError = ''
     const delayMs = this.#setStatus(found)
-    const turn = this.#intent?.turn ?? null
-    return found.state === 'ready' && turn !== null ? this.#restart(releases, turn) : delayMs
+    const lease = this.#intent?.turn ?? null
+    return found.state === 'ready' && lease !== null ? this.#restart(releases, lease, pass) : delayMs
   }
 
-  async #prepare(releases: Releases): Promise<number> {
+  async #prepare(releases: Releases, pass: Pass): Promise<number> {
     const { installations, time, logger } = this.#init
     const waitMs = Math.max(this.#retryAt, this.#heldUntil) - time.now()
     if (waitMs > 0) return Math.min(waitMs, pollIntervalMs.getting)
@@ -243,6 +229,7 @@ export class ReleaseController implements MachineSystem {
       })
     let tenths = 0
     const onProgress = (share: number): void => {
+      pass.progress()
       if (signal.aborted || Math.floor(share * 10) <= tenths) return
       tenths = Math.floor(share * 10)
       this.#setStatus({ state: 'getting', detail: `${tenths * 10} %` })
@@ -258,21 +245,21 @@ export class ReleaseController implements MachineSystem {
       // The chunks are on disk now.
       this.#fetcher.forget()
     }
-    this.#retryAt = time.now() + retryMs(this.#attempts++)
+    this.#retryAt = time.now() + backoffMs(retries, this.#attempts++)
     return 0
   }
 
   /**
-   * Drains the node and reboots, unless the turn is withdrawn first. Every report names the turn throughout, so that
+   * Drains the node and reboots, unless the lease is withdrawn first. Every report names the lease throughout, so that
    * the core gives it to no other node.
    */
-  async #restart(releases: Releases, turn: number): Promise<number> {
+  async #restart(releases: Releases, lease: number, pass: Pass): Promise<number> {
     const { installations, node, logger, time } = this.#init
-    const isRequested = (): boolean => this.#isRequested(releases) && this.#intent?.turn === turn
-    this.#turn = turn
+    const isRequested = (): boolean => this.#isRequested(releases) && this.#intent?.turn === lease
+    this.#lease = lease
     this.#sendReport()
-    await this.#awaitBackup(isRequested)
-    await this.#awaitPods(isRequested)
+    await this.#awaitBackup(isRequested, pass)
+    await this.#awaitPods(isRequested, pass)
     const drainUntil = time.now() + drainMsMax
     while (isRequested()) {
       const { isOver, message } =
@@ -280,7 +267,7 @@ export class ReleaseController implements MachineSystem {
           ? { isOver: true, message: 'Pods keep running.' }
           : node.restart(drainMsDefault)
       if (!isOver && time.now() < drainUntil) {
-        await this.#sleep(drainPauseMs)
+        await pass.pause(drainPauseMs)
         continue
       }
       logger.info(
@@ -290,48 +277,49 @@ export class ReleaseController implements MachineSystem {
       this.#isRestarting = true
       try {
         if (installations.keepsPods !== true) await this.#init.distribution?.handOver?.()
-        await installations.restart(releases)
+        // A reboot ends this process, and never returns.
+        await Promise.race([installations.restart(releases), aborted(this.#init.signal)])
         return 0
       } catch (error) {
-        // Nothing has changed, so another node can take the turn.
+        // Nothing has changed, so another node can take the lease.
         this.#isRestarting = false
         logger.warn({ reason: 'NotRestarted' }, errorText(error))
         if (!this.#isRequested(releases)) break
         this.#status = failureOf(error, '')
-        this.#backoffUntil = time.now() + retryMs(this.#failedRestarts++)
+        this.#backoffUntil = time.now() + backoffMs(retries, this.#failedRestarts++)
         break
       }
     }
     node.stay('restart')
-    this.#turn = null
+    this.#lease = null
     this.#sendReport()
     return 0
   }
 
   /** Waits until the cluster has a backup from before the rollout's first reboot. */
-  async #awaitBackup(isRequested: () => boolean): Promise<void> {
+  async #awaitBackup(isRequested: () => boolean, pass: Pass): Promise<void> {
     const { backups, logger, time } = this.#init
     const isWaiting = (): boolean => backups?.isRolloutWaiting === true && isRequested()
     if (!isWaiting()) return
     logger.info({ reason: 'AwaitingBackup' }, 'waiting for a backup before applying the rollout')
     const until = time.now() + backupWaitMsMax
-    while (isWaiting() && time.now() < until) await this.#sleep(drainPauseMs)
+    while (isWaiting() && time.now() < until) await pass.pause(drainPauseMs)
     if (isWaiting()) logger.warn({ reason: 'AwaitingBackup' }, 'applying the rollout without a new backup')
   }
 
-  /** Keeps the turn meanwhile, so that the rollout stops here. */
-  async #awaitPods(isRequested: () => boolean): Promise<void> {
+  /** Keeps the lease meanwhile, so that the rollout stops here. */
+  async #awaitPods(isRequested: () => boolean, pass: Pass): Promise<void> {
     while (isRequested()) {
       const failure = this.#podFailure?.()
       this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
       if (failure === undefined) return
-      await this.#sleep(podsRetryMs)
+      await pass.pause(podsRetryMs)
     }
   }
 
   /** Whether these releases are still the requested ones. */
   #isRequested(releases: Releases): boolean {
-    const isStopping = this.#stopping.signal.aborted
+    const isStopping = this.#init.signal.aborted
     return !isStopping && this.#intent !== undefined && sameData(releasesOf(this.#intent), releases)
   }
 
@@ -343,24 +331,12 @@ export class ReleaseController implements MachineSystem {
 
   /** Reports the current state if it has changed. */
   #sendReport(): void {
-    if (this.#intent === undefined || this.#status === undefined) return
+    if (this.#intent === undefined || this.#status === undefined || this.#init.signal.aborted) return
     const { serial, number: answers } = this.#intent
-    const report = { answers, serial, ...this.#status, turn: this.#turn, check: this.#check.result }
+    const report = { answers, serial, ...this.#status, turn: this.#lease, check: this.check.result }
     if (sameData(report, this.#report)) return
     this.#report = report
     this.#onReport(report)
-  }
-
-  #wake(): void {
-    this.#isDirty = true
-    this.#sleeping.abort()
-  }
-
-  /** Sleeps, waking early if the intent changes. */
-  async #sleep(ms: number): Promise<void> {
-    this.#sleeping = new AbortController()
-    if (!this.#isDirty && ms > 0) await this.#init.time.sleep(ms, this.#sleeping.signal)
-    this.#isDirty = false
   }
 }
 

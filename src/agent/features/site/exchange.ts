@@ -6,6 +6,7 @@ import type { Instant, NodeId } from '../../../core/model/ids.ts'
 import { membersById } from '../../../core/model/member.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
 import type { NodeView } from '../../../core/node.ts'
+import { type Time, timeout } from '../../../system/time.ts'
 import { makesReports } from './present-site.ts'
 import type { Question, Request } from './wire.ts'
 import { hopsMax, requestCodec, responseCodec } from './wire.ts'
@@ -23,6 +24,7 @@ export type NoAnswer = 'silent' | 'unsupported' | 'refused'
 export interface ExchangeInit {
   readonly port: SiteExchange
   readonly crypto: Pick<Crypto, 'sign' | 'verify'>
+  readonly time: Time
   readonly view: () => NodeView
   /** This node's answer to a question. */
   readonly answer: (question: Question) => Promise<object>
@@ -68,7 +70,7 @@ export class Exchange {
     return this.#init.port.request(
       peer,
       encodeCanonical(request),
-      AbortSignal.timeout(timeoutsMs[request.question.kind]),
+      timeout(this.#init.time, timeoutsMs[request.question.kind]),
     )
   }
 

@@ -1,11 +1,15 @@
 import type { ServerResponse } from 'node:http'
 import type { EventQuery } from '../../../api/site-resources.ts'
-import type { SiteObserver } from './observer.ts'
-
-export type SiteService = Pick<
-  SiteObserver,
-  'refresh' | 'intervalMs' | 'site' | 'events' | 'plans' | 'support'
->
+import { type Time, within } from '../../../system/time.ts'
+import { presentPeers, presentStatus } from '../../api/present.ts'
+import { openLines } from '../../api/respond.ts'
+import type { Context, Serving } from '../../runtime/feature.ts'
+import type { EncryptionFeature } from '../encryption/index.ts'
+import type { EventsFeature } from '../events/index.ts'
+import { SiteObserver } from './observer.ts'
+import { Scrubber } from './scrub.ts'
+import { supportFiles } from './support.ts'
+import { readUsage } from './usage.ts'
 
 /** Shows a client that its connection works. */
 const heartbeatMs = 10_000
@@ -13,9 +17,44 @@ const heartbeatMs = 10_000
 /** The first line waits this long for the other nodes. */
 const firstLineMs = { site: 300, events: 5_000 }
 
-export function streamSite(service: SiteService, response: ServerResponse): Promise<void> {
+/** Shows the reports, events and logs of all nodes, on demand. */
+export function siteFeature(
+  context: Context,
+  { journal, scrub, secrets }: EventsFeature,
+  { protection }: EncryptionFeature,
+): Serving<'site' | 'events' | 'plans' | 'support'> {
+  const { root, view, time } = context
+  const site = new SiteObserver({
+    ...context,
+    port: context.site,
+    usage: () => readUsage(root),
+    protection,
+    entries: () => journal.entries,
+    scrub,
+    support: async () => {
+      const logs = await (await import('../../../components/logs.ts')).readLogs(root, context.services)
+      const peers = presentPeers(view(), context.network.peers())
+      const config = { ...context.config, saidBy: undefined, specInForce: view().spec }
+      const known = secrets(true)
+      const input = { ...logs, status: presentStatus(view(), context.status()), peers, config }
+      return supportFiles(input, new Scrubber(() => known))
+    },
+  })
+  return {
+    routes: {
+      'GET /v1/site': () => site.refresh('site').then(() => site.site()),
+      'GET /v1/site/watch': (_, response) => streamSite(site, time, response),
+      'GET /v1/events': (query) => site.refresh('events').then(() => site.events(query)),
+      'GET /v1/events/watch': (query, response) => streamEvents(site, time, query, response),
+      'GET /v1/plans': () => site.refresh('events').then(() => site.plans()),
+      'GET /v1/support': ({ node }) => site.support(node),
+    },
+  }
+}
+
+function streamSite(service: SiteObserver, time: Time, response: ServerResponse): Promise<void> {
   let last = ''
-  return stream(service, 'site', response, (isDue) => {
+  return stream(service, time, 'site', response, (isDue) => {
     const site = service.site()
     // Times that merely advance are not a change. A new report is one, and shows in the age.
     const content = JSON.stringify({
@@ -41,17 +80,17 @@ export function streamSite(service: SiteService, response: ServerResponse): Prom
   })
 }
 
-export function streamEvents(
-  service: SiteService,
+function streamEvents(
+  service: SiteObserver,
+  time: Time,
   query: EventQuery,
   response: ServerResponse,
 ): Promise<void> {
-  const startedAt = performance.now()
+  const startedAt = time.now()
   let { after = '' } = query
   let gaps = ''
-  return stream(service, 'events', response, (isDue) => {
-    const since =
-      query.sinceMs === undefined ? {} : { sinceMs: query.sinceMs + performance.now() - startedAt }
+  return stream(service, time, 'events', response, (isDue) => {
+    const since = query.sinceMs === undefined ? {} : { sinceMs: query.sinceMs + time.now() - startedAt }
     const list = service.events({ ...query, ...since, after })
     if (list.items.length === 0 && JSON.stringify(list.gaps) === gaps && !isDue) return undefined
     after = list.cursor
@@ -62,20 +101,20 @@ export function streamEvents(
 
 /** Writes each line that `next` returns, until the client hangs up. Nothing is asked for a client that does not read. */
 async function stream(
-  service: SiteService,
+  service: SiteObserver,
+  time: Time,
   what: 'site' | 'events',
   response: ServerResponse,
   next: (isDue: boolean) => object | undefined,
 ): Promise<void> {
-  const sleep = (ms: number): Promise<void> => new Promise((resolve) => void setTimeout(resolve, ms).unref())
-  response.writeHead(200, { 'content-type': 'application/x-ndjson' })
-  await Promise.race([service.refresh(what), sleep(firstLineMs[what])])
-  for (let sentAt = Number.NEGATIVE_INFINITY; !response.destroyed; await sleep(service.intervalMs)) {
+  const send = openLines(response)
+  await within(time, firstLineMs[what], service.refresh(what))
+  for (let sentAt = Number.NEGATIVE_INFINITY; !response.destroyed; await time.sleep(service.intervalMs)) {
     if (response.writableNeedDrain) continue
     void service.refresh(what)
-    const line = next(performance.now() - sentAt >= heartbeatMs - service.intervalMs)
+    const line = next(time.now() - sentAt >= heartbeatMs - service.intervalMs)
     if (line === undefined) continue
-    sentAt = performance.now()
-    response.write(`${JSON.stringify(line)}\n`)
+    sentAt = time.now()
+    send(line)
   }
 }

@@ -15,6 +15,7 @@ import type { MachineProtection } from '../../../core/model/protection.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
 import type { NodeView } from '../../../core/node.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
+import { later, type Time, within } from '../../../system/time.ts'
 import type { Entry } from '../events/entry.ts'
 import { runOf } from '../events/recorder.ts'
 import { Exchange } from './exchange.ts'
@@ -50,8 +51,7 @@ export interface SiteObserverInit {
   readonly support: () => Promise<SupportFiles>
   /** Takes secrets out of a text. */
   readonly scrub: (text: string) => string
-  /** Milliseconds since 1970. */
-  readonly timeMs: () => number
+  readonly time: Time
 }
 
 /** Shows the whole site from this node, and this node to the others. It sends nothing unless one of its methods is called. */
@@ -63,14 +63,19 @@ export class SiteObserver {
   #report: { readonly report: NodeReport; readonly at: Instant } | undefined
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
-  #forgetting: NodeJS.Timeout | undefined
+  #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
-    const { port, crypto, view, timeMs } = init
+    const { view, time } = init
     this.#init = init
-    this.#exchange = new Exchange({ port, crypto, view, answer: (question) => this.#answer(question) })
+    this.#exchange = new Exchange({ ...init, answer: (question) => this.#answer(question) })
     this.#survey = new Survey(this.#exchange, view)
-    this.#events = new SiteEvents({ view, timeMs, own: init.entries, survey: this.#survey })
+    this.#events = new SiteEvents({
+      view,
+      timeMs: () => time.wallMs(),
+      own: init.entries,
+      survey: this.#survey,
+    })
   }
 
   /** How often a stream should be updated. The work for each line grows with the site. */
@@ -82,24 +87,21 @@ export class SiteObserver {
   async refresh(what: 'site' | 'events'): Promise<void> {
     const { now } = this.#init.view()
     if (what === 'events') this.#eventsWantedAt = now
-    clearTimeout(this.#forgetting)
-    this.#forgetting = setTimeout(() => this.#forget(), forgetAfterMs).unref()
+    this.#cancelForgetting?.()
+    this.#cancelForgetting = later(this.#init.time, forgetAfterMs, () => this.#forget())
     // A dashboard follows both, and one request serves both.
     const asking = this.#survey.refresh(now - this.#eventsWantedAt < forgetAfterMs).catch(() => undefined)
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, patienceMs).unref()
-    await Promise.race([asking, promise])
-    clearTimeout(timer)
+    await within(this.#init.time, patienceMs, asking)
   }
 
   /** From what is known now. */
   site(): SiteResource {
-    const { timeMs, scrub } = this.#init
+    const { time, scrub } = this.#init
     const status = this.#init.status()
     const own = { outcome: 'answered', last: this.#ownReport(() => status) } as const
     const view = this.#init.view()
     const heard = (id: NodeId) => (id === view.self ? own : this.#survey.heard(id))
-    return presentSite({ view, status, heard, timeMs: timeMs(), scrub })
+    return presentSite({ view, status, heard, timeMs: time.wallMs(), scrub })
   }
 
   events(query: EventQuery): EventList {
@@ -148,7 +150,7 @@ export class SiteObserver {
 
   #ownSupport(): Promise<SupportFiles> {
     return (this.#support ??= this.#init.support().finally(() => {
-      setTimeout(() => (this.#support = undefined), reuseMs.support).unref()
+      later(this.#init.time, reuseMs.support, () => (this.#support = undefined))
     }))
   }
 
@@ -166,7 +168,7 @@ export class SiteObserver {
     )
       bytes += Buffer.byteLength(JSON.stringify(all[first - 1]))
     const view = this.#init.view()
-    const timeMs = Math.max(0, Math.round(this.#init.timeMs()))
+    const timeMs = Math.max(0, Math.round(this.#init.time.wallMs()))
     return {
       report,
       run: runOf(view),

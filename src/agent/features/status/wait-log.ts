@@ -1,9 +1,6 @@
 import type { Logger } from '../../../components/index.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 
-/** How often the status is polled. Shorter waits are not worth logging. */
-const pollIntervalMs = 5_000
-
 /** Logs what the node is waiting for whenever that changes: a silent log would look like a hung node. */
 export class WaitLog {
   readonly #logger: Pick<Logger, 'info'>
@@ -11,12 +8,6 @@ export class WaitLog {
 
   constructor(logger: Pick<Logger, 'info'>) {
     this.#logger = logger
-  }
-
-  /** Polls the status until the returned function is called. */
-  watch(status: () => NodeStatus): () => void {
-    const timer = setInterval(() => this.observe(status()), pollIntervalMs)
-    return () => clearInterval(timer)
   }
 
   observe({ waiting, ready }: Pick<NodeStatus, 'waiting' | 'ready'>): void {

@@ -1,51 +1,60 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { join } from 'node:path'
 import { apiVersion } from '../../../api/resources.ts'
 import type { VolumeItem, VolumeList } from '../../../api/site-resources.ts'
-import type { Logger } from '../../../components/index.ts'
 import type { DiskFindings, Kubernetes, LocalVolume } from '../../../components/kubernetes.ts'
 import { membersById } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
-import type { NodeGlance, NodeView } from '../../../core/node.ts'
-import { errorText } from '../../../errors/index.ts'
-import type { JsonCache } from '../../../system/json-cache.ts'
+import type { NodeView } from '../../../core/node.ts'
+import { JsonCache } from '../../../system/json-cache.ts'
+import { type Time, within } from '../../../system/time.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import type { Context, Serving, Uses } from '../../runtime/feature.ts'
+import { volumesAvailable } from './condition.ts'
 
-const pollMs = 20_000
 /** A command must not wait long for an API that has lost its quorum. */
 const requestMsMax = 2_000
 /** A directory is created before its volume and deleted before it, and a worker's list lags behind. */
 const settleMs = 60_000
 
-/** What `VolumeInventory` needs. */
-export interface VolumeInventoryInit {
+export function volumesFeature(context: Context): Serving<'volumes'> {
+  const { root, config, kubernetes, time, view } = context
+  const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
+  const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
+  return {
+    controllers: [inventory],
+    conditions: (current) => [volumesAvailable(inventory.items(current))],
+    routes: { 'GET /v1/volumes': () => inventory.list(view(), time) },
+  }
+}
+
+interface VolumeInventoryInit extends Uses<'glance' | 'now'> {
   readonly volumes: Kubernetes['volumes']
   readonly cache: JsonCache<readonly LocalVolume[]>
-  readonly view: () => NodeGlance
-  readonly now: () => number
-  readonly logger: Pick<Logger, 'warn'>
 }
 
 /** Knows which node has which volume. The last list stays on disk, because it is needed most when the API is down. */
-export class VolumeInventory {
+export class VolumeInventory implements Controller {
+  readonly name = 'volumes'
+  readonly everyMs = 20_000
+  readonly failure = { reason: 'Volumes', what: 'cannot list the volumes' }
   readonly #init: VolumeInventoryInit
   #known: readonly LocalVolume[] | undefined
   #disk: DiskFindings = { missing: [], orphaned: [] }
   /** Since when the disk and the list have disagreed, by volume. */
   #differsSince: ReadonlyMap<string, number> = new Map()
   #refreshing: Promise<boolean> | undefined
-  #lastError = ''
 
   constructor(init: VolumeInventoryInit) {
     this.#init = init
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    do await this.#refresh()
-    while (await sleep(pollMs, true, { signal, ref: false }).catch(() => false))
+  async reconcile(): Promise<void> {
+    await this.#refresh()
   }
 
   /** Asks the API first. */
-  async list(view: NodeView): Promise<VolumeList> {
-    const isCurrent = await Promise.race([this.#refresh(), sleep(requestMsMax, false, { ref: false })])
+  async list(view: NodeView, time: Time): Promise<VolumeList> {
+    const isCurrent = await within(time, requestMsMax, this.#refresh()).catch(() => false)
     const source = isCurrent ? 'cluster' : this.#known === undefined ? 'none' : 'cache'
     return { apiVersion, kind: 'VolumeList', source, items: this.items(view) }
   }
@@ -63,19 +72,12 @@ export class VolumeInventory {
 
   /** Returns whether the API has responded. */
   #refresh(): Promise<boolean> {
-    return (this.#refreshing ??= this.#read()
-      .catch((error: unknown) => {
-        const message = `cannot list the volumes: ${errorText(error)}`
-        if (message !== this.#lastError) this.#init.logger.warn({ reason: 'Volumes' }, message)
-        this.#lastError = message
-        return false
-      })
-      .finally(() => (this.#refreshing = undefined)))
+    return (this.#refreshing ??= this.#read().finally(() => (this.#refreshing = undefined)))
   }
 
   async #read(): Promise<boolean> {
-    const { volumes, cache, view } = this.#init
-    const { chain, membership } = view()
+    const { volumes, cache, glance } = this.#init
+    const { chain, membership } = glance()
     const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
     if (own === undefined) {
       // Outside the cluster, the list could never be updated.

@@ -1,0 +1,51 @@
+import { uptime } from 'node:os'
+import type { Components } from '../components/index.ts'
+import { joinTicketOfVoucher } from '../components/vouchers.ts'
+import { overlayDeviceName } from '../core/k3s/files.ts'
+import { writeSystem } from '../core/model/rollout.ts'
+import { ClusterNode } from '../core/node.ts'
+import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
+import { errorText } from '../errors/index.ts'
+import type { Uses } from './runtime/feature.ts'
+import { bootstrapOf, specOf } from './token-config.ts'
+
+/** Drivers and cables can take this long after a boot. The agent starts without them. */
+const linksUpWithinMs = 180_000
+
+/** The core of this node, with what was read at the start. */
+export async function createNode(
+  components: Components,
+  { config, token, keys, logger }: Uses<'config' | 'token' | 'keys' | 'logger'>,
+): Promise<ClusterNode> {
+  // A failing disk does not prevent the start.
+  const running = await components.installations
+    ?.running?.()
+    .catch((error: unknown) => void logger.warn({ reason: 'SystemUnseen' }, errorText(error)))
+  return new ClusterNode({
+    ...components,
+    networkId: keys.networkId,
+    prefix6: keys.prefix6,
+    operatorKey: token.operatorKey,
+    bootstrap: bootstrapOf(config, token),
+    isBootstrapInToken: token.bootstrap !== undefined,
+    bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork?.listenMs ?? 0),
+    linkWaitMs: Math.max(0, linksUpWithinMs - uptime() * 1_000),
+    ignoredNetworkId: components.subnetwork?.ignored,
+    admission: config.admission,
+    ...(config.voucher === undefined
+      ? {}
+      : { pass: joinTicketOfVoucher(config.voucher, keys.networkId, components.self) }),
+    clock: components.time.wallMs() / 1_000,
+    spec: specOf(config, token),
+    isWitness: config.isWitness === true && config.k3s.enabled,
+    mayStretch: config.mayStretch === true,
+    ...(running && { system: writeSystem(running) }),
+    overlay: {
+      device: overlayDeviceName,
+      mtu: config.overlay.mtu ?? overlayMtu(underlayMtuDefault),
+      port: components.overlayPort,
+      publicKey: components.overlayKey,
+    },
+    now: components.time.now(),
+  })
+}

@@ -1,0 +1,70 @@
+import type { Backups, MachineSystem } from '../core/ports.ts'
+import type { Handlers } from './api/server.ts'
+import { backupsFeature } from './features/backups/index.ts'
+import { clockFeature } from './features/clock/index.ts'
+import { clusterFeature } from './features/cluster/index.ts'
+import { encryptionFeature } from './features/encryption/index.ts'
+import { eventsFeature } from './features/events/index.ts'
+import { namesFeature } from './features/names/index.ts'
+import { netbootFeature } from './features/netboot/index.ts'
+import { nodesFeature } from './features/nodes/index.ts'
+import { podsFeature } from './features/pods/index.ts'
+import { releasesFeature } from './features/releases/index.ts'
+import { siteFeature } from './features/site/index.ts'
+import { statusFeature } from './features/status/index.ts'
+import { volumesFeature } from './features/volumes/index.ts'
+import { isMachine } from './own-config.ts'
+import { assemble, type Context, type Feature } from './runtime/feature.ts'
+
+export interface Features {
+  readonly all: readonly Feature[]
+  /** A route without a handler does not compile. */
+  readonly routes: Handlers
+  /** The two ports that features provide. */
+  readonly backups: Backups
+  readonly system: MachineSystem
+}
+
+/**
+ * Everything that the agent does besides running its core. Features start and show their conditions in the order of the
+ * list, and stop in reverse. An earlier one is closer to k3s. What a node does not use is not loaded.
+ */
+export async function createFeatures(context: Context): Promise<Features> {
+  const { config, root, apiAddress: port } = context
+  const isWitness = config.k3s.enabled && config.isWitness === true
+  const hasManifests = config.k3s.enabled && isMachine(root)
+  // Those on which others depend.
+  const clock = await clockFeature(context)
+  const apiAddress =
+    port && (await import('./features/api-address/index.ts')).apiAddressFeature(context, port)
+  const encryption = await encryptionFeature(context)
+  const backups = backupsFeature(context, encryption)
+  const nodes = nodesFeature(context)
+  const pods = podsFeature(context, nodes)
+  const releases = await releasesFeature(context, {
+    backups: backups.service,
+    node: nodes.own,
+    pods: pods.health,
+  })
+  const events = await eventsFeature(context)
+  const features = assemble([
+    clock,
+    apiAddress,
+    backups,
+    encryption,
+    volumesFeature(context),
+    hasManifests && (await import('./features/manifests/index.ts')).manifestsFeature(context),
+    nodes,
+    pods,
+    releases,
+    isWitness && (await import('./features/witness/index.ts')).witnessFeature(context),
+    namesFeature(context),
+    netbootFeature(context),
+    events,
+    siteFeature(context, events, encryption),
+    clusterFeature(context, events),
+    statusFeature(context, events, apiAddress),
+    config.metrics && (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events),
+  ])
+  return { ...features, backups: backups.service, system: releases.system }
+}
