@@ -1,0 +1,118 @@
+// Proves with the real agent and command line of 0.3.0 that its site is upgraded node by node, that its backup is restored, and
+// that its command line still operates the upgraded site.
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { expect, it } from 'vitest'
+import { callRoute } from '../../src/api/call.ts'
+import { levelMax } from '../../src/core/model/level.ts'
+import type { Lab } from '../../src/lab/lab.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
+import { rolesOf, until, withLab } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
+import { expectSecrets, settled, succeeds, writeSecret } from './support/disasters.ts'
+import { eventually } from './support/kubernetes.ts'
+import { isSkipped, skipNote } from './support/obstacle.ts'
+import { releasedProgram } from './support/release.ts'
+
+const released = isSkipped ? undefined : releasedProgram('0.3.0')
+const lacks = released === undefined && !isSkipped ? ' (skipped: this checkout lacks the history)' : ''
+const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
+const [all, staying] = [
+  ['h1', 'h2', 'h3'],
+  ['h1', 'h2'],
+]
+
+it.skipIf(released === undefined)(
+  `a site of 0.3.0 is upgraded, restores its backup, and obeys its command line${skipNote}${lacks}`,
+  async () => {
+    const options = { name: 'release-3', nodes: 3, expect: 2, controlPlane: 1, startAgents: false, program }
+    await withLab(options, async (lab) => {
+      const old = (...words: readonly string[]): Promise<string> => withOldCommand(lab, words)
+      const firstKey = operatorKeyOf(lab.state)
+      const [first, second] = [
+        ['--key', firstKey],
+        ['--key', 'second.key'],
+      ]
+      for (const { root } of lab.hosts) writeFileSync(join(root, 'old-release'), '0.3.0')
+      await Promise.all(staying.map((host) => lab.start(host)))
+      await settled(lab, staying, 1)
+      await lab.start('h3')
+      const roles = rolesOf(await settled(lab, all, 1))
+      await writeSecret(lab, 'before')
+      await old('key', 'new', 'second.key')
+      await old('operator', 'add', 'second.key', ...first)
+      await expectToken(lab, await old('token', 'rotate', ...first))
+      await old('backup', 'old.age')
+      const before = await trustOf(lab)
+
+      for (const { name, root } of lab.hosts) {
+        rmSync(join(root, 'old-release'))
+        await lab.restart(name)
+        expect(rolesOf(await settled(lab, all, 1))).toEqual(roles)
+      }
+      await until(lab, 'the highest level', 60, (said) =>
+        [...said.values()].every(({ plan }) => plan?.level === levelMax),
+      )
+      expect(await trustOf(lab)).toEqual(before)
+
+      await old('ban', 'h3', ...first)
+      await lab.cutPower('h3')
+      await expectToken(lab, await old('token', 'rotate', ...first))
+      await old('operator', 'remove', firstKey, ...second)
+      await old('spec', 'set', 'timers.settle=11s', ...second)
+      for (const words of ['status', 'access', 'get plan', 'events', 'backup list', 'rollout status'])
+        await old(...words.split(' '))
+      const revoked = await trustOf(lab)
+      expect([revoked.operators.length, revoked.banned.length]).toEqual([1, 1])
+
+      await writeSecret(lab, 'a-mistake')
+      await succeeds(lab, 'h1', ['restore', 'old.age', ...second])
+      await expectSite(lab, ['before'], revoked)
+
+      await old('rekey', '--yes', ...second)
+      await settled(lab, staying, 1)
+      const rekeyed = await trustOf(lab)
+      expect(rekeyed.token).not.toBe(revoked.token)
+
+      await writeSecret(lab, 'after')
+      await old('backup', 'new.age')
+      await old('backup', 'verify', 'new.age', ...second)
+      await writeSecret(lab, 'a-mistake')
+      await old('restore', 'new.age', '--yes', ...second)
+      await expectSite(lab, ['before', 'after'], { ...revoked, token: rekeyed.token })
+    })
+  },
+  900_000 * timeFactor,
+)
+
+/** Runs a command of 0.3.0 that has to succeed, in the lab's directory. Returns what it printed. */
+async function withOldCommand(lab: Lab, words: readonly string[]): Promise<string> {
+  const command = ['env', '-C', lab.state.directory, process.execPath, released!, ...words]
+  const { code, stdout, stderr } = await lab.exec('h1', command, '', { timeoutMs: 300_000 * timeFactor })
+  expect(code, `muster ${words.join(' ')}\n${stdout}${stderr}`).toBe(0)
+  return stdout.trim()
+}
+
+interface Trust {
+  readonly token: string
+  readonly operators: readonly string[]
+  readonly banned: readonly string[]
+}
+
+async function trustOf(lab: Lab): Promise<Trust> {
+  const { token } = await callRoute(lab.socket('h1'), 'GET /v1/token', undefined)
+  const { operators, banned } = await callRoute(lab.socket('h1'), 'GET /v1/access', undefined)
+  return { token, operators, banned: banned.map(({ nodeId }) => nodeId) }
+}
+
+async function expectToken(lab: Lab, token: string): Promise<void> {
+  const isCurrent = async (): Promise<true | undefined> => (await trustOf(lab)).token === token || undefined
+  await eventually(lab, () => 'the site lacks the new token', 30, isCurrent)
+}
+
+async function expectSite(lab: Lab, secrets: readonly string[], trust: Trust): Promise<void> {
+  await settled(lab, staying, 1)
+  await expectSecrets(lab, secrets)
+  expect(await trustOf(lab)).toEqual(trust)
+}
