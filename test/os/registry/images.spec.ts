@@ -158,9 +158,11 @@ describe('an upgrade that replaces the previous image', () => {
   async function upgrade(reference: string): Promise<unknown> {
     const source = await openSource(reference, { root })
     const components = { ...machine.installed, image: await openImage(source, verify) }
-    return upgradeImage(components, { ...init, boot: bootOf(two, 'b'), downloads: root }).finally(() =>
-      source.close(),
-    )
+    try {
+      return await upgradeImage(components, { ...init, boot: bootOf(two, 'b'), downloads: root })
+    } finally {
+      await source.close()
+    }
   }
 
   it.each(['oci', 'dir'])('keeps it if the image in %s: is damaged', async (kind) => {
@@ -184,7 +186,10 @@ describe('an upgrade that replaces the previous image', () => {
 })
 
 describe('an install', () => {
-  function install({ disk }: MemoryMachine, say = (_: string): void => {}): ReturnType<typeof installOnPath> {
+  function install(
+    { disk }: MemoryMachine,
+    say = vi.fn<(line: string) => void>(),
+  ): ReturnType<typeof installOnPath> {
     const ports = { fileSystems: createMemoryFileSystems(), openDisk: async () => disk }
     return installOnPath(withRegistries({ ...createInstaller(), ...ports }, { root }), '/dev/vda', {
       options: readInstallOptions({}).options,
