@@ -141,7 +141,10 @@ function afterRemoval(input: SeenInput, record: K3sRecord): K3sDecision {
   if (unitAlive(input.observation)) {
     return progress(record, 'stopped', `${removedText}: stopping k3s`, { steps: [{ kind: 'stop' }] })
   }
-  const isServer = assignmentOf(input.plan.body, input.self)?.role === 'control-plane'
+  const role = assignmentOf(input.plan.body, input.self)?.role
+  // Unless admission is open, a node that is out of the plan gets no more member lists.
+  if (role === undefined) return putAway(input, forget(input, record), removedText)
+  const isServer = role === 'control-plane'
   if (isServer && !input.mayJoinAgain) {
     const note = `${removedText}: rejoining in a minute, after another server has finished the removal`
     return wait(record, 'k3s-joining', note)

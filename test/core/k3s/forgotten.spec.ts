@@ -83,3 +83,8 @@ it('data of etcd never leave because a node has no place', () => {
   const input = inputOf({ plan: left, self: 'n5', record, observation })
   expect(decideK3s(input).steps).toEqual([])
 })
+
+it('a server that was retired before it saw its tombstone needs no member list: a closed site sends it none', () => {
+  const input = inputOf({ plan: left, self: 'n3', record: server, observation: removed, lists: [] })
+  expect(decideK3s(input)).toMatchObject({ steps: [{ kind: 'clear' }], record: { secrets: null } })
+})
