@@ -7,6 +7,7 @@ import type { Machine } from '../world/machine.ts'
 import type { Watcher } from '../world/watcher.ts'
 import type { World } from '../world/world.ts'
 import type { Coverage } from './coverage.ts'
+import { operatorsOf } from './evidence.ts'
 import type { Headers } from './histories.ts'
 import { contains, epochIn, headersOn, healsOf, historyIn, minorityLeft, planOn } from './histories.ts'
 import type { Violations } from './violations.ts'
@@ -89,8 +90,26 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     }
   }
 
-  const checkSend = (machine: Machine, message: Message): void => {
+  /** The operator keys that a node has seen removed at level 4, by node and generation. */
+  const removed = new Map<string, Set<string>>()
+  const checkKeys = (machine: Machine, { plan }: CertifiedPlan): void => {
+    const held = planOn(machine)
+    if (held === undefined || (held.header.level ?? 1) < 4 || machine.disk.wasPutBack) return
+    const id = `${machine.id} ${held.header.generation}`
+    const operators = operatorsOf(plan)
+    const before = removed.get(id) ?? new Set()
+    if (operators.some((key) => before.has(key))) broken('R7', machine, 'trusts a removed operator key again')
+    const gone =
+      historyIn(held.header) === historyIn(plan.header)
+        ? operatorsOf(held).filter((key) => !operators.includes(key))
+        : []
+    removed.set(`${machine.id} ${plan.header.generation}`, new Set([...before, ...gone]))
+  }
+
+  const checkSend = (machine: Machine, to: string, message: Message): void => {
     const own = planOn(machine)?.header
+    if (message.kind === 'secret' && isKeptFrom(to, message.secret, world()))
+      broken('R10', machine, 'sends the new token to the node that the same request bans')
     if (message.kind === 'plan-announce' && !histories.has(message.hash))
       broken('R2', machine, `announces generation ${message.generation}, which is on no disk`)
     if (
@@ -125,7 +144,8 @@ export function epochChecker(world: () => World, violations: Violations, coverag
       checkMove(machine, headersOn(machine), after)
       for (const header of after) checkRequest(machine, header, after[header.generation - 1])
       for (const write of writes)
-        if (write.op === 'put' && write.key === 'plan') checkEvidence(machine, write.value as CertifiedPlan)
+        if (write.op === 'put' && write.key === 'plan')
+          for (const check of [checkEvidence, checkKeys]) check(machine, write.value as CertifiedPlan)
     },
     persisted: (machine, writes) => {
       if (writes.some(({ op }) => op === 'append')) noteDisk(machine)
@@ -137,12 +157,22 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     },
     settled: noteHistory,
     effect: (machine, effect) => {
-      if (effect.kind === 'send') checkSend(machine, effect.message)
+      if (effect.kind === 'send') checkSend(machine, effect.to, effect.message)
       if (effect.kind !== 'answer') return
       if (effect.answer.reason === 'OlderMachines') coverage.count('epoch refused below level 3')
       if (effect.answer.reason === 'NotGenuine') coverage.count('forged epoch refused')
     },
   }
+}
+
+function isKeptFrom(node: string, secret: string, { disasters, accessOperator }: World): boolean {
+  return disasters.rescuer.signed.some((request) => {
+    const parts = 'attached' in request ? request.attached.map(({ statement }) => statement) : []
+    return (
+      parts.some((part) => part.kind === 'ban' && part.subjects.includes(node)) &&
+      parts.some((part) => part.kind === 'access' && accessOperator.secrets.get(part.secret) === secret)
+    )
+  })
 }
 
 function hashOf({ identity }: Machine, header: PlanHeader): string {

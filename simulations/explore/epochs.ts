@@ -9,6 +9,7 @@ import { levelMax } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
+import type { SignedStatement } from '../../src/core/model/statement.ts'
 import type { EpochParts } from '../../src/core/node/epochs.ts'
 import { Epochs } from '../../src/core/node/epochs.ts'
 import type { NodeContext } from '../../src/core/node/outbox.ts'
@@ -33,8 +34,16 @@ export type EpochSafeguard =
 export interface EpochRules {
   /** Of the machines a, b and c. */
   readonly voters: string
-  /** What each operator asks for. `isForged`: with a key that is not the cluster's. */
-  readonly requests: readonly { readonly lost: string; readonly first: NodeId; readonly isForged?: boolean }[]
+  /**
+   * What each operator asks for. `isForged`: with a key that is not the cluster's.
+   * `banSigner`: the key that signs a ban of the lost nodes, which the request carries.
+   */
+  readonly requests: readonly {
+    readonly lost: string
+    readonly first: NodeId
+    readonly isForged?: boolean
+    readonly banSigner?: 'operator' | 'thief'
+  }[]
   /** How often an operator signs, the voters decide an ordinary plan, and a machine loses its power. */
   readonly budget: { readonly signings: number; readonly plans: number; readonly crashes: number }
   /** Any two epochs with one number count as a violation, also where the protocol allows them. */
@@ -57,7 +66,7 @@ interface World {
 }
 
 const crypto = taggedCrypto('')
-const operator = 'o'
+const operator = 'operator'
 const ids = ['a', 'b', 'c']
 
 function start({ voters, budget }: EpochRules): World {
@@ -118,7 +127,7 @@ function* signings(rules: EpochRules, world: World): Iterable<Step<World>> {
   if (budget.signings === 0) return
   // A command gives up once it sees that another epoch has begun.
   for (const chain of sent.filter((one) => planOf(one).header.epoch === 0))
-    for (const [serial, { lost, first, isForged }] of rules.requests.entries()) {
+    for (const [serial, { lost, first, isForged, banSigner }] of rules.requests.entries()) {
       const { generation } = planOf(chain).header
       const wish = {
         kind: 'epoch',
@@ -126,6 +135,7 @@ function* signings(rules: EpochRules, world: World): Iterable<Step<World>> {
         lost: Array.from(lost),
         source: { kind: 'database' },
         newKeys: false,
+        ...(banSigner && { attached: [banOf(chain, lost, banSigner)] }),
       } as const
       const statement = { ...wish, ...aboutOf(planOf(chain)), generation, parentHash: chain.hash, serial }
       const signer = isForged === true ? 'thief' : operator
@@ -140,6 +150,16 @@ function* signings(rules: EpochRules, world: World): Iterable<Step<World>> {
         },
       }
     }
+}
+
+function banOf(chain: Chain, subjects: string, signer: string): SignedStatement {
+  const statement = {
+    kind: 'ban',
+    ...aboutOf(planOf(chain)),
+    epoch: 1,
+    subjects: Array.from(subjects),
+  } as const
+  return { statement, signer, signature: taggedCrypto(signer).sign('muster/order/1', statement) }
 }
 
 /** A majority of the voters that holds a plan decides its child, once. They may all have been declared lost. */
@@ -223,6 +243,8 @@ function violationOf(rules: EpochRules, { nodes, sent }: World): string | undefi
   )
   if (begun.some(({ header }) => header.request?.signer !== operator))
     return 'R1: an epoch begins without the operator'
+  if (begun.some(({ request }) => request.attached?.some(({ signer }) => signer !== operator)))
+    return 'R10: an epoch begins with a ban that no plan can apply'
   for (const one of begun)
     for (const other of begun.filter(({ request }) => !sameData(request, one.request))) {
       if (rules.isOneEpoch === true) return 'R3: two epochs have begun'

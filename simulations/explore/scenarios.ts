@@ -349,7 +349,8 @@ const lastVoter: EpochRules = {
   voters: abc,
   requests: [
     { lost: 'bc', first: 'a' },
-    { lost: 'bc', first: 'a' },
+    { lost: 'bc', first: 'a', banSigner: 'operator' },
+    { lost: 'bc', first: 'a', banSigner: 'thief' },
     { lost: 'bc', first: 'a', isForged: true },
   ],
   budget,

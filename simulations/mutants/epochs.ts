@@ -37,7 +37,7 @@ export const epochMutants: readonly Mutant[] = [
     name: 'any-key-begins-an-epoch',
     bug: 'a request for an epoch only needs a valid signature',
     file: 'src/core/planner/epoch.ts',
-    find: 'accessOf(body).operators.includes(signer) &&',
+    find: 'refusalOf(trustOf(body), { key: signer }) === undefined &&',
     replace: '',
     breaks: ['R1'],
     exposure: site([off(1), off(2), command(40_000, 0, 'forge')]),

@@ -11,7 +11,8 @@ import { levelOf } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
-import type { Statement } from '../../src/core/model/statement.ts'
+import { settingsDigest } from '../../src/core/model/settings.ts'
+import type { SignedStatement, Statement } from '../../src/core/model/statement.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import { seedBytes } from '../kernel/streams.ts'
 import type { Fault, Plan } from '../plan/plan.ts'
@@ -144,10 +145,32 @@ export class AccessOperator {
 
   /** Gives the network another secret. */
   rotate(on: Machine, isHasty = false): void {
-    const { plan } = this.#site
-    const secret = Buffer.from(seedBytes(plan.seed, `secret/${this.secrets.size}`)).toString('hex')
-    const digest = this.#digest(secret)
+    const { digest } = this.newSecret()
     this.#step(on, () => ({ secret: digest }), isHasty)
+  }
+
+  newSecret(): { readonly secret: string; readonly digest: Hash } {
+    const secret = Buffer.from(seedBytes(this.#site.plan.seed, `secret/${this.secrets.size}`)).toString('hex')
+    return { secret, digest: this.#digest(secret) }
+  }
+
+  /** Signs the rotation that a rekey carries into the next epoch. */
+  rotationAfter(plan: ClusterPlan, secret: Hash): SignedStatement {
+    const before = { kind: 'access', ...accessOf(plan.body) } as const
+    const request = {
+      ...({
+        kind: 'access',
+        ...aboutOf(plan),
+        epoch: plan.header.epoch + 1,
+        serial: before.serial + 1,
+      } as const),
+      ...accessSettingsOf({ ...before, secret }),
+      bases: [settingsDigest(before, this.firstKey.crypto)],
+      revokes: { keys: [], secrets: [before.secret || this.#digest(firstSecret)] },
+    }
+    this.intents.set(this.keyOf(request), ['secret'])
+    this.#watch()
+    return this.#keys.sign(plan, request)
   }
 
   /** Lets the second key sign as well. */

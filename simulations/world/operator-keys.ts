@@ -28,9 +28,9 @@ export class OperatorKeys {
   }
 
   /** Whether this plan can never apply a request: its key was removed, or it builds on one that lost against another. */
-  isVoid(request: SettingsRequest, { body }: ClusterPlan): boolean {
-    const isRevoked = body.access?.operators.includes(this.requests.get(request) ?? '') === false
-    return isRevoked || isStale(request, body, this.all[0].crypto)
+  isVoid(request: SettingsRequest, plan: ClusterPlan): boolean {
+    const isRevoked = plan.body.access?.operators.includes(this.requests.get(request) ?? '') === false
+    return isRevoked || isStale(request, plan, this.all[0].crypto)
   }
 
   /** A key that may order under this plan; before there is one, that of the token. */

@@ -128,10 +128,24 @@ export class Rescuer {
     if (runningRestore(site)?.newKeys !== true || toBan.length > 0) {
       const wish = this.#fromSurvivors(machine, site, true)
       for (const id of toBan) this.stolen.add(id)
+      // Every third site has the command line of 0.3.0.
+      if (site.level >= 4 && this.#world.plan.seed % 3 !== 0)
+        return yield* this.#submitAsOne(machine, site, wish, toBan)
       this.#ban(machine, site, toBan)
       yield* this.#submit(machine, site, wish)
     }
     this.#world.accessOperator.rotate(machine)
+  }
+
+  *#submitAsOne(machine: Machine, site: RecoveryResource, wish: Wish, subjects: readonly NodeId[]): Script {
+    const { accessOperator } = this.#world
+    const { networkId, clusterId, epoch } = site
+    const { secret, digest } = accessOperator.newSecret()
+    const attached = [accessOperator.rotationAfter(machine.core!.glance().chain.newest!.plan, digest)]
+    for (const id of subjects) accessOperator.ordered.add(id)
+    if (subjects.length > 0)
+      attached.push(this.#sign(machine, { kind: 'ban', networkId, clusterId, epoch: epoch + 1, subjects }))
+    yield* this.#submit(machine, site, { ...wish, attached }, secret)
   }
 
   /** Keeps the side of this machine, and drops another one that it sees. */
@@ -187,7 +201,7 @@ export class Rescuer {
     )
   }
 
-  *#submit(machine: Machine, shown: RecoveryResource, wish: Wish): Script {
+  *#submit(machine: Machine, shown: RecoveryResource, wish: Wish, secret?: string): Script {
     const now = Math.floor(this.#world.timeline.now)
     const serial = Math.max(now, (shown.request?.serial ?? 0) + 1, shown.healSerial + 1)
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -196,7 +210,7 @@ export class Rescuer {
       if (site.history !== shown.history || (wish.kind === 'heal' && site.healSerial === serial)) return
       const statement = requestOf(site, wish, serial)
       this.signed.push(statement)
-      give(machine, this.#sign(machine, statement))
+      give(machine, this.#sign(machine, statement), secret)
       yield* poll(machine, ({ hash }) => hash !== site.hash, attemptMs)
     }
     throw refused('no plan has applied the request', '')
@@ -225,8 +239,12 @@ function* poll(
   }
 }
 
-function give(machine: Machine, signed: SignedStatement): void {
-  machine.push({ kind: 'request', requestId, request: { kind: 'order', signed, isForced: true } })
+function give(machine: Machine, signed: SignedStatement, secret?: string): void {
+  machine.push({
+    kind: 'request',
+    requestId,
+    request: { kind: 'order', signed, isForced: true, ...(secret === undefined ? {} : { secret }) },
+  })
 }
 
 function lostIn(site: RecoveryResource): readonly NodeId[] {

@@ -12,6 +12,7 @@ import { podsFeature } from './features/pods/index.ts'
 import { releasesFeature } from './features/releases/index.ts'
 import { siteFeature } from './features/site/index.ts'
 import { statusFeature } from './features/status/index.ts'
+import { tokenFeature } from './features/token/index.ts'
 import { volumesFeature } from './features/volumes/index.ts'
 import { isMachine } from './own-config.ts'
 import { assemble, type Context, type Feature } from './runtime/feature.ts'
@@ -38,7 +39,8 @@ export async function createFeatures(context: Context): Promise<Features> {
   const apiAddress =
     port && (await import('./features/api-address/index.ts')).apiAddressFeature(context, port)
   const encryption = await encryptionFeature(context)
-  const backups = backupsFeature(context, encryption)
+  const token = tokenFeature(context)
+  const backups = backupsFeature(context, encryption, token)
   const nodes = nodesFeature(context)
   const pods = podsFeature(context, nodes)
   const releases = await releasesFeature(context, {
@@ -58,6 +60,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     pods,
     releases,
     isWitness && (await import('./features/witness/index.ts')).witnessFeature(context),
+    token,
     namesFeature(context),
     netbootFeature(context),
     events,

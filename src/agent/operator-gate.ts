@@ -2,11 +2,11 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { OperatorGate } from '../components/index.ts'
 import { apiPort } from '../core/k3s/files.ts'
-import { accessOf } from '../core/model/access.ts'
 import { connectClaim } from '../core/model/connect.ts'
 import type { Crypto } from '../core/model/crypto.ts'
 import type { Hash } from '../core/model/ids.ts'
 import type { NodeGlance } from '../core/node.ts'
+import { isTokenDelivered, refusalOf, trustOf } from '../core/model/trust.ts'
 
 export interface OperatorGateInit {
   readonly networkId: Hash
@@ -31,9 +31,10 @@ export function operatorGate({
     ssh: { host: '127.0.0.1', port: 22 },
   }
   return {
-    operators: () => {
-      const body = view().chain.newest?.plan.body
-      return { keys: accessOf(body ?? { operatorKey: tokenKey }).operators, isOfPlan: body !== undefined }
+    hasPlan: () => view().chain.newest !== undefined,
+    refusal: ({ key, hasOldToken }) => {
+      const source = view().chain.newest?.plan.body ?? { operatorKey: tokenKey }
+      return refusalOf(trustOf(source), { key, hasOldToken: hasOldToken && isTokenDelivered(source) })
     },
     isGenuine: (challenge, { signer, signature }) =>
       crypto.verifyOperator(signer, 'muster/connect/1', connectClaim(networkId, challenge), signature),

@@ -137,6 +137,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
       statement.kind === 'remove' ? [statement.subject] : [],
     ),
     planning: view.planning,
+    statements: view.statements,
     clusterObstacle:
       view.clusterObstacle ??
       // A pending node already reports that it is waiting for admission.

@@ -9,6 +9,7 @@ import type { TicketFault } from '../core/planner/notes.ts'
 import type { DiscoveredVia } from '../core/ports.ts'
 import type { OwnRollout, RolloutProgress } from '../core/status/rollout-machine.ts'
 import type { RolloutSummary } from '../core/status/rollout.ts'
+import type { Revoked } from '../core/model/trust.ts'
 
 // The JSON resources of the agent's API. They are a versioned contract: within `muster/v1`, fields are only added.
 // `now` is the time of the response on the agent's monotonic clock. All other instants use the same clock, so `now - since`
@@ -334,6 +335,8 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly applied: number
   /** The public operator keys. */
   readonly operators: readonly string[]
+  /** Removed keys, and the digests of rotated secrets. Omitted before 0.4.0. */
+  readonly revoked?: Revoked
   /** The key in the token, which new nodes trust. Omitted before 0.3.0. */
   readonly tokenKey?: string
   /** Digest of the network secret; empty if it was never rotated. */
@@ -504,6 +507,8 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   readonly level: number
   readonly voters: readonly NodeId[]
   readonly operators: readonly string[]
+  /** Omitted before 0.4.0. */
+  readonly revoked?: Revoked
   /** Includes pending bans. */
   readonly banned: readonly NodeId[]
   readonly spec: ClusterSpec
@@ -517,6 +522,8 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
     readonly first: NodeId
     readonly backup: string
     readonly newKeys: boolean
+    /** Digest of the secret that it carried, if any. */
+    readonly secret?: string
   } | null
   /** Serial of the last request that took in another side; 0 if there was none. */
   readonly healSerial: number
@@ -528,6 +535,10 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   readonly rivals: readonly {
     readonly history: string
     readonly banned: readonly NodeId[]
+    /** These three are omitted before 0.4.0. */
+    readonly operators?: readonly string[]
+    readonly secret?: string
+    readonly revoked?: Revoked
     readonly nodes: readonly { readonly nodeId: NodeId; readonly name: string }[]
   }[]
 }
@@ -583,6 +594,8 @@ export interface SignedRequestBody {
   readonly signed: string
   /** For a token rotation: the new secret, 32 bytes in hexadecimal. */
   readonly secret?: string
+  /** Signed `admit` requests, written like `signed`, that are taken together with it. From level 4 on. */
+  readonly tickets?: readonly string[]
   /** Ban nodes even if the cluster loses quorum. */
   readonly force?: boolean
 }

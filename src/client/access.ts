@@ -1,10 +1,20 @@
-import type { AccessResource, MemberItem } from '../api/resources.ts'
+import type { AccessResource, MemberItem, SignedRequestBody } from '../api/resources.ts'
 import type { AccessSettings, Admission } from '../core/model/access.ts'
 import { type NodeId, sortedIds } from '../core/model/ids.ts'
 import { sameData } from '../core/model/same-data.ts'
 import { addressesIn } from '../core/node/blocked-addresses.ts'
 import { MusterError } from '../errors/index.ts'
-import { accessRequest, admitRequest, banRequest, fingerprint, rotation, voucherFor } from './admission.ts'
+import {
+  accessRequest,
+  admitRequest,
+  banRequest,
+  fingerprint,
+  type Rotation,
+  rotation,
+  submitWithTickets,
+  voucherFor,
+  withNewToken,
+} from './admission.ts'
 import { isNodeId, usage } from './input.ts'
 import { type KeyFile, readOperatorKey } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
@@ -24,10 +34,9 @@ export async function admit(session: Session, names: readonly string[]): Promise
     namedNode(name, findPending(name, current, '`muster access` lists the pending nodes')),
   )
   await reviewNodes(session, 'admit', nodes)
-  for (const node of nodes) {
-    await session.submit(await admitRequest(key, current, node.nodeId))
-    session.emit({ type: 'admitted', node })
-  }
+  const tickets = await ticketsFor(key, current, nodes)
+  if (tickets.length > 0) await submitWithTickets(session, current, tickets.at(-1)!, tickets.slice(0, -1))
+  for (const node of nodes) session.emit({ type: 'admitted', node })
   if (!(await isTokenKey(key, current)))
     session.warn(
       'not-token-key',
@@ -104,13 +113,11 @@ export async function unblock(session: Session, names: readonly string[]): Promi
 
 export async function setAdmission(session: Session, admission: Admission): Promise<ChangeResult> {
   const { key, current } = await begin(session)
-  if (admission !== 'open') {
-    // The new join tickets replace those of the nodes, and a new node trusts only nodes that its token's key admitted.
-    if (!(await isTokenKey(key, current)))
-      throw new MusterError('ERR_NOT_TOKEN_KEY', { key: current.tokenKey?.slice(0, 12) ?? '' })
-    await admitMembers(session, key, current)
-  }
-  return changeAccess(session, key, current, { admission })
+  // The new join tickets replace those of the nodes, and a new node trusts only nodes that its token's key admitted.
+  if (admission !== 'open' && !(await isTokenKey(key, current)))
+    throw new MusterError('ERR_NOT_TOKEN_KEY', { key: current.tokenKey?.slice(0, 12) ?? '' })
+  const tickets = await ticketsOfMembers(session, { ...current, admission })
+  return changeAccess(session, key, current, { admission }, { tickets })
 }
 
 export async function createVoucher(
@@ -132,8 +139,11 @@ export async function createVoucher(
 export async function rotateToken(session: Session): Promise<ChangeResult & { readonly token: string }> {
   const { key, current } = await begin(session)
   const before = await session.call('GET /v1/token')
-  const { token, digest, secret } = await rotation(key, current, before.token)
-  return { ...(await changeAccess(session, key, current, { secret: digest }, secret)), token }
+  const next = await rotation(key, current, before.token)
+  return {
+    ...(await changeAccess(session, key, current, { secret: next.digest }, { next })),
+    token: next.token,
+  }
 }
 
 type OperatorKeysResult = ChangeResult & { readonly operators: readonly string[] }
@@ -146,19 +156,22 @@ export async function addOperatorKey(session: Session, wanted: string): Promise<
 
 export async function removeOperatorKey(session: Session, wanted: string): Promise<OperatorKeysResult> {
   const { key, current } = await begin(session)
-  const removed = findOperatorKey(wanted, current) ?? (await publicKeyOf(wanted))
+  const { inForce = current, revoked } = current
+  const known = [...new Set([...current.operators, ...inForce.operators, ...(revoked?.keys ?? [])])]
+  const removed = findOperatorKey(wanted, known) ?? (await publicKeyOf(wanted))
   const operators = current.operators.filter((each) => each !== removed)
-  if (operators.length === current.operators.length)
+  if (!known.includes(removed))
     throw usage(`${wanted} is not an operator key of this cluster: see \`muster access\``)
   if (operators.length === 0) throw usage('this is the only operator key: add another one first')
   // A mistyped `operator add` leaves a key that nobody has. Only a signature proves that a remaining key exists.
   if (!operators.includes((await key.open(current.operators)).publicKey))
     throw new MusterError('ERR_OPERATOR_SELF', { key: removed.slice(0, 12) })
-  const result = await changeAccess(session, key, current, { operators })
   // muster 0.2.0 does not report which key its token names.
-  if ((current.tokenKey ?? removed) === removed) {
-    // New nodes do not trust the join tickets that the removed key signed.
-    if (current.admission !== 'open') await admitMembers(session, key, { ...current, operators })
+  const wasTokenKey = (current.tokenKey ?? removed) === removed
+  // New nodes do not trust the join tickets that the removed key signed.
+  const tickets = wasTokenKey ? await ticketsOfMembers(session, current) : []
+  const result = await changeAccess(session, key, current, { operators }, { tickets })
+  if (wasTokenKey) {
     session.warn(
       'token-key-removed',
       'new nodes need a token that names a remaining key. `muster token show` prints one.',
@@ -181,7 +194,11 @@ async function isTokenKey(key: KeyFile, { operators, tokenKey }: AccessResource)
 }
 
 /** Signs a join ticket for each node of the cluster, because new nodes trust only admitted ones. */
-async function admitMembers(session: Session, key: KeyFile, current: AccessResource): Promise<void> {
+export async function ticketsOfMembers(
+  session: Session,
+  current: AccessResource,
+): Promise<readonly SignedRequestBody[]> {
+  if (current.admission === 'open') return []
   const { items } = await session.call('GET /v1/members')
   const nodes = items
     .filter(({ nodeId, role }) => role !== '' && !current.banned.some((one) => one.nodeId === nodeId))
@@ -189,22 +206,40 @@ async function admitMembers(session: Session, key: KeyFile, current: AccessResou
     .map(({ nodeId, name, role }) => namedNode(`${name} (${role})`, nodeId))
   const heading = 'The request admits the nodes of the cluster, as this node reports them:'
   await reviewNodes(session, 'admit', nodes, { heading })
-  for (const { nodeId } of nodes) await session.submit(await admitRequest(key, current, nodeId))
+  return ticketsFor(await session.key(), current, nodes)
 }
 
-/**
- * Signs and submits a change, and waits a few seconds for its plan. Throws ERR_ORDER_REFUSED if another request won.
- * @param secret the new secret whose digest is in `settings`, in hexadecimal
- */
+export async function ticketsFor(
+  key: KeyFile,
+  current: AccessResource,
+  nodes: readonly Pick<NamedNode, 'nodeId'>[],
+): Promise<readonly SignedRequestBody[]> {
+  const tickets: SignedRequestBody[] = []
+  // One after another: the first may ask for the passphrase.
+  for (const { nodeId } of nodes) tickets.push(await admitRequest(key, current, nodeId))
+  return tickets
+}
+
+/** Signs and submits a change, and waits a few seconds for its plan. Throws ERR_ORDER_REFUSED if another request won. */
 async function changeAccess(
   session: Session,
   key: KeyFile,
   current: AccessResource,
   settings: Partial<AccessSettings>,
-  secret?: string,
+  { next, tickets = [] }: { readonly next?: Rotation; readonly tickets?: readonly SignedRequestBody[] } = {},
 ): Promise<ChangeResult> {
-  const request = await accessRequest(key, current, settings)
-  await session.submit(secret === undefined ? request : { ...request, secret })
+  const request = await accessRequest(key, current, settings, next && { keys: [], secrets: [next.replaces] })
+  return withNewToken(session, next, async () => {
+    await submitWithTickets(session, current, { ...request, ...(next && { secret: next.secret }) }, tickets)
+    return untilApplied(session, current, settings)
+  })
+}
+
+async function untilApplied(
+  session: Session,
+  current: AccessResource,
+  settings: Partial<AccessSettings>,
+): Promise<ChangeResult> {
   const isDecided = ({ applied }: AccessResource): boolean => applied > current.serial
   const after = await pollAccess(session, isDecided)
   if (!isDecided(after)) return { applied: false, noQuorum: await session.lostQuorum() }
@@ -270,7 +305,7 @@ function findBanned(wanted: string, { banned }: AccessResource): readonly NodeId
 }
 
 /** Finds an operator key by the prefix that `muster access` shows, since a lost key has no file. */
-function findOperatorKey(wanted: string, { operators }: AccessResource): string | undefined {
+function findOperatorKey(wanted: string, operators: readonly string[]): string | undefined {
   const prefix = wanted.replace(/…$/, '')
   const known = operators.filter((key) => prefix.length >= 8 && key.startsWith(prefix))
   return known.length === 1 ? known[0] : undefined

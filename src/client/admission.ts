@@ -3,15 +3,19 @@ import { newVoucher } from '../components/vouchers.ts'
 import type { AccessSettings } from '../core/model/access.ts'
 import { accessSettingsOf } from '../core/model/access.ts'
 import type { NodeId } from '../core/model/ids.ts'
-import type { Statement } from '../core/model/statement.ts'
+import type { AccessStatement, Statement } from '../core/model/statement.ts'
 import { fingerprintOf } from '../core/node/pending-nodes.ts'
 import { keysOf, rotated } from '../core/token/key-schedule.ts'
 import { formatToken, parseToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
+import { revokedSecretsMax } from '../core/model/limits.ts'
+import type { Revoked } from '../core/model/trust.ts'
 import { MusterError } from '../errors/index.ts'
 import type { KeyFile } from './operator.ts'
 import { signedRequest, signedSettings } from './operator.ts'
 import type { AccessResource, SignedRequestBody } from '../api/resources.ts'
+import type { Session } from './session.ts'
+import { basesOf, decoded } from './settings-request.ts'
 
 // Signs the requests that control who may join.
 
@@ -54,10 +58,11 @@ export async function banRequest(
 }
 
 /** Signs a change of the admission policy, the operator keys, the secret or the blocked addresses. */
-export function accessRequest(
+export async function accessRequest(
   key: KeyFile,
   current: AccessResource,
   change: Partial<AccessSettings>,
+  revoked?: Revoked,
 ): Promise<SignedRequestBody> {
   const { serial, applied, operators } = current
   const settings = { kind: 'access', serial, ...accessSettingsOf(current) } as const
@@ -69,31 +74,98 @@ export function accessRequest(
       ...about(current),
       serial: serial + 1,
       ...accessSettingsOf({ ...settings, ...change }),
+      ...(await revokesOf(key, current, revoked)),
     },
     { ...current, settings, isPending: serial > applied },
   )
 }
 
-/** A new secret of the network in hexadecimal, its digest, and the token that has it. */
+/** The pending request, if this key has signed it. Of any other, only the node says that it is genuine. */
+export async function ownPending(
+  key: KeyFile,
+  current: AccessResource,
+): Promise<AccessStatement | undefined> {
+  const { inForce, pending = '', serial, operators } = current
+  const statement = decoded(pending)?.statement
+  if (statement?.kind !== 'access') return undefined
+  const { privateKeyText } = await key.open([...operators, ...(inForce?.operators ?? [])])
+  const settings = { kind: 'access', serial, ...accessSettingsOf(current) } as const
+  return basesOf({ ...current, settings, isPending: true }, privateKeyText) && statement
+}
+
+/** A request takes the place of the pending one, so it repeats what that revokes. */
+async function revokesOf(
+  key: KeyFile,
+  current: AccessResource,
+  own: Revoked | undefined,
+): Promise<Pick<AccessStatement, 'revokes'>> {
+  const all = [(await ownPending(key, current))?.revokes, own].flatMap((one) => one ?? [])
+  if (!(current.level >= 4) || all.length === 0) return {}
+  const keys = [...new Set(all.flatMap((one) => one.keys))]
+  return {
+    revokes: { keys, secrets: [...new Set(all.flatMap((one) => one.secrets))].slice(-revokedSecretsMax) },
+  }
+}
+
+/** Submits a request together with join tickets, so that an interruption cannot separate them. Older nodes take one at a time. */
+export async function submitWithTickets(
+  session: Session,
+  { level }: Pick<AccessResource, 'level'>,
+  request: SignedRequestBody,
+  tickets: readonly SignedRequestBody[],
+): Promise<void> {
+  if (level >= 4 && tickets.length > 0)
+    await session.submit({ ...request, tickets: tickets.map((one) => one.signed) })
+  else for (const each of [...tickets, request]) await session.submit(each)
+}
+
+/** A new secret of the network in hexadecimal, its digest, the token that has it, and the digest that it replaces. */
 export interface Rotation {
   readonly secret: string
   readonly digest: string
   readonly token: string
+  readonly replaces: string
 }
 
 /** Makes a new secret for the network. Throws ERR_TOKEN_*. */
-export async function rotation(key: KeyFile, current: AccessResource, token: string): Promise<Rotation> {
+export async function rotation(
+  key: KeyFile,
+  current: Pick<AccessResource, 'operators'>,
+  token: string,
+): Promise<Rotation> {
   const secret = newSecret()
-  const hex = Buffer.from(secret).toString('hex')
   const before = tokenOf(token)
   // New nodes trust the key in their token, and only the operator keys are checked against the cluster.
   const { publicKey } = await key.open(current.operators)
   const operatorKey = current.operators.includes(before.operatorKey) ? before.operatorKey : publicKey
   return {
-    secret: hex,
-    digest: digest('muster/secret/1', { secret: hex }),
+    secret: Buffer.from(secret).toString('hex'),
+    digest: secretDigest({ secret }),
+    replaces: secretDigest(before),
     token: formatToken(rotated({ ...before, operatorKey }, secret, tokenPrimitives), tokenPrimitives),
   }
+}
+
+/** Shows a new token before it is sent, so that an interruption cannot lock its owner out. */
+export async function withNewToken<T>(
+  session: Session,
+  next: Rotation | undefined,
+  send: () => Promise<T>,
+): Promise<T> {
+  if (next === undefined) return send()
+  await session.onToken?.(next.token)
+  return send().catch((error: unknown) => {
+    session.warn(
+      'token-rotated',
+      'the new token may not have replaced the old one. Keep both: `muster token show` prints the valid one.',
+    )
+    throw error
+  })
+}
+
+/** What plans say of a token's secret. */
+export function secretDigest({ secret }: Pick<NetworkToken, 'secret'>): string {
+  return digest('muster/secret/1', { secret: Buffer.from(secret).toString('hex') })
 }
 
 /** Signs a voucher for the site that has this token, or that reported these settings. Throws ERR_TOKEN_*, ERR_OPERATOR_KEY. */

@@ -30,13 +30,18 @@ export class Session implements Connection {
   readonly confirm: Connection['confirm']
   readonly signal: AbortSignal
   readonly emit: (event: ClientEvent) => void
+  readonly onToken: RequestOptions['onToken']
 
-  constructor({ socket, destination, key, confirm }: Connection, { signal, onEvent }: RequestOptions = {}) {
+  constructor(
+    { socket, destination, key, confirm }: Connection,
+    { signal, onEvent, onToken }: RequestOptions = {},
+  ) {
     this.socket = socket
     this.destination = destination
     this.key = key
     this.confirm = confirm
     this.signal = signal ?? new AbortController().signal
+    this.onToken = onToken
     this.emit = onEvent ?? (() => undefined)
   }
 

@@ -43,7 +43,8 @@ export function basesOf(reported: ReportedSettings, privateKeyText: string): rea
   return statement.bases.length < basesMax ? [...statement.bases, own] : undefined
 }
 
-function decoded(hex: string): SignedStatement | undefined {
+/** A request as the API writes it; undefined if it is none. */
+export function decoded(hex: string): SignedStatement | undefined {
   try {
     return decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex'))
   } catch (error) {

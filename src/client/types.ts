@@ -29,6 +29,8 @@ export interface RequestOptions {
   /** Makes the call reject with the signal's reason. It does not undo a request that was already submitted. */
   readonly signal?: AbortSignal | undefined
   readonly onEvent?: ((event: ClientEvent) => void) | undefined
+  /** Gets a new network token before it is sent to the site. Save it: after an interruption, it may be the only way in. */
+  readonly onToken?: ((token: string) => void | Promise<void>) | undefined
 }
 
 /** What a request would sign on the node's word alone. */
@@ -91,7 +93,7 @@ export type ClientEvent =
     }
   /** What a restore, a recovery or a heal is waiting for. */
   | { readonly type: 'recovering'; readonly message: string }
-  /** `rekey` has replaced the network token. It is a secret. */
+  /** A rekey, a restore or a heal has replaced the network token. It is a secret. */
   | { readonly type: 'token-rotated'; readonly token: string }
   /** A step of the upgrade of nodes that run muster 0.1.0. */
   | { readonly type: 'legacy-upgrade'; readonly message: string }
@@ -120,7 +122,6 @@ export type WarningCode =
   | 'rollout-replaced'
   | 'rollout-joined'
   | 'node-stays-excluded'
-  | 'machines-missing'
   | 'channel-ended'
   | 'failed-release-dropped'
 

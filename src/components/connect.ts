@@ -12,7 +12,7 @@ import type { Environment } from '../system/proxy.ts'
 import { linkKeys } from './link-keys.ts'
 import { subnetworkSecret } from './subnetwork.ts'
 
-export { KeyRefused } from '../adapters/libp2p/operator-client.ts'
+export { KeyRefused, TokenRefused } from '../adapters/libp2p/operator-client.ts'
 export type { OperatorClient, OperatorSession } from '../adapters/libp2p/operator-client.ts'
 export { isStreamFault } from '../adapters/libp2p/stream-fault.ts'
 

@@ -29,6 +29,20 @@ export function newVoucher({ networkId, machines, until, operator }: VoucherTerm
   return formatVoucher({ ...claim, seed, signature }, tokenPrimitives)
 }
 
+/** The terms of a voucher that another key has signed; undefined if this one has, or if it is none. */
+export function foreignVoucherTerms(
+  text: string,
+  networkId: Hash,
+  operator: string,
+): VoucherTerms | undefined {
+  const parsed = parseVoucher(text, tokenPrimitives)
+  if (typeof parsed === 'string') return undefined
+  const claim = voucherClaim(networkId, { ...parsed, key: operatorKeyFromSeed(parsed.seed).publicKey })
+  // Ed25519 is deterministic.
+  if (Buffer.compare(signRequest(operator, claim).signature, parsed.signature) === 0) return undefined
+  return { networkId, operator, machines: parsed.machines, until: new Date(parsed.until * 1_000) }
+}
+
 /** The join ticket that a node derives from its voucher, valid for this node only. Throws ERR_VOUCHER. */
 export function joinTicketOfVoucher(
   text: string,

@@ -15,6 +15,8 @@ export type LocalRequest =
       readonly signed: SignedStatement
       /** The secret that an access request names, in hex. */
       readonly secret?: string
+      /** `admit` requests of the same command. They are taken if the request is. */
+      readonly tickets?: readonly SignedStatement[]
       /** The operator accepts a loss of quorum. */
       readonly isForced?: boolean
     }

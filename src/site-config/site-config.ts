@@ -14,7 +14,6 @@ import type { Hash } from '../core/model/ids.ts'
 import type { Release } from '../core/model/rollout.ts'
 import type { Installed } from '../core/ports.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
-import { formatToken, parseToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
 import { MusterError } from '../errors/index.ts'
 import { isCode, isMissing, namesIn } from '../system/files.ts'
@@ -38,6 +37,7 @@ import type { HealthBaseline } from '../os/model/records.ts'
 import type { TextFile } from '../os/ports.ts'
 import { savedText } from '../system/saved-text.ts'
 import { tokenPrimitives } from '../adapters/crypto.ts'
+import { canonical, networkOf, type TokenChange, tokenIn, withValue } from './later-token.ts'
 
 /** Where a node keeps its configuration, and the records about one from a rollout. */
 export interface SiteConfigPlaces {
@@ -100,17 +100,20 @@ export class SiteConfig {
     return own !== undefined && digestOf(own.text) === present ? tokenIn(own.text) : undefined
   }
 
-  /** Writes a later token of the same network into the site's file. Returns whether that changed it. */
-  async replaceToken(token: string): Promise<boolean> {
-    const own = await this.own()
-    const before = own && tokenIn(own.text)
-    if (own === undefined || before === undefined) return false
-    const isLater =
-      keysOf(before, tokenPrimitives).networkId === networkOf(token) &&
-      formatToken(before, tokenPrimitives) !== token
-    const text = isLater ? withToken(own.text, token) : own.text
-    if (text !== own.text) await this.#places.open(own.path).save(text)
-    return text !== own.text
+  /** Replaces the token in the configuration and in its `token_file`, if it is still the old one. Returns whether it was. */
+  async replaceToken({ from, to }: TokenChange, root: string): Promise<boolean> {
+    const { open, reader } = this.#places
+    const sources = await this.#places.sources()
+    const { token, tokenFile } = readConfig(sources, reader).config ?? {}
+    const file = token === undefined && tokenFile !== undefined ? open(join(root, tokenFile)) : undefined
+    const written = token ?? (await file?.load()) ?? ''
+    if (canonical(written) !== from) return false
+    for (const { path, text } of sources) {
+      const changed = withValue(text, written, to)
+      if (changed !== text) await open(path).save(changed)
+    }
+    await file?.save(`${to}\n`)
+    return true
   }
 
   async records(): Promise<ConfigRecords> {
@@ -277,27 +280,6 @@ export function errorLocations(diagnostics: readonly Diagnostic[]): string {
 /** The id of a configuration: the digest of its text in the form in which it travels. */
 export function digestOf(text: string): Hash {
   return createHash('sha256').update(siteText(text)).digest('hex')
-}
-
-/** The token that a site's file has in it; undefined: none that can be read. */
-export function tokenIn(text: string): NetworkToken | undefined {
-  const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token
-  const parsed = written === undefined ? undefined : parseToken(written, tokenPrimitives)
-  return parsed?.ok === true ? parsed.token : undefined
-}
-
-/** A site's file with another token. The old one may span several lines. */
-export function withToken(text: string, token: string): string {
-  const written = readConfig([{ path: 'site.yaml', text }], 'agent').config?.token?.trim()
-  if (!written) return text
-  const characters = written.match(/\S/g)?.map((one) => one.replace(/\W/, '\\$&')) ?? []
-  return text.replaceAll(new RegExp(characters.join(String.raw`[\s\\]*`), 'g'), token)
-}
-
-/** Id of the network of a token; undefined: it cannot be read. */
-export function networkOf(token: string): string | undefined {
-  const parsed = parseToken(token, tokenPrimitives)
-  return parsed.ok ? keysOf(parsed.token, tokenPrimitives).networkId : undefined
 }
 
 function refused(detail: string): MusterError {

@@ -11,7 +11,7 @@ import { newNetwork } from '../../src/client/operator.ts'
 import type { SiteConfigResource } from '../../src/api/resources.ts'
 import { openOwnConfig } from '../../src/agent/own-config.ts'
 import { configRelease } from '../../src/site-config/config-release.ts'
-import { networkOf } from '../../src/site-config/site-config.ts'
+import { networkOf } from '../../src/site-config/later-token.ts'
 import { canNetns, createNetLab } from '../support/netns.ts'
 import { timeFactor } from '../support/time-factor.ts'
 

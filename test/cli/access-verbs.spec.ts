@@ -245,7 +245,7 @@ describe('one command after another', () => {
   })
 
   it.each([
-    [second, ['access', 'admit']],
+    [second, ['admit', 'access']],
     [operatorKey.publicKey, ['access']],
   ])(
     'the members that are not banned are admitted again only if the key of the token is removed',
@@ -257,7 +257,7 @@ describe('one command after another', () => {
     },
   )
 
-  it('a rotation that another request displaced fails, and prints no token', async () => {
+  it('a rotation that another request displaced fails, and says that the printed token may be void', async () => {
     agent.answer({
       '/v1/access': () => ({ ...access, applied: access.serial + orders().length }),
       '/v1/token': { token },
@@ -265,8 +265,8 @@ describe('one command after another', () => {
     })
     expect(await sign('token', 'rotate')).toMatchObject({
       code: 1,
-      stdout: '',
-      stderr: expect.stringContaining('conflicts with a concurrent change'),
+      stdout: expect.stringMatching(/^muster2-/),
+      stderr: expect.stringMatching(/Keep both.*concurrent change/s),
     })
   })
 

@@ -327,7 +327,7 @@ describe('muster recover', () => {
 
 describe('muster restore', () => {
   const manifest = { clusterId, epoch: 0, takenAt: 1, k3sVersion: '', encryptsSecrets: true, isPinned: true }
-  file.opened = { id: file.id, manifest, plan: { body: { spec: defaultSpec } } }
+  file.opened = { id: file.id, manifest, plan: { body: { spec: defaultSpec, operatorKey: key.publicKey } } }
   const request = { serial: 7, first: idOf('a'), backup: file.id, newKeys: false }
 
   it('does not ignore --rekey while the same backup is restored without it', async () => {
@@ -380,7 +380,7 @@ describe('muster heal', () => {
     const rivals = [{ history: `${clusterId}01`, banned: [idOf('b')], nodes: [] }]
     const session = new Reporter({ ...site, rivals }, false)
     await expect(heal(session, { keep: 'a', drop: 'c' })).rejects.toMatchObject({ code: 'ERR_NOT_CONFIRMED' })
-    expect(session.reviews[0]?.text).toContain('Bans:    b, as the other side has')
+    expect(session.reviews[0]?.text).toMatch(/Bans: +b\n/)
   })
 
   it.each([

@@ -1,45 +1,51 @@
 // Proves that the configuration from a backup gives new machines nothing that the site had revoked.
 import { expect, it } from 'vitest'
-import { tokenOf } from '../../src/client/admission.ts'
+import { tokenOf, voucherFor } from '../../src/client/admission.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { forNewSite } from '../../src/client/recovery/site-file.ts'
-import { tokenIn, withToken } from '../../src/site-config/site-config.ts'
+import { tokenPrimitives } from '../../src/components/keys.ts'
+import { formatToken } from '../../src/core/token/text.ts'
+import { tokenIn, withValue } from '../../src/site-config/later-token.ts'
 
-const { token } = newNetwork({ name: 'site', bootstrap: { mode: 'expect', expect: 3 } })
-const first = tokenOf(token)
-const { publicKey } = newOperatorKey()
-const text = `#cloud-config\nmuster:\n  token: ${token} # ours\n`
+const [own, other] = [newOperatorKey(), newOperatorKey()]
+const network = newNetwork({ name: 'site', bootstrap: { mode: 'expect', expect: 3 } })
+const first = { ...tokenOf(network.token), operatorKey: own.publicKey }
+const token = formatToken(first, tokenPrimitives)
+const voucher = await voucherFor({ open: async () => own }, { token }, 3, new Date('2099-01-01'))
+const text = `#cloud-config\nmuster:\n  token: ${token} # ours\n  voucher: ${voucher}\n`
 
-function printed(changes: object, machines?: number) {
+function printed(changes: object, from = text) {
   const warnings: string[] = []
-  const access = { operators: [first.operatorKey, publicKey], secret: '', ...changes }
-  const file = forNewSite(text, { access, publicKey, machines }, { warn: (code) => void warnings.push(code) })
-  expect(file.replace(/muster\d-\S+/, token)).toBe(text)
-  return { token: tokenIn(file), warnings }
+  const site = { access: { secret: '' }, key: own, machines: undefined, ...changes }
+  const file = forNewSite(from, site, { warn: (code) => void warnings.push(code) })
+  expect(file.replace(/muster\d-\S+/, token).replace(/muster-voucher\S+/, voucher)).toBe(text)
+  return { file, token: tokenIn(file), warnings }
 }
 
 it('keeps a token that is still valid', () => {
-  expect(printed({})).toEqual({ token: first, warnings: [] })
+  expect(printed({})).toMatchObject({ file: text, warnings: [] })
 })
 
-it('replaces a key that was removed', () => {
-  expect(printed({ operators: [publicKey] })).toEqual({
-    token: { ...first, operatorKey: publicKey },
-    warnings: ['token-key-removed'],
+it('names the key at hand, which also signs the voucher', () => {
+  const { file, ...rest } = printed({ key: other })
+  expect(rest).toEqual({
+    token: { ...first, operatorKey: other.publicKey },
+    warnings: ['token-key-removed', 'not-token-key'],
   })
+  expect(printed({ key: other }, file)).toMatchObject({ file, warnings: [] })
 })
 
 it('replaces a secret that was rotated', () => {
-  const { token: next, warnings } = printed({ secret: 'ab'.repeat(32) })
+  const { token: next, warnings } = printed({ access: { secret: 'ab'.repeat(32) } })
   expect(next!.secret).not.toEqual(first.secret)
   expect(warnings).toEqual(['token-rotated'])
 })
 
 it('replaces a token that spans several lines', () => {
   const folded = text.replace(token, `"${token.slice(0, 40)}\\\n    ${token.slice(40)}"`)
-  expect(withToken(folded, 'new')).toBe(text.replace(token, '"new"'))
+  expect(withValue(folded, token, 'new')).toBe(text.replace(token, '"new"'))
 })
 
 it('expects the machines that are at hand', () => {
-  expect(printed({}, 1).token).toEqual({ ...first, bootstrap: { mode: 'expect', expect: 1 } })
+  expect(printed({ machines: 1 }).token).toEqual({ ...first, bootstrap: { mode: 'expect', expect: 1 } })
 })

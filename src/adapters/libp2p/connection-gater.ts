@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/model/ids.ts'
 import { invariant } from '../../core/model/invariant.ts'
 import type { AccessList, RefusalCode } from '../../core/ports.ts'
+import { refusalOf } from '../../core/model/trust.ts'
 import { lockoutDetails } from './admission.ts'
 import type { HandshakeKeyring, NetworkInit } from './settings.ts'
 
@@ -85,8 +86,9 @@ export class ConnectionGater {
 
   /** Why a peer that connected with this protocol is refused or must be disconnected. */
   refusal(peer: NodeId, protocol: string | undefined): GaterRefusal | undefined {
-    if (this.#banned.has(peer)) return banned
-    return this.isCurrent(protocol) || this.#members.has(peer) ? undefined : oldToken
+    const hasOldToken = !this.isCurrent(protocol) && !this.#members.has(peer)
+    const refusal = refusalOf({ banned: [...this.#banned] }, { node: peer, hasOldToken })
+    return refusal && (refusal === 'Banned' ? banned : oldToken)
   }
 
   /** Like `refusal`, but a retired secret opens no new link, not even for a member. */

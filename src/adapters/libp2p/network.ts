@@ -173,6 +173,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     })
     this.#operators = new OperatorSessions({
       ...shared,
+      hasCurrentToken: ({ encryption }) => this.#gater.isCurrent(encryption),
       claimed: (connection) => this.#setup.expectNoLink(connection),
     })
     this.#setup = new LinkSetup({

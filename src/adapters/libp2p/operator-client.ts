@@ -29,8 +29,11 @@ import { defaultLimits as limits, libp2pLogger } from './settings.ts'
 
 const quiet: NetworkLogger = { debug: () => undefined, info: () => undefined, warn: () => undefined }
 
-/** A node has answered, and does not have this key among its operator keys. */
+/** A node has answered, and refuses the operator. Trying again is of no use. */
 export class KeyRefused extends Error {}
+
+/** The key is an operator's, but the token was rotated. */
+export class TokenRefused extends KeyRefused {}
 
 /** A connection to a node that has accepted the operator key. */
 export interface OperatorSession {
@@ -223,6 +226,7 @@ export class OperatorClient {
         encodeCanonical(this.#init.prove({ node, client: this.#host.libp2p.peerId.toString(), nonce })),
       )
       const verdict = (await frames.read(signal)).toString() as SessionVerdict
+      if (verdict === 'old-token') throw new TokenRefused('this token was rotated: connect with the new one')
       if (verdict !== 'welcome' && verdict !== 'no-plan')
         throw new KeyRefused('it does not accept this operator key')
       const known = this.#sessions.get(node)

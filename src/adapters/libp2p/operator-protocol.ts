@@ -12,7 +12,7 @@ export const sessionProtocol = '/muster/operator/1'
 export const tunnelProtocol = '/muster/tunnel/1'
 
 /** `no-plan`: the node is in no cluster yet, and trusts the key that its token names. */
-export type SessionVerdict = 'welcome' | 'no-plan' | 'refused'
+export type SessionVerdict = 'welcome' | 'no-plan' | 'refused' | 'old-token'
 
 export const proofCodec: Codec<ConnectProof> = struct({ signer: text(64), signature: bytes(64) })
 

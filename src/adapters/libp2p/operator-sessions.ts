@@ -5,6 +5,7 @@ import { decodeStrict } from '../../core/model/codec.ts'
 import type { ConnectChallenge, ConnectProof, TunnelTarget } from '../../core/model/connect.ts'
 import { tunnelTargets } from '../../core/model/connect.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
+import type { TrustRefusal } from '../../core/model/trust.ts'
 import { splice } from '../../system/splice.ts'
 import { reasonOf } from './dial-peer.ts'
 import { duplexOf } from './duplex.ts'
@@ -19,8 +20,8 @@ const keyCheckMs = 500
 
 /** What the agent decides about operators. */
 export interface OperatorGate {
-  /** The operator keys of this moment, and whether they are those of a plan. */
-  operators(): { readonly keys: readonly string[]; readonly isOfPlan: boolean }
+  hasPlan(): boolean
+  refusal(credentials: { readonly key: string; readonly hasOldToken: boolean }): TrustRefusal | undefined
   isGenuine(challenge: ConnectChallenge, proof: ConnectProof): boolean
   open(target: TunnelTarget): Promise<Duplex>
 }
@@ -28,6 +29,7 @@ export interface OperatorGate {
 export interface OperatorSessionsInit {
   readonly limits: Pick<NetworkLimits, 'admissionTimeoutMs' | 'relaySilenceMs'>
   readonly logger: NetworkLogger
+  readonly hasCurrentToken: (connection: Connection) => boolean
   /** This connection will not become a link. */
   readonly claimed: (connection: Connection) => void
 }
@@ -62,15 +64,15 @@ export class OperatorSessions {
     })
   }
 
-  /** Whether a connection has proved a key that is still an operator's. */
+  /** Whether a connection has proved a key that is still an operator's. It outlasts a rotation, which it may have requested. */
   has(connection: Connection): boolean {
     const key = this.#sessions.get(connection)
-    return key !== undefined && this.#gate?.operators().keys.includes(key) === true
+    return key !== undefined && this.#gate?.refusal({ key, hasOldToken: false }) === undefined
   }
 
   /** Rejects when the session is over. */
   async #runSession(stream: Stream, connection: Connection, node: string): Promise<never> {
-    const { limits, logger, claimed } = this.#init
+    const { limits, logger, claimed, hasCurrentToken } = this.#init
     const gate = this.#gate
     if (gate === undefined || this.#sessions.size >= sessionsMax)
       throw new Error('no session is possible now')
@@ -87,9 +89,11 @@ export class OperatorSessions {
     }
     await frames.write(challenge.nonce)
     const proof = decodeStrict(proofCodec, await frames.read())
-    const { keys, isOfPlan } = gate.operators()
-    if (!keys.includes(proof.signer) || !gate.isGenuine(challenge, proof)) {
-      await frames.write('refused' satisfies SessionVerdict)
+    const refusal = gate.isGenuine(challenge, proof)
+      ? gate.refusal({ key: proof.signer, hasOldToken: !hasCurrentToken(connection) })
+      : 'NotAnOperator'
+    if (refusal !== undefined) {
+      await frames.write((refusal === 'TokenRotated' ? 'old-token' : 'refused') satisfies SessionVerdict)
       // The client hangs up when it has read this.
       await frames.read()
       throw new Error('not an operator')
@@ -108,7 +112,7 @@ export class OperatorSessions {
       keyCheckMs,
     )
     try {
-      await frames.write((isOfPlan ? 'welcome' : 'no-plan') satisfies SessionVerdict)
+      await frames.write((gate.hasPlan() ? 'welcome' : 'no-plan') satisfies SessionVerdict)
       for (;;) {
         await frames.write(await frames.read())
         silence.refresh()

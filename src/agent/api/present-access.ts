@@ -7,6 +7,7 @@ import { rotated } from '../../core/token/key-schedule.ts'
 import { fromHex } from '../../core/token/primitives.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
+import { trustOf } from '../../core/model/trust.ts'
 import { pendingRequest } from './pending.ts'
 import type { AccessResource, TokenResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
@@ -35,6 +36,7 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
     ...accessSettingsOf(pending?.statement ?? inForce),
     serial: pending?.statement.serial ?? access?.serial ?? 0,
     applied: access?.serial ?? 0,
+    revoked: trustOf(plan?.body ?? { operatorKey }).revoked,
     tokenKey: tokenKeyOf(view, operatorKey),
     ...(pending && { inForce, pending: pending.signed }),
     self: {

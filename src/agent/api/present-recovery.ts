@@ -12,6 +12,7 @@ import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
 import { isReady } from '../../core/planner/context.ts'
 import { serverBlocker } from '../../core/planner/fitness.ts'
+import { trustOf } from '../../core/model/trust.ts'
 
 /** What a client needs to restore, recover, rekey or heal the cluster. Undefined if there is no plan yet. */
 export function presentRecovery(view: NodeView): RecoveryResource | undefined {
@@ -21,6 +22,7 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
   const { header, body } = plan
   const epochs = chain.headers.flatMap((link) => epochRequestOf(link.header) ?? [])
   const request = epochs.at(-1)
+  const access = request?.attached?.map(({ statement }) => statement).find((one) => one.kind === 'access')
   const ids = [...body.assignments, ...view.membership.members.map(({ record }) => record)].map(
     ({ nodeId }) => nodeId,
   )
@@ -31,6 +33,7 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
     ...{
       voters: header.voters,
       operators: accessOf(body).operators,
+      revoked: trustOf(body).revoked,
       banned: view.door.banned,
       spec: body.spec,
     },
@@ -43,6 +46,7 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
         : {
             ...{ serial: request.serial, first: request.first, newKeys: request.newKeys },
             backup: request.source.kind === 'backup' ? request.source.id : '',
+            ...(access && { secret: access.secret }),
           },
     healSerial: chain.headers.flatMap((link) => healRequestOf(link.header) ?? []).at(-1)?.serial ?? 0,
     uptimeMs: Math.round(now - view.startedAt),
@@ -53,7 +57,7 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
     rivals: view.rivals.map(({ newest }) => {
       const rival = newest!.plan
       const nodes = rival.body.assignments.map(({ nodeId, name }) => ({ nodeId, name }))
-      return { history: historyOf(rival.header), banned: accessOf(rival.body).banned, nodes }
+      return { history: historyOf(rival.header), ...trustOf(rival.body), nodes }
     }),
   }
 }

@@ -12,8 +12,8 @@ import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { MusterError } from '../../errors/index.ts'
 import { damagedChunk } from '../features/releases/intake.ts'
 
-/** The largest JSON request is a signed spec, which is much smaller. */
-const bodyBytesMax = 256 * 1_024
+/** The largest JSON request has a join ticket for each node of the largest site. */
+const bodyBytesMax = 1_024 * 1_024
 
 const drainMs = z
   .number()
@@ -44,6 +44,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
           .string()
           .regex(/^[0-9a-f]{64}$/)
           .exactOptional(),
+        tickets: z.array(z.string().regex(/^([0-9a-f]{2})+$/)).exactOptional(),
         force: z.boolean().exactOptional(),
       }),
       '{"signed": "<hex>"}',

@@ -122,7 +122,7 @@ whose token is in --token-file or, without that flag, for the site of the agent.
     description: `Existing nodes get the new secret from each other, including those that are offline now. Prints the new token: put it
 into the configuration and install media of new machines.`,
     flags: requestFlags,
-    examples: ['muster token rotate --key muster-operator.key > site.token'],
+    examples: ['muster token rotate --key muster-operator.key > new.token'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.rotateToken(optionsOf(invocation))
@@ -131,7 +131,6 @@ into the configuration and install media of new machines.`,
         result,
         'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
       )
-      invocation.terminal.stdout.write(`${result.token}\n`)
     },
   },
   {

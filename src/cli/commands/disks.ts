@@ -407,6 +407,11 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const { lines, dataDisks } = await resetScope(root, level)
   terminal.stderr.write(`${lines.join('\n')}\n`)
   if (level !== 'soft') await printOwnVolumes(invocation).catch(() => undefined)
+  const { keepToken, tokenChangeOf } = await import('../../os/boot/keep-token.ts')
+  if (level === 'reinstall' && (await tokenChangeOf(root)) !== undefined)
+    terminal.stderr.write(
+      'warning: the token has changed: the install media needs the one that `muster token show` prints\n',
+    )
   if (flags.isSet('dry-run')) return 0
   if (level !== 'soft') await leaveTimeToCancel(invocation)
   // With a new identity, or without its etcd data, the cluster sees it as a different node.
@@ -421,8 +426,10 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     const { hasIdentity } = await import('../../os/install/reset.ts')
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
-    // A node that could not leave may have missed a rotation, and its file may have the newer token.
-    if (level === 'factory' && left) await keepCurrentToken(invocation)
+    if (level === 'factory' && (await keepToken(root)))
+      terminal.stderr.write(
+        "wrote the current token into this machine's configuration, so that it can join again\n",
+      )
     await runReset({ root, level, left, force, dataDisks })
     isScheduled = true
   } finally {
@@ -431,15 +438,6 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
-}
-
-async function keepCurrentToken(invocation: Invocation): Promise<void> {
-  const { keepToken } = await import('../../os/boot/keep-token.ts')
-  const token = await (await clientOf(invocation)).token(optionsOf(invocation)).catch(() => undefined)
-  if (token !== undefined && (await keepToken(rootOf(invocation), token)))
-    invocation.terminal.stderr.write(
-      "wrote the current token into this machine's configuration, so that it can join again\n",
-    )
 }
 
 /** Throws if the agent is unreachable, or too old to know them. */

@@ -103,13 +103,10 @@ Secrets. Prints the new token. The API is down meanwhile, all pods restart, and 
 thief has read your Secrets: change what is in them.`,
     positionals: [{ name: 'NODE', rest: true, optional: true }],
     flags: { lost: lostFlag, ...commonFlags },
-    examples: ['muster rekey edge-3 --key muster-operator.key > site.token'],
+    examples: ['muster rekey edge-3 --key muster-operator.key > new.token'],
     run: async (invocation) => {
       const { terminal, words } = invocation
-      // Printed as soon as it is valid: the wait may be interrupted.
-      const options = waitOptionsOf(invocation, (event) => {
-        if (event.type === 'token-rotated') terminal.stdout.write(`${event.token}\n`)
-      })
+      const options = waitOptionsOf(invocation)
       const client = await clientOf(invocation)
       report(invocation, await client.rekey({ ...options, stolen: words, lost: lostOf(invocation) }))
       terminal.stderr.write(
@@ -140,8 +137,8 @@ The servers of the dropped side keep their database as an encrypted backup, whic
   },
 ]
 
-function waitOptionsOf(invocation: Invocation, onEvent?: WaitOptions['onEvent']): WaitOptions {
-  return { ...optionsOf(invocation, onEvent), timeoutMs: timeoutMsOf(invocation.flags) }
+function waitOptionsOf(invocation: Invocation): WaitOptions {
+  return { ...optionsOf(invocation), timeoutMs: timeoutMsOf(invocation.flags) }
 }
 
 function lostOf({ flags }: Invocation): readonly string[] {

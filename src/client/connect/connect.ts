@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectInit } from '../../components/connect.ts'
-import { KeyRefused, openOperatorClient } from '../../components/connect.ts'
+import { KeyRefused, openOperatorClient, TokenRefused } from '../../components/connect.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { nodeDomain } from '../../core/model/node-names.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
@@ -72,6 +72,8 @@ export async function runConnect(options: ConnectOptions): Promise<void> {
       connectedAt = performance.now()
     } catch (error) {
       entry = undefined
+      if (error instanceof TokenRefused)
+        throw new MusterError('ERR_CONNECT', { host: 'the site', detail: error.message })
       if (error instanceof KeyRefused)
         throw new MusterError('ERR_OPERATOR_KEY', { detail: 'it is not an operator key of this cluster' })
       const sinceMs = performance.now() - (connectedAt ?? startedAt)

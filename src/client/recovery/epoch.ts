@@ -1,26 +1,20 @@
-import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
-import { accessOf } from '../../core/model/access.ts'
+import type { RecoveryNode, RecoveryResource, StatusResource } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { EtcdSource } from '../../core/model/statement.ts'
+import { trustOf } from '../../core/model/trust.ts'
 import { addressesIn } from '../../core/node/blocked-addresses.ts'
-import { formatAge } from '../../core/status/phrases.ts'
 import { rotateToken } from '../access.ts'
+import { secretDigest, tokenOf } from '../admission.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import { usage } from '../input.ts'
-import { namedNode, printable } from '../review.ts'
 import { hasCode, type Session } from '../session.ts'
-import type {
-  RecoverOptions,
-  RecoveryResult,
-  RekeyOptions,
-  RestoreOptions,
-  SigningReview,
-  WaitOptions,
-} from '../types.ts'
-import { readVolumes, volumeNames } from '../volumes.ts'
+import type { RecoverOptions, RecoveryResult, RekeyOptions, RestoreOptions, WaitOptions } from '../types.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
+import { type Submitted, submitIntent } from './intent.ts'
+import { type Intent, review } from './review.ts'
+import { noRevocations, revocationsOf } from './revocations.ts'
 import {
   absentNodes,
   checkLost,
@@ -37,23 +31,15 @@ import {
   runningRestore,
 } from './site.ts'
 import { firstServerOf, newestSource } from './source.ts'
-import { banAll, follow, submitUntilApplied } from './submit.ts'
+import { follow } from './submit.ts'
 
 // The three commands that begin a new epoch. Each checks everything, shows what it is going to do, and then signs.
 
 /** After a quorum is lost, the surviving servers need a few polls of k3s to notice, and to show their databases. */
 const noticeMs = 30_000
 
-/** What a command is going to do. */
-interface Intent {
-  readonly action: SigningReview['action']
-  readonly first: RecoveryNode
-  /** `running`: etcd is left alone. */
-  readonly source: 'running' | 'database' | OpenedBackup
-  readonly newKeys: boolean
-  /** Nodes to ban first, with the addresses to block. */
-  readonly bans?: ReadonlyMap<NodeId, readonly string[]>
-}
+/** How long a restore waits for one more of the machines that a new cluster expects. */
+const nextMachineMs = 60_000
 
 export async function restore(
   session: Session,
@@ -61,16 +47,7 @@ export async function restore(
   options: RestoreOptions,
 ): Promise<RecoveryResult> {
   const backup = await openBackup(session, { path }, options.backupKey)
-  // New machines bootstrap an empty cluster first.
-  const { plan, waiting } = await session.call('GET /v1/status')
-  const machines = plan === null ? waiting.find((wait) => wait.for === 'machines') : undefined
-  if (machines !== undefined)
-    session.warn(
-      'machines-missing',
-      `the new cluster waits for ${machines.need} machines, and has ${machines.have}. If there are no more, boot from the file that \`muster backup config ${path} --machines ${machines.have}\` prints.`,
-    )
-  if (plan === null || (plan.epoch === 0 && plan.phase !== 'active'))
-    await waitFor(session, 'active', options)
+  await untilBootstrapped(session, path, options)
   const site = await readSite(session).catch(options.backupKey === undefined ? explainOtherKey : undefined)
   const running = runningRestore(site)
   if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
@@ -80,16 +57,35 @@ export async function restore(
     site,
     site.items.flatMap(({ self, nodeId }) => (self ? nodeId : [])),
   )
-  const known = [...site.banned, ...site.items.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))]
-  const banned = accessOf(backup.plan.body).banned.filter((id) => !known.includes(id))
-  const intent = {
-    ...(await fromBackup(session, site, first, backup, options.rekey)),
-    action: 'restore' as const,
-  }
-  const bans = new Map(banned.map((id) => [id, []]))
-  await review(session, site, { ...intent, bans })
+  const intent = await fromBackup(session, site, first, backup, options.rekey)
+  await review(session, site, { ...intent, action: 'restore' })
   await uploadBackup(session, path)
-  return followRestore(session, await begin(session, site, { ...intent, bans }), options)
+  return followRestore(session, (await begin(session, site, intent)).site, options)
+}
+
+/** New machines bootstrap an empty cluster first. Throws ERR_RECOVERY_REFUSED if they are too few for that. */
+async function untilBootstrapped(session: Session, path: string, options: WaitOptions): Promise<void> {
+  const read = (): Promise<StatusResource> => session.call('GET /v1/status')
+  const lackIn = ({ plan, waiting }: StatusResource): StatusResource['waiting'][number] | undefined =>
+    plan === null ? waiting.find((wait) => wait.for === 'machines') : undefined
+  let status = await read()
+  for (let lack = lackIn(status); lack !== undefined; lack = lackIn(status)) {
+    const { have = 0, need } = lack
+    const hasGrown = (now: StatusResource): boolean => (lackIn(now)?.have ?? Infinity) > have
+    session.emit({
+      type: 'recovering',
+      message: `waiting a minute for another machine: ${have} of ${need} are here`,
+    })
+    status = await session.poll(read, hasGrown, Math.min(nextMachineMs, options.timeoutMs ?? Infinity))
+    if (!hasGrown(status))
+      throw refused(
+        `the new cluster expects ${need} machines, and has ${have}`,
+        `If more are coming, run \`muster wait active\` first. Otherwise, boot these from the file that \`muster backup config ${path} --machines ${have} --key KEY\` prints.`,
+      )
+  }
+  const { plan } = status
+  if (plan === null || (plan.epoch === 0 && plan.phase !== 'active'))
+    await waitFor(session, 'active', options)
 }
 
 export async function recover(session: Session, options: RecoverOptions): Promise<RecoveryResult> {
@@ -108,10 +104,15 @@ export async function recover(session: Session, options: RecoverOptions): Promis
   if (!hasEtcdQuorum(site)) site = await untilServersNotice(session)
   const isIntact = hasEtcdQuorum(site) && backup === undefined
   const intent = isIntact
-    ? { first: firstServerOf(site, []), source: 'running' as const, newKeys: false }
+    ? {
+        first: firstServerOf(site, []),
+        source: 'running' as const,
+        newKeys: false,
+        revocations: noRevocations,
+      }
     : await fromSurvivors(session, site, false, options)
   await review(session, site, { ...intent, action: 'recover' })
-  return followRestore(session, await begin(session, site, intent), options)
+  return followRestore(session, (await begin(session, site, intent)).site, options)
 }
 
 export async function rekey(
@@ -128,21 +129,30 @@ export async function rekey(
   if (reported.items.some(({ self, nodeId }) => self && stolen.includes(nodeId)))
     throw refused('this node cannot ban itself', 'Run the command on a node that you trust.')
   const toBan = stolen.filter((id) => !reported.banned.includes(id))
-  let site: RecoveryResource = { ...reported, banned: [...reported.banned, ...toBan] }
-  if (runningRestore(site)?.newKeys !== true || toBan.length > 0) {
-    checkLost(site, options.lost ?? [])
-    const { items } = await session.call('GET /v1/members')
-    const endpointsOf = (id: NodeId): readonly string[] =>
-      items.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
-    const bans = new Map(toBan.map((id) => [id, addressesIn(endpointsOf(id))]))
-    const intent = { ...(await fromSurvivors(session, site, true)), bans }
-    await review(session, site, { ...intent, action: 'rekey' })
-    site = await begin(session, site, intent)
+  const site: RecoveryResource = { ...reported, banned: [...reported.banned, ...toBan] }
+  if (runningRestore(site)?.newKeys === true && toBan.length === 0) {
+    const token = await tokenOfRunningRekey(session, site)
+    session.emit({ type: 'token-rotated', token })
+    return { ...(await followRestore(session, site, options)), token }
   }
-  // After the new epoch, which has a majority even if the old one had none, and long before its API opens.
-  const { token } = await rotateToken(session)
-  session.emit({ type: 'token-rotated', token })
-  return { ...(await followRestore(session, site, options)), token }
+  checkLost(site, options.lost ?? [])
+  const { items } = await session.call('GET /v1/members')
+  const addressesOf = (id: NodeId): readonly string[] =>
+    addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])
+  const chosen = await fromSurvivors(session, site, true)
+  const bans = new Map([...chosen.revocations.bans, ...toBan.map((id) => [id, addressesOf(id)] as const)])
+  const intent = { ...chosen, revocations: { ...chosen.revocations, bans, rotatesToken: true } }
+  await review(session, site, { ...intent, action: 'rekey' })
+  const begun = await begin(session, site, intent)
+  return { ...(await followRestore(session, begun.site, options)), token: begun.token! }
+}
+
+/** The token that the running request has brought, or else a new one. */
+async function tokenOfRunningRekey(session: Session, { request }: RecoveryResource): Promise<string> {
+  const { token } = await session.call('GET /v1/token')
+  if (request?.secret !== secretDigest(tokenOf(token))) return (await rotateToken(session)).token
+  await session.onToken?.(token)
+  return token
 }
 
 /** The key has opened the backup, so it was removed since, or the cluster is a new one. */
@@ -150,7 +160,7 @@ function explainOtherKey(error: unknown): never {
   if (!hasCode(error, 'ERR_OPERATOR_KEY')) throw error
   throw refused(
     "the key opens the backup, but is not one of this cluster's operator keys",
-    'Sign with a key of this cluster, and only decrypt with the other: `--key CURRENT_KEY --backup-key OLD_KEY`.',
+    'Sign with a key of this cluster, and only decrypt with the other: `--key CURRENT_KEY --backup-key OLD_KEY`. New machines trust the key in their token: `muster backup config` prints a file for your key.',
   )
 }
 
@@ -176,7 +186,12 @@ async function fromSurvivors(
     : newestSource(site, database === true ? [] : (await listBackups(session)).items)
   if (source.kind === 'database') {
     const hasReplacedKeys = (source.first.database?.epoch ?? site.epoch) < site.rekeyedIn
-    return { first: source.first, source: 'database', newKeys: newKeys || hasReplacedKeys }
+    return {
+      first: source.first,
+      source: 'database',
+      newKeys: newKeys || hasReplacedKeys,
+      revocations: noRevocations,
+    }
   }
   return fromBackup(
     session,
@@ -196,133 +211,37 @@ async function fromBackup(
 ): Promise<Omit<Intent, 'action'>> {
   checkFit(site, first, backup)
   const { caHash } = await session.call('GET /v1/plan')
-  return { first, source: backup, newKeys: newKeys || mayHaveReplacedKeys(site, caHash, backup) }
-}
-
-/** Has the operator confirm everything that the request takes from the node. Throws ERR_NOT_CONFIRMED. */
-async function review(session: Session, site: RecoveryResource, intent: Intent): Promise<void> {
-  const { action, first, source, newKeys, bans = new Map<NodeId, readonly string[]>() } = intent
-  const absent = absentNodes(site).filter(({ nodeId }) => !site.banned.includes(nodeId))
-  const nameOf = (id: NodeId): string => site.items.find(({ nodeId }) => nodeId === id)?.name ?? id
-  const addresses = [...bans.values()].flat()
-  const isRepeated =
-    typeof source !== 'string' && site.phase === 'active' && site.request?.backup === source.id
-  const lines: readonly (readonly [string, string] | false)[] = [
-    [
-      'Cluster',
-      `${site.clusterId.slice(0, 8)}, with ${namesOf(site.items.filter((node) => isHere(site, node)))}`,
-    ],
-    bans.size > 0 && ['Bans', [...bans.keys()].map(nameOf).concat(addresses).join(', ')],
-    absent.length > 0 && [
-      'Unreachable',
-      `${namesOf(absent)}. They rejoin if they return${newKeys ? ', and get the new keys: ban any that was stolen' : ''}.`,
-    ],
-    absent.length > 0 &&
-      source !== 'running' && [
-        'Their pods',
-        'They start elsewhere, also those of StatefulSets. Power off any of these nodes that can still write to shared storage.',
-      ],
-    ...describeSource(site, intent),
-    ...(await describeVolumes(session, site, intent)),
-    isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
-    newKeys && [
-      'New keys',
-      `CAs, passwords, and the keys of service accounts and Secrets${action === 'rekey' ? ', and the network token' : ''}. Every kubeconfig stops working.`,
-    ],
-    source !== 'running' && [
-      'Outage',
-      `The API is down until ${first.name} has restored etcd. Then all pods restart. Volumes are not touched, and are in no backup.`,
-    ],
-    site.hasPendingChanges && ['Dropped', 'Pending requests, except bans. Repeat them afterwards.'],
-  ]
-  const text = lines
-    .flatMap((line) => (line === false ? [] : `${`${line[0]}:`.padEnd(13)}${printable(line[1])}\n`))
-    .join('')
-  const nodes = [first, ...absent].map(({ name, nodeId }) => namedNode(name, nodeId))
-  await session.confirm({ action, nodes, addresses, settings: {}, text })
-}
-
-async function describeVolumes(
-  session: Session,
-  site: RecoveryResource,
-  { source }: Intent,
-): Promise<readonly (readonly [string, string] | false)[]> {
-  const list = await readVolumes(session)
-  const here = site.items.filter((node) => isHere(site, node)).map(({ name }) => name)
-  const stranded = volumeNames(list, ({ node }) => !here.includes(node))
-  const backup = typeof source === 'string' ? undefined : source.manifest
-  const isForeign = backup !== undefined && backup.clusterId !== site.clusterId
-  const orphaned = volumeNames(
-    list,
-    ({ createdAt }) => isForeign || createdAt >= (backup?.takenAt ?? Infinity),
+  const trust = trustOf(backup.plan.body)
+  // A backup cannot ban the nodes that restore it.
+  const banned = trust.banned.filter(
+    (id) => !site.items.some((node) => node.nodeId === id && isHere(site, node)),
   )
-  return [
-    stranded !== '' && ['Stranded', `Volumes of absent nodes: ${stranded}. Their pods cannot run elsewhere.`],
-    orphaned !== '' && [
-      'Orphaned',
-      `Volumes that the backup does not know: ${orphaned}. Their data stays on disk, unused.`,
-    ],
-    isForeign && [
-      'Volumes',
-      "The backup's local volumes have no data here. `muster get volumes` lists them afterwards.",
-    ],
-  ]
-}
-
-function describeSource(
-  site: RecoveryResource,
-  { first, source }: Intent,
-): readonly (readonly [string, string])[] {
-  const when = (seconds: number): string =>
-    `${new Date(seconds * 1_000).toISOString().replace(/\.\d+/, '')} (${formatAge(Math.max(0, Date.now() - seconds * 1_000))} ago)`
-  if (source === 'running')
-    return [['Source', 'None: etcd has its quorum and keeps running. Only the voters are replaced.']]
-  if (source !== 'database') {
-    const { clusterId, revision, takenAt, isPinned } = source.manifest
-    const own = isPinned
-      ? `Every change that is not in that database, which was put aside at ${when(takenAt)}`
-      : `Every change since ${when(takenAt)}`
-    const lost =
-      clusterId === site.clusterId
-        ? own
-        : `All objects of this cluster: the backup is from another one, saved at ${when(takenAt)}`
-    return [
-      [
-        'Source',
-        `Backup ${source.id.slice(0, 12)} of cluster ${clusterId.slice(0, 8)}, ${isPinned ? 'pinned' : `revision ${revision}`}, restored on ${first.name}`,
-      ],
-      ['Lost', `${lost}. Servers keep their present database as an encrypted backup.`],
-    ]
-  }
-  const { name, database } = first
-  if (database === null)
-    return [
-      ['Source', `The running database of ${name}`],
-      ['Lost', 'At most the writes of the last second before it stops.'],
-    ]
-  return [
-    ['Source', `The database of ${name}, revision ${database.revision}`],
-    [
-      'Lost',
-      // etcd also writes to its file when it starts without a quorum.
-      `Whatever the other servers wrote after ${when(database.writtenAt)}. If ${name} was off or cut off before that, also what they wrote meanwhile.`,
-    ],
-  ]
+  const revocations = await revocationsOf(
+    session,
+    site,
+    { ...trust, banned, networkId: backup.manifest.networkId },
+    "the backup's cluster",
+  )
+  return { first, source: backup, newKeys: newKeys || mayHaveReplacedKeys(site, caHash, backup), revocations }
 }
 
 async function begin(
   session: Session,
   site: RecoveryResource,
   intent: Omit<Intent, 'action'>,
-): Promise<RecoveryResource> {
-  const { first, source: from, newKeys, bans = new Map() } = intent
+): Promise<Submitted> {
+  const { first, source: from, newKeys, revocations } = intent
   const source: EtcdSource =
     typeof from === 'string'
       ? { kind: from }
       : { kind: 'backup', id: from.id, key: await from.keyFor(first.nodeId) }
-  await banAll(session, bans)
   const lost = sortedIds(absentNodes(site).map(({ nodeId }) => nodeId))
-  return submitUntilApplied(session, site, { kind: 'epoch', first: first.nodeId, lost, source, newKeys })
+  return submitIntent(
+    session,
+    site,
+    { kind: 'epoch', first: first.nodeId, lost, source, newKeys },
+    revocations,
+  )
 }
 
 /** Waits until the API of the new epoch is ready. */

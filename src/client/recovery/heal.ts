@@ -1,11 +1,14 @@
 import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
-import { admitRequest } from '../admission.ts'
+import { ticketsFor } from '../access.ts'
 import { usage } from '../input.ts'
-import { namedNode, printable } from '../review.ts'
+import { namedNode } from '../review.ts'
 import type { Session } from '../session.ts'
 import type { HealOptions, HealResult } from '../types.ts'
+import { submitIntent } from './intent.ts'
+import { describeOtherKeys, reviewText } from './review.ts'
+import { describeRevocations, noRevocations, revocationsOf } from './revocations.ts'
 import { hasVotersQuorum, matching, namesOf, readSite, refused } from './site.ts'
-import { banAll, follow, submitUntilApplied } from './submit.ts'
+import { follow } from './submit.ts'
 
 /** One cluster or epoch, and its nodes as far as they are known. */
 interface Side {
@@ -38,26 +41,42 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
   // A ban holds in every epoch of its cluster. Another cluster cannot ban this one's nodes.
   const holds = (id: string): boolean =>
     drop.history.startsWith(site.clusterId) || !keep.nodes.some(({ nodeId }) => nodeId === id)
-  const bans = (rival?.banned ?? []).filter((id) => !site.banned.includes(id) && holds(id))
-  const nameOf = (id: string): string => site.items.find(({ nodeId }) => nodeId === id)?.name || id
+  const { operators = site.operators, secret = '', revoked = noRevocations } = rival ?? {}
+  const banned = (rival?.banned ?? []).filter(holds)
+  const revocations = await revocationsOf(
+    session,
+    site,
+    { networkId: site.networkId, secret, revoked, banned },
+    'the other side',
+  )
+  const key = await session.key()
+  if (!operators.includes((await key.open(site.operators)).publicKey))
+    throw refused(
+      'the other side does not know this operator key',
+      'Add it there with `muster operator add`, or sign with a key that both sides have.',
+    )
   const newcomers = drop.nodes.filter(
-    ({ nodeId }) => !isOurs(nodeId) && ![...bans, ...site.banned].includes(nodeId),
+    ({ nodeId }) => !isOurs(nodeId) && ![...banned, ...site.banned].includes(nodeId),
   )
   const nodes = newcomers.map(({ name, nodeId }) => namedNode(name, nodeId))
-  const lines = [
-    `Keeps:   ${namesOf(keep.nodes)}, with their Kubernetes objects`,
-    `Drops:   The objects of ${namesOf(drop.nodes)}. Nothing is merged. Servers keep their database as an encrypted backup.`,
-    `Then:    Those nodes stop their pods and join this side. Their volumes stay on disk, orphaned unless this side knows them.`,
-    ...nodes.map(({ name, fingerprint }) => `Admits:  ${name} (${fingerprint})`),
-    ...bans.map((id) => `Bans:    ${nameOf(id)}, as the other side has`),
-  ]
-  const text = lines.map((line) => `${printable(line)}\n`).join('')
+  const text = reviewText([
+    ['Keeps', `${namesOf(keep.nodes)}, with their Kubernetes objects`],
+    [
+      'Drops',
+      `The objects of ${namesOf(drop.nodes)}. Nothing is merged. Servers keep their database as an encrypted backup.`,
+    ],
+    [
+      'Then',
+      'Those nodes stop their pods and join this side. Their volumes stay on disk, orphaned unless this side knows them.',
+    ],
+    ...nodes.map(({ name, fingerprint }) => ['Admits', `${name} (${fingerprint})`] as const),
+    ...describeRevocations(site, revocations),
+    describeOtherKeys(site, operators),
+  ])
   await session.confirm({ action: 'heal', nodes, addresses: [], settings: {}, text })
-  await banAll(session, new Map(bans.map((id) => [id, []])))
   const access = await session.call('GET /v1/access')
-  for (const { nodeId } of access.admission === 'open' ? [] : newcomers)
-    await session.submit(await admitRequest(await session.key(), access, nodeId))
-  await submitUntilApplied(session, site, { kind: 'heal', drop: drop.history })
+  const tickets = await ticketsFor(key, access, access.admission === 'open' ? [] : newcomers)
+  await submitIntent(session, site, { kind: 'heal', drop: drop.history }, revocations, tickets)
   const missing = (now: RecoveryResource): string | undefined => {
     if (now.history !== site.history)
       throw refused(

@@ -1,14 +1,15 @@
-import { digest, newSecret, tokenPrimitives } from '../../components/keys.ts'
+import { newSecret, tokenPrimitives } from '../../components/keys.ts'
+import { foreignVoucherTerms, newVoucher } from '../../components/vouchers.ts'
 import { readConfig } from '../../config/index.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { accessOf } from '../../core/model/access.ts'
-import { rotated } from '../../core/token/key-schedule.ts'
+import { keysOf, rotated } from '../../core/token/key-schedule.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
-import { tokenIn, withToken } from '../../site-config/site-config.ts'
+import { tokenIn, withLaterToken, withValue } from '../../site-config/later-token.ts'
+import { secretDigest } from '../admission.ts'
 import { openBackup } from '../backups.ts'
 import { usage } from '../input.ts'
-import { readOperatorKey } from '../operator.ts'
 import type { Session } from '../session.ts'
 
 /** The site's configuration in a backup file, for new machines. It contains the token. Throws ERR_USAGE. */
@@ -21,22 +22,23 @@ export async function backupConfig(
     throw usage('a site needs a whole number of machines, at least 1')
   const { siteConfig, plan } = await openBackup(session, { path })
   if (siteConfig === undefined) throw usage(`${path} has no configuration: its server had no site file`)
-  const { publicKey } = await readOperatorKey((await session.key()).path)
-  return forNewSite(siteConfig, { access: accessOf(plan.body), publicKey, machines }, session)
+  const access = accessOf(plan.body)
+  const key = await (await session.key()).open(access.operators)
+  return forNewSite(siteConfig, { access, key, machines }, session)
 }
 
 interface NewSite {
   /** What the site trusted when the backup was taken. */
-  readonly access: Pick<AccessSettings, 'operators' | 'secret'>
+  readonly access: Pick<AccessSettings, 'secret'>
   /** The operator key at hand. A new cluster trusts only the key in its token. */
-  readonly publicKey: string
+  readonly key: { readonly publicKey: string; readonly privateKeyText: string }
   readonly machines: number | undefined
 }
 
-/** A site's file keeps the token of its first day, whose key may have been removed and whose secret rotated since. */
+/** The key in the file's token may be lost or removed. Backups before 0.4.0 also have the secret of the first day. */
 export function forNewSite(
   text: string,
-  { access, publicKey, machines }: NewSite,
+  { access, key: { publicKey, privateKeyText }, machines }: NewSite,
   session: Pick<Session, 'warn'>,
 ): string {
   const before = tokenIn(text)
@@ -45,25 +47,27 @@ export function forNewSite(
   if (before === undefined) return text
   let token: NetworkToken = before
   if (machines !== undefined) token = { ...token, bootstrap: { mode: 'expect', expect: machines } }
-  if (!access.operators.includes(token.operatorKey)) {
+  if (token.operatorKey !== publicKey) {
     token = { ...token, operatorKey: publicKey }
-    const hasVoucher = readConfig([{ path: 'site.yaml', text }], 'agent').config?.voucher !== undefined
-    const remedy = hasVoucher
-      ? ' Replace the voucher too (`muster voucher new --token-file`), or admit the machines.'
-      : ''
     session.warn(
       'token-key-removed',
-      `the site's token named a key that was removed, so this one names ${publicKey.slice(0, 12)}….${remedy}`,
+      `the site's token named another operator key. This one names yours, ${publicKey.slice(0, 12)}…`,
     )
   }
-  const written = digest('muster/secret/1', { secret: Buffer.from(token.secret).toString('hex') })
-  if (access.secret !== '' && access.secret !== written) {
+  if (access.secret !== '' && access.secret !== secretDigest(token)) {
     token = rotated(token, newSecret(), tokenPrimitives)
     session.warn(
       'token-rotated',
       "the site's token had been rotated, so this file has a new one. Give all machines this same file: each run makes another token.",
     )
   }
-  if (token === before) return text
-  return withToken(text, formatToken(token, tokenPrimitives))
+  const file = withLaterToken(text, formatToken(token, tokenPrimitives))
+  const voucher = readConfig([{ path: 'site.yaml', text }], 'agent').config?.voucher ?? ''
+  const terms = foreignVoucherTerms(voucher, keysOf(token, tokenPrimitives).networkId, privateKeyText)
+  if (terms === undefined) return file
+  session.warn(
+    'not-token-key',
+    `another key had signed the voucher. This file has one of yours, for ${terms.machines} machines until ${terms.until.toISOString().slice(0, 10)}`,
+  )
+  return withValue(file, voucher, newVoucher(terms))
 }

@@ -1,9 +1,7 @@
-import type { RecoveryResource } from '../../api/resources.ts'
-import type { NodeId } from '../../core/model/ids.ts'
-import { bannedAtOnceMax } from '../../core/model/limits.ts'
+import type { RecoveryResource, SignedRequestBody } from '../../api/resources.ts'
 import type { EpochStatement, HealStatement } from '../../core/model/statement.ts'
 import { MusterError } from '../../errors/index.ts'
-import { banRequest } from '../admission.ts'
+import { submitWithTickets } from '../admission.ts'
 import { signedRequest } from '../operator.ts'
 import { hasCode, type Session } from '../session.ts'
 import type { WaitOptions } from '../types.ts'
@@ -15,14 +13,15 @@ const attemptMs = 5_000
 
 /** What the operator has confirmed. The rest of a request only names the plan that it follows. */
 export type Wish =
-  | Pick<EpochStatement, 'kind' | 'first' | 'lost' | 'source' | 'newKeys'>
-  | Pick<HealStatement, 'kind' | 'drop'>
+  | Pick<EpochStatement, 'kind' | 'first' | 'lost' | 'source' | 'newKeys' | 'attached'>
+  | Pick<HealStatement, 'kind' | 'drop' | 'attached'>
 
 /** Submits a request until a plan has applied it. Throws ERR_RECOVERY_REFUSED, ERR_ORDER_REFUSED, ERR_TIMEOUT. */
 export async function submitUntilApplied(
   session: Session,
   shown: RecoveryResource,
   wish: Wish,
+  { tickets = [], ...beside }: { readonly secret?: string; readonly tickets?: readonly SignedRequestBody[] },
 ): Promise<RecoveryResource> {
   const serial = Math.max(Date.now(), (shown.request?.serial ?? 0) + 1, shown.healSerial + 1)
   const isApplied = (site: RecoveryResource): boolean =>
@@ -36,30 +35,17 @@ export async function submitUntilApplied(
     const { networkId, clusterId, epoch } = shown
     const { generation, hash: parentHash } = site
     const statement = { ...wish, networkId, clusterId, epoch, generation, parentHash, serial }
-    const refusal = await session
-      .submit(await signedRequest(await session.key(), { ...shown, operatorKey: 'none' }, statement))
-      .catch((error: unknown) => {
+    const request = await signedRequest(await session.key(), { ...shown, operatorKey: 'none' }, statement)
+    const refusal = await submitWithTickets(session, site, { ...request, ...beside }, tickets).catch(
+      (error: unknown) => {
         if (!hasCode(error, 'ERR_ORDER_REFUSED')) throw error
         return error as Error
-      })
+      },
+    )
     site = await session.poll(read, ({ hash }) => hash !== parentHash, attemptMs)
     if (refusal instanceof Error && site.hash === parentHash) throw refusal
   }
   return site
-}
-
-/** Bans nodes by id, also if that costs a quorum. */
-export async function banAll(
-  session: Session,
-  addresses: ReadonlyMap<NodeId, readonly string[]>,
-): Promise<void> {
-  const entries = [...addresses]
-  for (let at = 0; at < entries.length; at += bannedAtOnceMax) {
-    const some = Object.fromEntries(entries.slice(at, at + bannedAtOnceMax))
-    await session.submit(
-      await banRequest(await session.key(), await session.call('GET /v1/access'), some, true),
-    )
-  }
 }
 
 /**

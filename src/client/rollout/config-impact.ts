@@ -1,6 +1,6 @@
 import { configBytesMax } from '../../site-config/config-release.ts'
 import { tokenPrimitives } from '../../components/keys.ts'
-import { networkOf, tokenIn } from '../../site-config/site-config.ts'
+import { networkOf, tokenIn } from '../../site-config/later-token.ts'
 import type { AgentConfig, SiteChange } from '../../config/index.ts'
 import {
   isSameForMember,

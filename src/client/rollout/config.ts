@@ -6,6 +6,7 @@ import { loginRule } from '../../os/image/login-rule.ts'
 import { machineRule } from '../../os/image/machine-rule.ts'
 import { installRule } from '../../os/install/install-options.ts'
 import { configRelease } from '../../site-config/config-release.ts'
+import { withLaterToken } from '../../site-config/later-token.ts'
 import type { Session } from '../session.ts'
 import { specChanges } from '../spec-changes.ts'
 import type { ConfigPreview, RolloutOptions, RolloutResult, StrategyOptions } from '../types.ts'
@@ -14,10 +15,11 @@ import { readClusterRollout, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
 import { uploadReleases } from './upload.ts'
 
+/** With the current token, so that new install media can be made of it. */
 export async function readSiteConfig(session: Session): Promise<string> {
   const { text } = await session.call('GET /v1/site-config')
-  await warnOfRotatedToken(session, text)
-  return text
+  const current = await session.call('GET /v1/token').catch(() => undefined)
+  return current === undefined ? text : withLaterToken(text, current.token)
 }
 
 /** Everything that can be checked is checked before anything is uploaded or signed. */

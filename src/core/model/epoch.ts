@@ -1,7 +1,7 @@
 import type { NodeId } from './ids.ts'
 import { majorityOf } from './majority.ts'
 import type { CertifiedHeader, ClusterPlan, PlanHeader } from './plan.ts'
-import type { EpochStatement, HealStatement } from './statement.ts'
+import type { EpochStatement, HealStatement, SignedStatement } from './statement.ts'
 
 // A restore, a recovery from a lost majority, and new keys are one mechanism: a signed request begins a new epoch
 // (docs/protocol.md).
@@ -40,6 +40,16 @@ export function epochRequestOf(header: Pick<PlanHeader, 'request'> | undefined):
 export function healRequestOf(header: Pick<PlanHeader, 'request'> | undefined): HealStatement | undefined {
   const statement = header?.request?.statement
   return statement?.kind === 'heal' ? statement : undefined
+}
+
+/** The requests that a request for an epoch or a heal carries. */
+export function attachedTo(request: SignedStatement | undefined): readonly SignedStatement[] {
+  return request !== undefined && 'parentHash' in request.statement ? (request.statement.attached ?? []) : []
+}
+
+/** The nodes that it bans. */
+export function bannedBy(request: SignedStatement): readonly NodeId[] {
+  return attachedTo(request).flatMap(({ statement }) => (statement.kind === 'ban' ? statement.subjects : []))
 }
 
 /** The request that gave the newest grant of a chain; undefined if its k3s cluster dates from the bootstrap. */

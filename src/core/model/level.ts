@@ -7,9 +7,10 @@ import type { PlanHeader } from './plan.ts'
 //   1  muster 0.1.0
 //   2  causes are codes, and each kind of change and statement has its own name
 //   3  plans carry the signatures behind their settings, and a request names the settings that it changes
+//   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token
 
 /** The highest level that this version understands. */
-export const levelMax = 3
+export const levelMax = 4
 
 /** The version of muster as a node's record shows it, with the highest level that the node understands. */
 export function announce(version: string, level: number): string {

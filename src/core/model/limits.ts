@@ -94,6 +94,12 @@ export const basesMax = 16
 /** Nodes per ban request. */
 export const bannedAtOnceMax = 64
 
+/** Rotated tokens that a site remembers as revoked. */
+export const revokedSecretsMax = 32
+
+/** Requests that a request for an epoch or a heal carries: enough to ban every member, and one about access. */
+export const attachedMax: number = Math.ceil(membersMax / bannedAtOnceMax) + 1
+
 /** Members in one etcd member list: 7 servers, plus room for a change in progress. */
 export const etcdMembersMax = 16
 

@@ -2,9 +2,11 @@ import { accessOf, accessSettingsOf } from './access.ts'
 import type { Crypto } from './crypto.ts'
 import type { Hash } from './ids.ts'
 import { sortedIds } from './ids.ts'
-import type { PlanBody } from './plan.ts'
+import { levelOf } from './level.ts'
+import type { ClusterPlan, PlanBody } from './plan.ts'
 import { rolloutOf, rolloutSettingsOf } from './rollout.ts'
 import type { AccessStatement, RolloutStatement, SpecStatement, Statement } from './statement.ts'
+import { reinstates, trustOf } from './trust.ts'
 
 // The operator controls three groups of settings: the spec, access, and the rollout. Each has a serial, and a signed
 // request replaces one group as a whole.
@@ -42,8 +44,13 @@ export function valuesOf(settings: Settings): object {
   return { ...rolloutSettingsOf(settings), without: sortedIds(settings.without) }
 }
 
-/** Whether a statement is a request that was signed for other settings than those of this plan. */
-export function isStale(statement: Statement, body: PlanBody, crypto: Pick<Crypto, 'digest'>): boolean {
+/** Whether a statement is a request that was signed for other settings than those of this plan, or would undo a revocation. */
+export function isStale(
+  statement: Statement,
+  { header, body }: ClusterPlan,
+  crypto: Pick<Crypto, 'digest'>,
+): boolean {
+  if (statement.kind === 'access' && levelOf(header) > 3 && reinstates(trustOf(body), statement)) return true
   if (!isSettingsRequest(statement) || statement.bases === undefined) return false
   return !statement.bases.includes(settingsDigest(settingsIn(body, statement.kind), crypto))
 }

@@ -3,6 +3,7 @@ import type { SignedRelease } from './channel.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { RolloutSettings } from './rollout.ts'
 import type { ClusterSpec } from './spec.ts'
+import type { Revoked } from './trust.ts'
 
 /** One member of etcd as a linearizable read listed it. */
 export interface EtcdMember {
@@ -138,6 +139,8 @@ export interface AccessStatement extends SettingsRequestBase, AccessSettings {
   readonly kind: 'access'
   /** Strictly increasing, like that of a spec. */
   readonly serial: number
+  /** The token that this replaces, and what a backup or another side has revoked. From level 4 on. */
+  readonly revokes?: Revoked
 }
 
 /** A signed request to ban these nodes immediately and permanently. From level 2 on. */
@@ -199,6 +202,8 @@ interface HeaderRequestBase extends StatementBase {
   readonly parentHash: Hash
   /** When it was signed, in milliseconds since 1970. */
   readonly serial: number
+  /** Bans and a request about access. They become pending on every node that adopts the plan. From level 4 on. */
+  readonly attached?: readonly SignedStatement[]
 }
 
 /** A signed request to begin a new epoch: a restore, a recovery, or new keys. */
@@ -252,6 +257,7 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
+  if ('attached' in statement || 'revokes' in statement) return 4
   if ('parentHash' in statement || 'channel' in statement || statement.kind === 'release') return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
   return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1

@@ -40,7 +40,14 @@ import type {
 import type { RolloutStrategy, Release, Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec, SpecTimers } from './spec.ts'
 import { shortestTimers } from './spec.ts'
-import type { EtcdMember, EtcdSource, SignedStatement, Statement } from './statement.ts'
+import type {
+  AccessStatement,
+  BanStatement,
+  EtcdMember,
+  EtcdSource,
+  SignedStatement,
+  Statement,
+} from './statement.ts'
 
 // Codecs for everything that is sent to other nodes or read back from a disk. Larger ones use smaller ones.
 
@@ -148,16 +155,42 @@ const etcdSource: Codec<EtcdSource> = tagged<'kind', EtcdSource>('kind', {
   backup: struct({ kind: oneOf('backup'), id: hash, key: pattern(/^[0-9a-f]{1,512}$/, 'a key in hex') }),
 })
 
-const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
-  epoch: struct({
-    kind: oneOf('epoch'),
-    ...headerRequest,
-    first: id,
-    lost: list(id, limits.assignmentsMax),
-    source: etcdSource,
-    newKeys: boolean,
+const revokes = struct({
+  keys: list(hexKey, limits.provenRequestsMax),
+  secrets: list(hash, limits.revokedSecretsMax),
+})
+const attachable = {
+  access: structWith(
+    { kind: oneOf('access'), ...base, serial: count, ...accessSettings },
+    { bases, unblocked, revokes },
+  ),
+  ban: structWith(
+    { kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) },
+    { addresses: dictionary(list(text(64), limits.endpointsMax), limits.bannedAtOnceMax) },
+  ),
+}
+const attached = list(
+  struct({
+    statement: tagged<'kind', AccessStatement | BanStatement>('kind', attachable),
+    signer: short,
+    signature,
   }),
-  heal: struct({ kind: oneOf('heal'), ...headerRequest, drop: hex }),
+  limits.attachedMax,
+)
+
+const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
+  epoch: structWith(
+    {
+      kind: oneOf('epoch'),
+      ...headerRequest,
+      first: id,
+      lost: list(id, limits.assignmentsMax),
+      source: etcdSource,
+      newKeys: boolean,
+    },
+    { attached },
+  ),
+  heal: structWith({ kind: oneOf('heal'), ...headerRequest, drop: hex }, { attached }),
   initialised: struct({ kind: oneOf('initialised'), ...base, grant: count, caHash: hash }),
   ready: struct({ kind: oneOf('ready'), ...base, grant: count, caHash: hash, members: etcdMembers }),
   stalled: struct({ kind: oneOf('stalled'), ...base, grant: count }),
@@ -170,14 +203,7 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
   silent: struct({ kind: oneOf('silent'), ...base, subject: id, boot: hex }),
   keep: struct({ kind: oneOf('keep'), ...base, subject: id, boot: hex }),
   remove: struct({ kind: oneOf('remove'), ...base, subject: id, incarnation: count }),
-  access: structWith(
-    { kind: oneOf('access'), ...base, serial: count, ...accessSettings },
-    { bases, unblocked },
-  ),
-  ban: structWith(
-    { kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) },
-    { addresses: dictionary(list(text(64), limits.endpointsMax), limits.bannedAtOnceMax) },
-  ),
+  ...attachable,
   admit: struct({ kind: oneOf('admit'), networkId: hash, subject: id, serial: count }),
   rollout: structWith(
     { kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings },

@@ -7,6 +7,7 @@ import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf, changeOf } from '../model/plan.ts'
 import type { AccessStatement, AdmitStatement, BanStatement } from '../model/statement.ts'
+import { reinstates, trustOf } from '../model/trust.ts'
 import { hasHalted, isPresent } from '../planner/context.ts'
 import { serversOf } from '../planner/evidence.ts'
 
@@ -33,8 +34,14 @@ export function refuseAccessRequest(
   const access = accessOf(plan.body)
   switch (statement.kind) {
     case 'access':
-      return statement.serial <= access.serial
-        ? { reason: 'SerialUsed', message: 'another change was applied first' }
+      if (statement.serial <= access.serial)
+        return { reason: 'SerialUsed', message: 'another change was applied first' }
+      return levelOf(plan.header) > 3 && reinstates(trustOf(plan.body), statement)
+        ? {
+            reason: 'Revoked',
+            message:
+              'a removed key or a rotated token cannot return: create another key with `muster key new`',
+          }
         : undefined
     case 'admit':
       return access.banned.includes(statement.subject)

@@ -5,6 +5,8 @@ import type { Membership } from '../membership/membership.ts'
 import { accessOf } from '../model/access.ts'
 import {
   arbiterOf,
+  attachedTo,
+  bannedBy,
   epochRequestOf,
   healRequestOf,
   historyOf,
@@ -17,6 +19,7 @@ import type { CertifiedPlan, ClusterPlan, PlanHeader } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 import type { EpochStatement } from '../model/statement.ts'
+import { trustOf } from '../model/trust.ts'
 import { isReady } from '../planner/context.ts'
 import type { HeaderRequest } from '../planner/epoch.ts'
 import { judgeRequest, planOfRequest } from '../planner/epoch.ts'
@@ -69,7 +72,7 @@ export class Epochs {
   /** Takes a request from the local API. */
   submit(request: HeaderRequest): LocalAnswer {
     const { history, membership, statements } = this.#parts
-    const refusal = this.#refuse(request)
+    const refusal = this.#refuse(request) ?? this.#refuseHeal(request)
     if (refusal !== undefined) return { accepted: false, ...refusal }
     const arbiter = this.#arbiterOf(request)
     if (arbiter === undefined) return statements.submit(request, membership.view())
@@ -119,7 +122,7 @@ export class Epochs {
     const members = membership.view().members.filter(({ record }) => !lost.includes(record.nodeId))
     if (!isNewestKnown(plan, { self: init.self, members }))
       return { reason: 'PlanChanged', message: 'another node has a newer plan' }
-    const back = lost.find((id) => this.#isHere(id, plan))
+    const back = lost.find((id) => this.#isHere(id, plan) && !bannedBy(request).includes(id))
     if (back !== undefined) {
       const name = assignmentOf(plan.body, back)?.name ?? back
       return { reason: 'NotLost', message: `${name} is not lost: it is reachable` }
@@ -132,6 +135,21 @@ export class Epochs {
     return arbiter !== undefined || canDecide
       ? undefined
       : { reason: 'NoMajority', message: 'the voters have no majority: use `muster recover`' }
+  }
+
+  /** The dropped side would not follow a heal that leaves a key in place which it has removed. */
+  #refuseHeal(request: HeaderRequest): Refusal | undefined {
+    const { statement } = request
+    const { plan, rivals } = this.#parts.history
+    if (statement.kind !== 'heal') return undefined
+    const dropped = rivals.find(({ newest }) => historyOf(newest!.plan.header) === statement.drop)
+    const change = attachedTo(request)
+      .map((one) => one.statement)
+      .find((one) => one.kind === 'access')
+    const key = dropped && removedAmong((change ?? accessOf(plan!.body)).operators, dropped)?.slice(0, 12)
+    if (key === undefined) return undefined
+    const message = `the other side has removed an operator key: run \`muster operator remove ${key}\` here first`
+    return { reason: 'KeyRevoked', message }
   }
 
   /** A node without a plan is not: it cannot adopt one before the voters have a majority again. */
@@ -186,6 +204,8 @@ export class Epochs {
     const pending = now < (this.#waitsUntil ?? now) ? this.#mayBeChosen() : []
     return history.rivals.find((rival) => {
       const isHealed = this.#isTakenInBy(rival, pending)
+      if (isHealed && removedAmong(accessOf(rival.newest!.plan.body).operators, history.chain) !== undefined)
+        return false
       const mayFollow = isHealed || (history.continues(rival) && !this.staysOutOf(rival))
       return mayFollow && vetRival(history.chain, rival, this.#context.init.crypto) === undefined
     })
@@ -264,6 +284,11 @@ export class Epochs {
     const last = history.chain.headers.findLast(({ header }) => header.grant?.number === grant)
     return last === undefined ? '' : writeDatabase({ ...database, epoch: last.header.epoch })
   }
+}
+
+/** One of these keys that a chain has removed. */
+function removedAmong(keys: readonly string[], { newest }: Chain): string | undefined {
+  return trustOf(newest!.plan.body).revoked.keys.find((key) => keys.includes(key))
 }
 
 function headersOf({ headers }: Chain): readonly ClusterPlan['header'][] {

@@ -87,6 +87,13 @@ export class Keyring {
     return true
   }
 
+  /** Stores the secret of a request that becomes pending only with the next plan, and gives these nodes a spare copy. */
+  expect(secret: string, holders: readonly NodeId[]): void {
+    if (!this.#secrets.includes(secret))
+      this.#keep(this.#secrets[0] ?? secret, withSecret(secret, this.#secrets))
+    for (const id of holders.slice(0, batchMax)) this.#context.outbox.send(id, { kind: 'secret', secret })
+  }
+
   /** A peer says that the current secret was rotated. That may be an unconfirmed one, which says nothing about the plan's. */
   noteRotated(plan: ClusterPlan | undefined): void {
     const wanted = plan && accessOf(plan.body).secret

@@ -94,7 +94,9 @@ export class PeerGate {
       if (!admission.isPending(peer) && !admission.isInside(peer)) this.#demote(peer)
     admission.settle(statements)
     const { plan } = history
-    keyring.settle(plan, statements, membership.view(), connectivity.connected)
+    // The link of a node that was banned a moment ago is still up.
+    const trusted = connectivity.connected.filter((id) => !admission.banned.includes(id))
+    keyring.settle(plan, statements, membership.view(), trusted)
     const specKeys = admission.takeTicket(statements) ?? membership.own().record.specKeys
     const secret = plan && keyring.shown(plan)
     membership.update({ specKeys: secret === undefined ? specKeys : { ...specKeys, secret } }, now)

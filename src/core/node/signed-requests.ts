@@ -55,9 +55,9 @@ export function refuseRequest(
   view: MembershipView,
   isForced = false,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
-  if (levelOfStatement(statement) > 2 && levelOf(plan?.header) < 3) {
-    const message =
-      'this needs muster 0.3.0 on every node: `muster get conditions` (AllUpgraded) lists the older ones'
+  const level = levelOfStatement(statement)
+  if (level > 2 && levelOf(plan?.header) < level) {
+    const message = `this needs muster 0.${level}.0 on every node: \`muster get conditions\` (AllUpgraded) lists the older ones`
     return { reason: 'OlderMachines', message }
   }
   const isKept = statement.kind === 'access' || statement.kind === 'ban'

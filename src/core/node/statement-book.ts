@@ -8,6 +8,7 @@ import type { ClusterPlan } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
 import { isOfEpoch } from '../model/statement.ts'
+import { refusalOf } from '../model/trust.ts'
 import { compareVersions } from '../model/version.ts'
 
 /** What statements must be about, and by whom, to count. */
@@ -113,7 +114,7 @@ export class StatementBook {
       if (statement.clusterId !== scope.clusterId) return 'another cluster'
       if (!isOfEpoch(statement, scope.epoch)) return 'another epoch'
     }
-    if (isSignedRequest(statement) && !scope.operators.includes(signer))
+    if (isSignedRequest(statement) && refusalOf(scope, { key: signer }) !== undefined)
       return 'not an operator key of this cluster'
     return undefined
   }

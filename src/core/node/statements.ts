@@ -1,7 +1,7 @@
 import type { LocalAnswer } from '../effect.ts'
 import type { K3sStatements } from '../k3s/decision.ts'
 import { accessOf, presentedTicket } from '../model/access.ts'
-import { historyOf } from '../model/epoch.ts'
+import { attachedTo, historyOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { compareIds, shortId, sortedIds } from '../model/ids.ts'
 import { announced, levelOf } from '../model/level.ts'
@@ -88,6 +88,16 @@ export class Statements {
     this.#returned = new Returned(context.init.stored.values.returned)
     for (const signed of keptRequests(context.init.stored.values.orders, history.plan))
       if (!this.#isStale(signed.statement)) this.#book.add(signed, this.#scope())
+    this.#takeAttached()
+  }
+
+  /** What a certified request carries is pending until a plan applies it, whichever nodes are left by then. */
+  #takeAttached(): void {
+    const { plan, chain } = this.#history
+    for (const { header } of chain.headers)
+      for (const signed of attachedTo(header.request))
+        if (isPending(signed.statement, plan!) && !this.#isStale(signed.statement))
+          this.#book.add(signed, this.#scope())
   }
 
   /** Servers and voters that are leaving but still connected. The same object as long as it names the same nodes. */
@@ -166,7 +176,7 @@ export class Statements {
   /** Whether a request was signed for other settings than those in force. No plan may apply it. */
   #isStale(statement: Statement): boolean {
     const { plan } = this.#history
-    return plan !== undefined && isStale(statement, plan.body, this.#context.init.crypto)
+    return plan !== undefined && isStale(statement, plan, this.#context.init.crypto)
   }
 
   /**
@@ -359,6 +369,7 @@ export class Statements {
     this.#book.prune(
       ({ kind }, signer) => (kind !== 'ban' && kind !== 'remove') || operators.includes(signer),
     )
+    this.#takeAttached()
     const { voters } = plan.header
     this.repeatTo(voters.filter((id) => !this.#voters.includes(id)))
     this.#voters = voters

@@ -1,13 +1,15 @@
 import { accessOf } from '../model/access.ts'
 import type { Crypto } from '../model/crypto.ts'
-import { historyOf, minorityOf, originDigits } from '../model/epoch.ts'
+import { attachedTo, bannedBy, historyOf, minorityOf, originDigits } from '../model/epoch.ts'
 import { sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
 import { sameData } from '../model/same-data.ts'
+import { isStale } from '../model/settings.ts'
 import type { EpochStatement, SignedStatement } from '../model/statement.ts'
+import { refusalOf, trustOf } from '../model/trust.ts'
 import type { Planned } from './context.ts'
 import { childPlan, withTeam } from './draft.ts'
 import type { SignedOf } from './evidence.ts'
@@ -83,22 +85,58 @@ export function judgeRequested(
 /** Why a request cannot be applied on top of this plan; undefined if it can. */
 export function judgeRequest(
   parent: ClusterPlan,
-  { statement, signer, signature }: HeaderRequest,
+  request: HeaderRequest,
   crypto: Crypto,
 ): Violation | undefined {
+  const { statement, signer, signature } = request
   const { header, body } = parent
   if (levelOf(header) < 3) return violation('OlderMachines', 'this needs muster 0.3.0 on every node')
   const isGenuine =
-    accessOf(body).operators.includes(signer) &&
+    refusalOf(trustOf(body), { key: signer }) === undefined &&
     crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
   if (!isGenuine) return violation('NotGenuine', 'no operator key of this cluster signed the request')
   if (statement.parentHash !== planHash(header, crypto))
     return violation('PlanChanged', 'the plan changed after the request was signed')
   if (header.phase !== 'active' && header.epoch === 0)
     return violation('NotActive', 'the cluster is still being bootstrapped')
+  const unfit = judgeAttached(parent, request, crypto)
+  if (unfit !== undefined) return unfit
   if (statement.kind === 'epoch') return judgeEpoch(parent, statement)
   return statement.drop === historyOf(header)
     ? violation('SameHistory', 'the side to keep and the side to drop are the same')
+    : undefined
+}
+
+/** A request takes effect whole or not at all, so the next plan must be able to apply all that it carries. */
+function judgeAttached(parent: ClusterPlan, request: HeaderRequest, crypto: Crypto): Violation | undefined {
+  const { header, body } = parent
+  if (request.statement.attached === undefined) return undefined
+  if (levelOf(header) < 4) return violation('OlderMachines', 'this needs muster 0.4.0 on every node')
+  const epoch = header.epoch + Number(request.statement.kind === 'epoch')
+  for (const { statement, signer, signature } of attachedTo(request)) {
+    const isOurs =
+      'clusterId' in statement &&
+      sameData(
+        [statement.networkId, statement.clusterId, statement.epoch],
+        [header.networkId, header.clusterId, epoch],
+      )
+    if (
+      !isOurs ||
+      signer !== request.signer ||
+      !crypto.verifyOperator(signer, 'muster/order/1', statement, signature)
+    )
+      return violation(
+        'NotGenuine',
+        'a part of the request is for another cluster, or signed with another key',
+      )
+    if (
+      statement.kind === 'access' &&
+      (statement.serial <= accessOf(body).serial || isStale(statement, parent, crypto))
+    )
+      return violation('RequestStale', 'the access settings changed after the request was signed')
+  }
+  return request.statement.kind === 'epoch' && bannedBy(request).includes(request.statement.first)
+    ? violation('FirstServerLost', 'the request bans its own first server')
     : undefined
 }
 

@@ -156,7 +156,7 @@ function judgeEvidence(
       : crypto.verify(signer, 'muster/statement/1', statement, signature)
     if (!genuine)
       return violation('EvidenceForged', `a ${statement.kind} statement that ${signer} did not sign`)
-    if (parent !== undefined && isStale(statement, parent.body, crypto))
+    if (parent !== undefined && isStale(statement, parent, crypto))
       return violation('RequestStale', `a ${statement.kind} request that was signed for other settings`)
   }
   return undefined
@@ -165,6 +165,8 @@ function judgeEvidence(
 /** The lowest level at which nodes can read a plan. */
 function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
+  if ([header.request ?? [], ...body.evidence].flat().some((one) => levelOfStatement(one.statement) > 3))
+    return 4
   if (header.origin !== undefined || header.request !== undefined) return 3
   if (body.rollout?.channel !== undefined || body.rollout?.followed !== undefined) return 3
   if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)

@@ -3,6 +3,7 @@ import { asRequested, isNewer } from '../model/channel.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash } from '../model/ids.ts'
 import { sortedIds } from '../model/ids.ts'
+import { revokedSecretsMax } from '../model/limits.ts'
 import type { Baseline, ClusterPlan, PlanBody, Provenance } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
@@ -68,14 +69,17 @@ export function requestsAfter(
   )
 }
 
-/** Keeps every ban, every change of the operator keys, and the newest request of each group. */
+/** Keeps every ban, every change of the operator keys, the latest rotations, and the newest request of each group. */
 function compacted(baseline: Baseline, requests: readonly SignedStatement[]): readonly SignedStatement[] {
   const newest = new Map(requests.map((signed) => [signed.statement.kind, signed]))
+  const rotations = requests.filter(({ statement }) => 'revokes' in statement).slice(-revokedSecretsMax)
   let { operators } = baseline
   return requests.filter((signed) => {
     const { statement } = signed
     const changesKeys = statement.kind === 'access' && !sameData(statement.operators, operators)
     if (changesKeys) operators = statement.operators
+    if ('revokes' in statement && (statement.revokes.keys.length > 0 || rotations.includes(signed)))
+      return true
     return changesKeys || statement.kind === 'ban' || newest.get(statement.kind) === signed
   })
 }

@@ -11,6 +11,7 @@ import type { TicketFault, Wait } from '../planner/notes.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { K3sDecision } from '../k3s/decision.ts'
 import type { K3sObservation } from '../k3s/types.ts'
+import type { SignedStatement } from '../model/statement.ts'
 
 /** How far a node has come: the stages of the data flow (ARCHITECTURE.md), in their order. */
 export type StatusPhase = 'discovery' | 'membership' | 'plan' | 'overlay' | 'install' | 'k3s'
@@ -109,6 +110,8 @@ export interface StatusInput {
   readonly ordered: readonly NodeId[]
   /** Why there is no next plan to propose; empty while there is one. */
   readonly planning: readonly Wait[]
+  /** Those that count under the plan, pending requests among them. */
+  readonly statements?: readonly SignedStatement[]
   /** Why this node cannot bootstrap a cluster, or has no overlay although there is a plan. */
   readonly clusterObstacle:
     | { readonly reason: string; readonly message: string; readonly hint: string }

@@ -15,6 +15,7 @@ import { isChangeMade, votingServers } from './etcd.ts'
 import { rolloutWaits } from './rollout.ts'
 import type { StatusInput } from './types.ts'
 import { counted, listed, namesOf } from './phrases.ts'
+import { unfinishedRequests } from './unfinished.ts'
 
 /**
  * Planner waits that the status omits in an active cluster: they are normal, temporary, reported by another line, or
@@ -40,7 +41,9 @@ export function waitsOf(input: StatusInput): readonly WaitingDraft[] {
   const departure = departed(input)[0]
   const outside = admissionWait(input)
   if (departure === undefined)
-    return outside.length > 0 ? outside : [...decision(input), ...localWaits(input), ...rolloutWaits(input)]
+    return outside.length > 0
+      ? outside
+      : [...decision(input), ...localWaits(input), ...rolloutWaits(input), ...unfinishedRequests(input)]
   if (departure.status === 'true') return []
   return [waitFor('departure', departure.message), ...decision(input)]
 }

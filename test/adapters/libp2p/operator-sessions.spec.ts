@@ -11,7 +11,11 @@ import { createCrypto } from '../../../src/adapters/crypto.ts'
 import { identityFromSeed } from '../../../src/adapters/crypto/identity.ts'
 import { startBareHost } from '../../../src/adapters/libp2p/bare-host.ts'
 import { connectionOf } from '../../../src/adapters/libp2p/duplex.ts'
-import { KeyRefused, startOperatorClient } from '../../../src/adapters/libp2p/operator-client.ts'
+import {
+  KeyRefused,
+  startOperatorClient,
+  TokenRefused,
+} from '../../../src/adapters/libp2p/operator-client.ts'
 import type { OperatorClientInit } from '../../../src/adapters/libp2p/operator-client.ts'
 import { OperatorSessions } from '../../../src/adapters/libp2p/operator-sessions.ts'
 import { defaultLimits as limits, libp2pLogger } from '../../../src/adapters/libp2p/settings.ts'
@@ -40,12 +44,12 @@ const proveWith =
     signRequest(key.privateKeyText, connectClaim(network, challenge), 'muster/connect/1')
 
 /** A node on loopback whose targets echo. */
-async function startNode() {
+async function startNode(hasCurrentToken = () => true) {
   const seed = randomBytes(32)
   const { libp2p, upgrader } = await startBareHost(seed, handshakes, limits, logger)
   const state = { chain: {} }
   const opened: TunnelTarget[] = []
-  const sessions = new OperatorSessions({ limits, logger, claimed: () => undefined })
+  const sessions = new OperatorSessions({ limits, logger, hasCurrentToken, claimed: () => undefined })
   await sessions.start(libp2p)
   sessions.serve({
     ...operatorGate({
@@ -71,7 +75,7 @@ async function startNode() {
   const setOperators = (operators: readonly string[]): void => {
     state.chain = { newest: { plan: { body: { access: { operators } } } } }
   }
-  return { port, endpoint: `/ip4/127.0.0.1/tcp/${port}`, opened, setOperators }
+  return { port, endpoint: `/ip4/127.0.0.1/tcp/${port}`, opened, setOperators, state }
 }
 
 async function startClient(prove: OperatorClientInit['prove']) {
@@ -130,6 +134,21 @@ describe('a node', () => {
       `${who} connected from 127.0.0.1`,
       `${who} disconnected`,
     ])
+  })
+
+  it('refuses a rotated token, unless its owner may never have seen the new one, and keeps open sessions', async () => {
+    const { endpoint, state } = await startNode(() => false)
+    const access = { kind: 'access', operators: [operator.publicKey], secret: 'new' }
+    const rotate = (statement: object) => {
+      const provenance = { baseline: access, requests: [{ statement }] }
+      state.chain = { newest: { plan: { body: { operatorKey: 'none', access, provenance } } } }
+    }
+    rotate(access)
+    const client = await startClient(proveWith())
+    const session = await client.sessionAt(endpoint)
+    rotate({ ...access, revokes: { keys: [], secrets: ['old'] } })
+    await expect((await startClient(proveWith())).sessionAt(endpoint)).rejects.toThrow(TokenRefused)
+    expect(String(await buffer((await client.openTunnel(session, 'ssh')).end('echo')))).toBe('echo')
   })
 
   it('opens nothing for the token alone', async () => {

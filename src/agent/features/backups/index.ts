@@ -1,23 +1,24 @@
 import { once } from 'node:events'
 import { apiVersion, type BackupData, type BackupEvent } from '../../../api/resources.ts'
-import { siteText } from '../../../config/index.ts'
 import type { Time } from '../../../system/time.ts'
 import { streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { EncryptionFeature } from '../encryption/index.ts'
+import type { TokenFeature } from '../token/index.ts'
 import { BackupController } from './controller.ts'
 
 /** Takes, copies and serves the cluster's backups. */
 export function backupsFeature(
   context: Context,
   { records }: EncryptionFeature,
+  token: TokenFeature,
 ): Serving<'backups'> & { readonly service: BackupController } {
   const service = new BackupController({
     ...context,
     files: context.backupFiles,
     state: context.store,
     view: context.glance,
-    siteConfig: () => context.ownConfig.site.own().then((file) => file && siteText(file.text)),
+    siteConfig: () => token.siteConfig(),
     recoveryKeys: records,
     show: (shown) => context.agent.push({ kind: 'backups', shown }),
   })

@@ -3,7 +3,7 @@ import { apiVersion, type KubeconfigResource } from '../../../api/resources.ts'
 import { serverUrl } from '../../../core/k3s/files.ts'
 import { isWitness } from '../../../core/model/member.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { presentAccess, presentToken } from '../../api/present-access.ts'
+import { presentAccess } from '../../api/present-access.ts'
 import { presentRecovery } from '../../api/present-recovery.ts'
 import {
   hostnames,
@@ -21,7 +21,7 @@ import { operatorGate } from '../../operator-gate.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { EventsFeature } from '../events/index.ts'
 
-type Membership = 'members' | 'peers' | 'netcheck' | 'addresses' | 'identity' | 'access' | 'token'
+type Membership = 'members' | 'peers' | 'netcheck' | 'addresses' | 'identity' | 'access'
 type Planning = 'plan' | 'explain' | 'spec' | 'recovery' | 'kubeconfig' | 'order' | 'start'
 
 const noPlan = 'There is no certified plan yet.'
@@ -71,15 +71,15 @@ export function clusterFeature(context: Context, events: EventsFeature): Serving
       },
       'GET /v1/spec': () => presentSpec(view(), token.operatorKey),
       'GET /v1/access': () => dates.addTo(presentAccess(view(), token)),
-      'GET /v1/token': () => presentToken(view(), token),
       'GET /v1/recovery': () => presentRecovery(view()) ?? notYet(noPlan),
       'GET /v1/identity': () => presentIdentity(view(), token.operatorKey),
       'GET /v1/kubeconfig': () => kubeconfigOf(context),
       'POST /v1/order': async ({ force, ...body }, response) => {
         const signed = decodeSigned(body.signed)
+        const tickets = body.tickets?.map(decodeSigned) ?? []
         const forced = force === undefined ? {} : { isForced: force }
-        const answer = await submit(agent, { ...body, ...forced, kind: 'order', signed }, response)
-        events.record((recorder) => recorder.request(signed))
+        const answer = await submit(agent, { ...body, ...forced, kind: 'order', signed, tickets }, response)
+        for (const each of [signed, ...tickets]) events.record((recorder) => recorder.request(each))
         return answer
       },
       'POST /v1/start': ({ without }, response) =>

@@ -8,7 +8,7 @@ import type {
 import { apiVersion } from '../../../api/resources.ts'
 import { type BootJob, type BootProcess, startBootProcess } from '../../../components/netboot.ts'
 import { configForNewMachine, machineKeysChanged, readConfig } from '../../../config/index.ts'
-import { accessOf } from '../../../core/model/access.ts'
+import { refusalOf, trustOf } from '../../../core/model/trust.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { counted, formatAge } from '../../../core/status/phrases.ts'
 import { MusterError } from '../../../errors/index.ts'
@@ -149,9 +149,8 @@ export class Netboot implements Controller {
   }
 
   #isOperator(key: string): boolean {
-    return accessOf(
-      this.#init.view().chain.newest?.plan.body ?? { operatorKey: this.#init.token.operatorKey },
-    ).operators.includes(key)
+    const { view, token } = this.#init
+    return refusalOf(trustOf(view().chain.newest?.plan.body ?? token), { key }) === undefined
   }
 
   #currentToken(): string {
