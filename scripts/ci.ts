@@ -49,6 +49,8 @@ try {
 // Repeated, because the output of a failed part may be thousands of lines above.
 if (failed.length > 0) console.log(`\nFailed:\n${failed.join('\n')}`)
 console.log(`\n${verdicts.join('\n')}\n${(performance.now() / 60_000).toFixed(1)} minutes in all`)
+// For those who see only the end of the output.
+if (failed[0] !== undefined) console.log(`\nThe first failure:\n${failed[0].slice(0, 1_000)}`)
 if (values.long && values.k3s === undefined)
   console.log('Not run: the labs with a real k3s. Pass --k3s PATH.')
 console.log(`\n${passed} passed, ${failed.length} failed`)
