@@ -35,7 +35,7 @@ const stopMs = 500
 /** How often the disk's space is read, expired backups are pruned, and checks that are due are run. */
 const upkeepMs = 60_000
 
-/** After a copy did not fit, the node leaves its place to others for this long. */
+/** After a copy did not fit although there seemed to be room, the node leaves its place to others for this long. */
 const fullMs: number = 30 * 60_000
 
 /** How long a request for a backup may go without any server working on it. */
@@ -289,8 +289,10 @@ export class BackupController implements Backups, Controller {
     try {
       await this.#store(parts(this.#sources.read(id, this.#init.signal)), { id })
     } catch (error) {
-      if (error instanceof MusterError && error.code === 'ERR_BACKUP_WRITE')
-        this.#fullUntil = this.#init.time.now() + fullMs
+      if (error instanceof MusterError && error.code === 'ERR_BACKUP_WRITE') {
+        this.#hasRoom = await this.#holdings.hasRoom()
+        if (this.#hasRoom) this.#fullUntil = this.#init.time.now() + fullMs
+      }
       throw error
     }
     this.#upkeepAt = Number.NEGATIVE_INFINITY
