@@ -25,6 +25,7 @@ import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
 import { linkKeys } from './link-keys.ts'
+import type { StartBootServer } from './netboot.ts'
 import { createOutreach, type Outreach } from './outreach.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
 import type { Subnetwork } from './subnetwork.ts'
@@ -134,6 +135,7 @@ export interface Components {
   readonly installations: Installations | undefined
   readonly chunks: ChunkExchange
   readonly registry: (keys: readonly string[], signal: AbortSignal) => OpenPublished
+  readonly startBootServer: StartBootServer
   readonly backupFiles: BackupFiles
   readonly run: RunProgram
   /** Undefined if none is configured. */
@@ -360,6 +362,8 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       installations: await installationsOf(init),
       chunks: network.pieces,
       registry: (imageKeys, signal) => publishedImages(root, imageKeys, signal),
+      startBootServer: async (job, onMachine) =>
+        (await import('./netboot.ts')).startBootProcess(root, job, onMachine),
       backupFiles: createBackupFiles({ root, config: config.backup, crypto, seed: opened.seed, logger }),
       run: runProgram,
       apiAddress:

@@ -1,3 +1,3 @@
-export type { BootJob, BootProcess } from '../os/netboot/server-process.ts'
+export type { BootJob, BootProcess, StartBootServer } from '../os/netboot/server-process.ts'
 export { startBootProcess } from '../os/netboot/server-process.ts'
 export { encodeRecipes, recipeOf, recipesSection } from '../os/netboot/entry-recipes.ts'

@@ -287,7 +287,8 @@ function checkImport(
   const allowed = file.path.startsWith('simulations/scenarios/') ? scenariosMayImport : simulationsMayImport
   // A share of the simulated seeds runs with real keys.
   const realKeys = file.path === 'simulations/world/identity.ts' && target.startsWith('src/adapters/crypto')
-  if (realKeys) return
+  // The sequences run the whole product.
+  if (realKeys || file.path.startsWith('simulations/sequences/')) return
   if (file.path.startsWith('simulations/') && !leaves.has(to) && !allowed.includes(to))
     broken('layers', `imports ${target}`)
   if (from === undefined) return

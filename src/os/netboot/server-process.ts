@@ -20,6 +20,11 @@ export interface BootProcess {
   stop(reason: string): void
 }
 
+export type StartBootServer = (
+  job: BootJob,
+  onMachine: (machine: NetbootMachine) => void,
+) => Promise<BootProcess>
+
 type FromServer =
   | { readonly kind: 'listening'; readonly serving: BootProcess['serving'] }
   | { readonly kind: 'machine'; readonly machine: NetbootMachine }

@@ -6,7 +6,7 @@ import type {
   NetbootTerms,
 } from '../../../api/netboot-resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
-import { type BootJob, type BootProcess, startBootProcess } from '../../../components/netboot.ts'
+import type { BootProcess, StartBootServer } from '../../../components/netboot.ts'
 import { configForNewMachine, machineKeysChanged, readConfig } from '../../../config/index.ts'
 import { refusalOf, trustOf } from '../../../core/model/trust.ts'
 import type { NodeView } from '../../../core/node.ts'
@@ -19,9 +19,7 @@ import type { Context, Uses } from '../../runtime/feature.ts'
 interface NetbootInit extends Uses<'view' | 'token' | 'crypto' | 'now' | 'logger' | 'signal'> {
   readonly siteFile: () => Promise<string | undefined>
   /** Undefined unless this is the muster OS. */
-  readonly start:
-    | ((job: BootJob, onMachine: (machine: NetbootMachine) => void) => Promise<BootProcess>)
-    | undefined
+  readonly start: StartBootServer | undefined
 }
 
 interface OpenedWindow {
@@ -41,7 +39,7 @@ export function netbootOf(context: Context): Netboot {
   const netboot = new Netboot({
     ...context,
     siteFile: async () => (await context.ownConfig.site.own())?.text,
-    start: context.installations && ((job, onMachine) => startBootProcess(context.root, job, onMachine)),
+    start: context.installations && context.startBootServer,
   })
   context.runtime.start(netboot)
   return netboot

@@ -1,0 +1,124 @@
+import type { keySections, OperationName } from './operations/names.ts'
+import type { Sequence, Step } from './sequence.ts'
+
+function fixed(
+  name: string,
+  site: Pick<Sequence, 'nodes' | 'hasVoucher'>,
+  ...steps: readonly (Step | OperationName)[]
+): Sequence {
+  return {
+    name: `--case ${name}`,
+    seed: 1,
+    ...site,
+    steps: steps.map((run) => (typeof run === 'string' ? { run } : run)),
+  }
+}
+
+function following(...sections: readonly (typeof keySections)[number][]): readonly Step[] {
+  return sections.map((section) => ({ run: 'keys.md', choices: { section } }))
+}
+
+const cut = { of: 'writes', at: 1 } as const
+const removeFirstKey: Step = { run: 'operator remove', choices: { key: 'first.key' } }
+const noFlags = { hasWindow: false, isWorkerExcluded: false }
+
+/** Sequences that once went wrong, each named for its fault, and those of the manual. */
+export const cases: readonly Sequence[] = [
+  fixed(
+    'config-apply-resumes-a-paused-image',
+    { nodes: 2 },
+    { run: 'upgrade', choices: { hasWindow: true, isWorkerExcluded: true } },
+    'rollout pause',
+    { run: 'config apply', choices: { ...noFlags, edit: 'comment' }, isRepeated: true },
+  ),
+  fixed('connect-accepts-a-rotated-token', { nodes: 1 }, 'token rotate', 'power cut'),
+  fixed('interrupted-rekey-keeps-the-token', { nodes: 1 }, { run: 'rekey', cut }, 'first ISO boots'),
+  fixed('interrupted-token-rotation', { nodes: 1 }, { run: 'token rotate', cut }, 'power cut'),
+  fixed('lost-site-trusts-the-removed-key', { nodes: 1 }, removeFirstKey, 'rekey', {
+    run: 'restore, on new machines',
+    choices: { machines: 1, isOneMissing: false },
+  }),
+  fixed('old-backup-needs-the-stolen-key', { nodes: 1 }, 'backup', removeFirstKey, 'restore'),
+  fixed(
+    'replacement-server-runs-the-old-configuration',
+    { nodes: 3 },
+    { run: 'config apply', choices: { ...noFlags, edit: 'manifest' } },
+    { run: 'rollout resume', choices: { window: 'later' } },
+    'server is replaced',
+  ),
+  fixed('reset-after-token-rotation', { nodes: 2 }, 'token rotate', 'reset'),
+  fixed(
+    'restore-on-fewer-machines',
+    { nodes: 2 },
+    { run: 'restore, on new machines', choices: { machines: 1, isOneMissing: true } },
+  ),
+  fixed(
+    'restores-delete-the-way-back',
+    { nodes: 1 },
+    'backup',
+    'backup',
+    'restore',
+    'restore',
+    'restore',
+    'restore',
+    'power cut',
+  ),
+  fixed(
+    'voucher-of-a-second-key-splits-the-site',
+    { nodes: 1, hasVoucher: true },
+    'operator add',
+    { run: 'voucher new', choices: { key: 'k1.key', isUsedTwice: false } },
+    { run: 'recover', choices: { theyReturn: false } },
+    'first ISO boots',
+  ),
+  fixed(
+    'worker-stops-copying-backups',
+    { nodes: 2 },
+    'backup',
+    'backup',
+    'backup',
+    'backup',
+    { run: 'backup files are lost', choices: { reboots: true } },
+    'backup',
+  ),
+  fixed('full-disk-deletes-the-history', { nodes: 1 }, 'backup', 'backup', 'power cut', {
+    run: 'backup',
+    full: 'every node',
+  }),
+  fixed('deleted-copy-still-counts', { nodes: 1 }, 'backup', {
+    run: 'backup files are lost',
+    choices: { reboots: false },
+  }),
+  fixed('no-copy-after-a-full-disk', { nodes: 2 }, 'backup', { run: 'restore', full: 'every node' }),
+  fixed(
+    'remove-succeeds-without-a-quorum',
+    { nodes: 2 },
+    { run: 'recover', choices: { triesRemove: true, theyReturn: true } },
+  ),
+  fixed(
+    'withdrawn-image-is-booted',
+    { nodes: 1 },
+    { run: 'tag moves', choices: { hasWindow: true, movesBack: true } },
+  ),
+  fixed(
+    'heal-brings-a-removed-key-back',
+    { nodes: 2 },
+    { run: 'heal', choices: { revoked: 'key', side: 'dropped' } },
+  ),
+  fixed(
+    'manual-after-a-loss',
+    { nodes: 2, hasVoucher: true },
+    ...following('Before anything happens', 'The token is lost', 'An operator key is lost'),
+    'first ISO boots',
+  ),
+  fixed(
+    'manual-after-a-theft',
+    { nodes: 3 },
+    ...following(
+      'Before anything happens',
+      'The token or a voucher is stolen',
+      'A node or a kubeconfig is stolen',
+      'An operator key is stolen',
+    ),
+  ),
+]

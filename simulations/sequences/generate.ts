@@ -1,0 +1,57 @@
+import type { Random } from '../../src/core/model/random.ts'
+import { stream } from '../kernel/streams.ts'
+import { commandOperations, type OperationName, operationNames } from './operations/names.ts'
+import type { Cut, Mishaps, Sequence } from './sequence.ts'
+
+const seededSteps = 3
+const pairsPerTour = 6
+
+/** No command makes more requests before it only polls. */
+const requestsMax = 16
+
+function mishapsOf(random: Random): Mishaps {
+  const chance = (share: number): boolean => random.unit() < share
+  // Most requests only read, and a cut among those changes nothing.
+  const cut: Cut = chance(0.7)
+    ? { of: 'writes', at: chance(0.7) ? 1 : 2 + random.below(3) }
+    : { of: 'requests', at: 1 + random.below(requestsMax) }
+  return {
+    ...(chance(0.4) && { cut }),
+    ...(chance(0.25) && { isRepeated: true }),
+    ...(chance(0.06) && { losesPower: true }),
+    ...(chance(0.1) && { full: (['every node', 'one node', 'state'] as const)[random.below(3)]! }),
+  }
+}
+
+function sequenceOf(name: string, seed: number, names: readonly OperationName[]): Sequence {
+  const random = stream(seed, name)
+  const steps = names.map((run) => ({ run, ...mishapsOf(random) }))
+  return { name, seed, nodes: 1 + (seed % 3), hasVoucher: random.below(3) === 0, steps }
+}
+
+export function seeded(seed: number): Sequence {
+  const random = stream(seed, 'operations')
+  const names = Array.from(
+    { length: seededSteps },
+    () => operationNames[random.below(operationNames.length)]!,
+  )
+  return sequenceOf(`--seed ${seed}`, seed, names)
+}
+
+/** Sequences in which each command directly follows each once: a random Euler tour (Hierholzer), cut into pieces. */
+export function tours(): readonly Sequence[] {
+  const random = stream(0, 'tour')
+  const unused = new Map<OperationName, OperationName[]>(
+    commandOperations.map((name) => [name, random.sample(commandOperations, Infinity)]),
+  )
+  const path: OperationName[] = [commandOperations[0]]
+  const tour: OperationName[] = []
+  while (path.length > 0) {
+    const next = unused.get(path.at(-1)!)!.pop()
+    if (next === undefined) tour.push(path.pop()!)
+    else path.push(next)
+  }
+  return Array.from({ length: Math.ceil((tour.length - 1) / pairsPerTour) }, (_, index) =>
+    sequenceOf(`--tour ${index}`, index, tour.slice(index * pairsPerTour, (index + 1) * pairsPerTour + 1)),
+  )
+}

@@ -1,0 +1,73 @@
+import { parseArgs } from 'node:util'
+import { cases } from './cases.ts'
+import { seeded, tours } from './generate.ts'
+import { Player, report } from './player.ts'
+import { runMutants } from './run-mutants.ts'
+import type { Sequence } from './sequence.ts'
+
+const usage = `Usage: npm run sequences -- [--workers N] WHAT
+
+  --seeds N [--seed-start S]          sequences that are drawn from seeds
+  --pairs                             every ordered pair of commands
+  --cases                             the sequences that once went wrong
+  --mutants [--only NAME]             takes fixes out, and expects failures
+  --seed S | --tour N | --case NAME   one sequence, with all output and logs`
+
+function refuse(): never {
+  console.error(usage)
+  process.exit(2)
+}
+
+function readFlags() {
+  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
+  const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
+  try {
+    return parseArgs({ options: { ...many, seed: text, tour: text, case: text, workers: text } }).values
+  } catch {
+    return refuse()
+  }
+}
+
+function positive(text = '1'): number {
+  return /^[1-9]\d*$/.test(text) ? Number(text) : refuse()
+}
+
+function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
+  const start = positive(flags['seed-start'])
+  if (flags.seeds !== undefined)
+    return Array.from({ length: positive(flags.seeds) }, (_, at) => seeded(start + at))
+  if (flags.seed !== undefined) return [seeded(positive(flags.seed))]
+  if (flags.pairs === true) return tours()
+  if (flags.cases === true) return cases
+  const names = [`--case ${flags.case}`, `--tour ${flags.tour}`]
+  return [[...cases, ...tours()].find(({ name }) => names.includes(name)) ?? refuse()]
+}
+
+/** Returns the number of failures. */
+async function run(sequences: readonly Sequence[], workers: number): Promise<number> {
+  const queue = sequences.values()
+  const sum = { commands: 0, interrupted: 0, failures: 0, cpuSeconds: 0 }
+  const work = async (): Promise<void> => {
+    await using player = new Player()
+    for (const sequence of queue) {
+      const result = await player.play(sequence)
+      const { story, violation, cpuSeconds } = result
+      if (sequences.length === 1) console.log(`${story.join('\n')}\n`)
+      if (violation !== undefined) console.log(report(result))
+      sum.commands += story.filter((line) => /^m\d+\$/.test(line)).length
+      sum.interrupted += story.filter((line) => line === 'the laptop closes').length
+      sum.failures += Number(violation !== undefined)
+      sum.cpuSeconds += cpuSeconds
+    }
+  }
+  await Promise.all(Array.from({ length: workers }, work))
+  console.log(
+    `${sequences.length} sequences, ${sum.commands} commands (${sum.interrupted} interrupted), ${sum.failures} failures, ${sum.cpuSeconds.toFixed(1)} CPU-seconds`,
+  )
+  return sum.failures
+}
+
+const flags = readFlags()
+const failures =
+  flags.mutants === true ? await runMutants(flags.only) : await run(chosen(flags), positive(flags.workers))
+process.exitCode = failures === 0 ? 0 : 1

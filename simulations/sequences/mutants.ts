@@ -1,0 +1,98 @@
+import type { Edit } from '../mutants/mutant.ts'
+
+/** A fix that is taken out. The sequence of the same name in `cases.ts` must then contradict this belief. */
+interface Mutant {
+  readonly name: string
+  readonly breaks: string
+  readonly edits: readonly Edit[]
+}
+
+function mutant(
+  name: string,
+  breaks: string,
+  ...edits: readonly [file: string, find: string, replace: string][]
+): Mutant {
+  return {
+    name,
+    breaks,
+    edits: edits.map(([file, find, replace]) => ({ file: `src/${file}.ts`, find, replace })),
+  }
+}
+
+export const mutants: readonly Mutant[] = [
+  mutant('config-apply-resumes-a-paused-image', 'isPaused', [
+    'client/rollout/requests',
+    'isRepeated || joinsRollout(current, kind)',
+    'false',
+  ]),
+  mutant('connect-accepts-a-rotated-token', 'connects', [
+    'agent/operator-gate',
+    'isTokenDelivered(source)',
+    'false',
+  ]),
+  mutant('interrupted-rekey-keeps-the-token', 'token', [
+    'client/recovery/intent',
+    'shown.level >= 4',
+    'false',
+  ]),
+  mutant('interrupted-token-rotation', 'way in', ['client/admission', 'session.onToken?.(', 'void (']),
+  mutant('lost-site-trusts-the-removed-key', 'keys', [
+    'client/recovery/site-file',
+    'token.operatorKey !== publicKey',
+    'false',
+  ]),
+  mutant('old-backup-needs-the-stolen-key', 'succeeds', [
+    'client/backups',
+    'session.key(keyPath)',
+    'session.key()',
+  ]),
+  mutant(
+    'replacement-server-runs-the-old-configuration',
+    'manifests',
+    ['core/planner/outdated', 'isOutdated(members.get(id), rollout)', 'false'],
+    ['agent/features/manifests/verdict', "return 'ConfigOutdated'", "return 'Apply'"],
+  ),
+  mutant('reset-after-token-rotation', 'members', ['os/boot/keep-token', 'change !== undefined', 'false']),
+  mutant('restore-on-fewer-machines', 'way out', ['client/recovery/epoch', 'lack !== undefined;', 'false;']),
+  mutant('restores-delete-the-way-back', 'way back', [
+    'core/backups/retention',
+    '...former.flatMap(',
+    '...former.slice(0, formerKept).flatMap(',
+  ]),
+  mutant('voucher-of-a-second-key-splits-the-site', 'one cluster', [
+    'client/access',
+    "'operators' in site &&",
+    'false &&',
+  ]),
+  mutant('worker-stops-copying-backups', 'backed up', ['core/backups/schedule', ', ...shown) + 1', ') + 1']),
+  mutant('full-disk-deletes-the-history', 'way back', [
+    'agent/features/backups/holdings',
+    'totalBytes * diskShare',
+    'await this.#store.spareBytes()',
+  ]),
+  mutant('deleted-copy-still-counts', 'backed up', [
+    'agent/features/backups/holdings',
+    '!(await exists(backup.path))',
+    'false',
+  ]),
+  mutant('no-copy-after-a-full-disk', 'backed up', [
+    'agent/features/backups/controller',
+    'if (this.#hasRoom) ',
+    '',
+  ]),
+  mutant('remove-succeeds-without-a-quorum', 'exit code', [
+    'client/nodes',
+    'await session.lostQuorum()',
+    'undefined',
+  ]),
+  mutant('withdrawn-image-is-booted', 'held', [
+    'core/planner/schedule',
+    'channelWait(input, input.view, found)',
+    'undefined',
+  ]),
+  mutant('heal-brings-a-removed-key-back', 'keys', [
+    'client/recovery/revocations',
+    '!own.keys.includes(key)',
+    'false',
+  ]),
+]

@@ -1,0 +1,66 @@
+import { tokenOf } from '../../src/client/admission.ts'
+import { hex } from '../../src/core/token/primitives.ts'
+import { type Beliefs, demand, differences, plus } from './beliefs.ts'
+import type { Owner } from './owner.ts'
+import type { Machine } from './site/machine.ts'
+
+/** The secrets of the tokens in a text. Tokens with the same secret count as one. */
+export function secretsIn(text: string): readonly string[] {
+  return text.match(/\bmuster\d-[\w-]{40,}/g)?.map((token) => hex(tokenOf(token).secret)) ?? []
+}
+
+/** What one node reports. */
+export async function observeNode({ site, keyFiles }: Owner, node: Machine): Promise<Beliefs> {
+  const { spec, history, items, banned } = await node.get('GET /v1/recovery')
+  const access = await node.get('GET /v1/access')
+  const rollout = await node.get('GET /v1/rollout')
+  const { token } = await node.get('GET /v1/token')
+  const isApplied = access.pending === undefined && rollout.pending === undefined
+  demand(isApplied, 'finishes', `${node.name} still has a pending request`)
+  const etcd = node.etcd ?? site.running.find((other) => other.etcd)?.etcd
+  return {
+    keys: plus(access.operators.map((key) => keyFiles.get(key) ?? key)),
+    token: secretsIn(token)[0]!,
+    admission: access.admission,
+    banned: plus(access.banned.map(({ nodeId }) => nodeId)),
+    unblocked: plus(access.unblocked ?? []),
+    members: plus(
+      items.flatMap(({ nodeId, role }) => (role === '' || banned.includes(nodeId) ? [] : nodeId)),
+    ),
+    history,
+    objects: etcd?.writes ?? [],
+    authority: site.k3s.authorityOf(node.index),
+    tlsSan: spec.k3s.tlsSan,
+    settleMs: spec.timers.settleMs,
+    image: rollout.image?.version ?? '',
+    config: rollout.config?.id ?? '',
+    isPaused: rollout.isPaused,
+    hasWindow: rollout.pace.window !== null,
+    without: plus(rollout.without),
+    followsChannel: rollout.channel !== undefined,
+  }
+}
+
+/** What all running members report, once they are at rest. Throws a `Violation` if they are not, or disagree. */
+export async function observeSite(owner: Owner, contact: Machine): Promise<Beliefs> {
+  const { site } = owner
+  demand(site.clusterCount === 1, 'one cluster', `${site.clusterCount} clusters are serving`)
+  const { summary, openChange, items } = await contact.get('GET /v1/plan')
+  // A removal stays open while no worker can make the number of servers odd.
+  demand(
+    summary.phase === 'active' && openChange?.kind !== 'add',
+    'finishes',
+    'the servers are still changing',
+  )
+  const nodes = site.running.filter(
+    ({ id }) => items.some(({ nodeId }) => nodeId === id) && !contact.components.network.gater.isBanned(id),
+  )
+  for (const { index, name, isOnTrial } of nodes)
+    demand(site.k3s.observe(index).ready && !isOnTrial, 'finishes', `${name} is not ready`)
+  const found = await observeNode(owner, contact)
+  for (const node of nodes.filter((other) => other !== contact)) {
+    const [belief = ''] = differences(await observeNode(owner, node), found, [])
+    demand(belief === '', belief, `${node.name} and ${contact.name} disagree`)
+  }
+  return found
+}

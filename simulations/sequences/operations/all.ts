@@ -1,0 +1,16 @@
+import type { Owner } from '../owner.ts'
+import { access } from './access.ts'
+import { followKeysPage } from './manual.ts'
+import type { OperationName } from './names.ts'
+import { nodes } from './nodes.ts'
+import { recovery } from './recovery.ts'
+import { settings } from './settings.ts'
+
+/** Each arranges what its command needs, such as a dead node, and then attempts it. So any can follow any other. */
+export const operations: Readonly<Record<OperationName, (owner: Owner) => Promise<unknown>>> = {
+  ...access,
+  ...nodes,
+  ...recovery,
+  ...settings,
+  'keys.md': followKeysPage,
+}

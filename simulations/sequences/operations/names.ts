@@ -1,0 +1,69 @@
+/** The commands that change a site. What follows a comma names a variant. */
+export const commandOperations = [
+  'operator add',
+  'operator remove',
+  'token rotate',
+  'admission',
+  'admit',
+  'voucher new',
+  'netboot open',
+  'netboot close',
+  'ban',
+  'unblock',
+  'remove',
+  'leave',
+  'reset',
+  'identity keep',
+  'start',
+  'backup',
+  'restore',
+  'restore, on new machines',
+  'recover',
+  'rekey',
+  'heal',
+  'spec set',
+  'spec apply',
+  'config apply',
+  'upgrade',
+  'upgrade, following a channel',
+  'rollout pause',
+  'rollout resume',
+  'rollout abort',
+] as const
+
+/** What else happens to a site between two commands. */
+const events = [
+  'power cut',
+  'first ISO boots',
+  'server is replaced',
+  'backup files are lost',
+  'tag moves',
+] as const
+
+export const operationNames = [...commandOperations, ...events] as const
+
+export type OperationName = (typeof operationNames)[number] | 'keys.md'
+
+/** The sections of docs/keys.md that have commands. */
+export const keySections = [
+  'Before anything happens',
+  'An operator key is lost',
+  'An operator key is stolen',
+  'The token is lost',
+  'The token or a voucher is stolen',
+  'A node or a kubeconfig is stolen',
+] as const
+
+/** Why the other commands are in no sequence. `*` stands for all subcommands. */
+export const leftOut: Readonly<Record<string, string>> = {
+  'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
+    rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
+    slots, machine status, machine disks, console, version, completion`,
+  'it only carries other commands': 'connect, connect stdio, dashboard',
+  'it works on files, without a site': `backup verify, backup config, backup identity, config init, config validate,
+    config schema, token new, token inspect, key *, image *, relay key`,
+  'it is a service, not a request': 'agent, relay, netboot, machine serve-netboot',
+  "it changes one machine's disks or boot, and nothing in the plan": `install, rollback, health, machine apply,
+    machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
+  'it is about a lab': 'lab *, vm *',
+}

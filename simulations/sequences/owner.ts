@@ -1,0 +1,204 @@
+import { readOperatorKey } from '../../src/components/keys.ts'
+import { errorText } from '../../src/errors/index.ts'
+import { type Beliefs, type Change, demand, differences, fresh, unknown, Violation } from './beliefs.ts'
+import { observeNode, observeSite, secretsIn } from './observe.ts'
+import { BackupLedger, checkEntrances, checkLastBackup, checkRestraint, checkRollout } from './promises.ts'
+import { fullPaths } from './sandbox/files.ts'
+import { Process, sleep } from './sandbox/time.ts'
+import type { Cut, Mishaps, Step } from './sequence.ts'
+import { type Output, runCommand } from './site/laptop.ts'
+import type { Machine } from './site/machine.ts'
+import { Site } from './site/site.ts'
+
+/** How long the site gets to become what the owner believes. */
+const patienceMs = 360_000
+/** Longer than the interval at which nodes prune their backups. */
+const fullDiskMs = 65_000
+
+/** A command, and what it promises. */
+export interface Command {
+  readonly line: string
+  /** Default: any node. */
+  readonly on?: Machine
+  readonly change: Change
+  /** It may refuse, and then changes nothing. */
+  readonly mayRefuse?: boolean
+  /** The site is broken until it has taken effect, so the owner insists. */
+  readonly isRepair?: boolean
+  /** How long the site may silently wait before it acts. */
+  readonly delayMs?: number
+}
+
+/** A backup file on the laptop, and what was true when it was saved. */
+export interface SavedBackup extends Beliefs {
+  readonly path: string
+}
+
+/** Runs commands, and after each compares the site with what it lets them believe. */
+export class Owner {
+  readonly site = new Site()
+  readonly ledger = new BackupLedger()
+  /** Every key file by its public key, and the secret of every token that a command has printed. */
+  readonly keyFiles = new Map<string, string>()
+  readonly secrets = new Set<string>()
+  /** Secrets and CAs that were replaced on purpose. */
+  readonly revoked = new Set<string>()
+  saved: readonly SavedBackup[] = []
+  /** The file with which the cluster was bootstrapped, and the same with the owner's edits. */
+  firstFile = ''
+  file = ''
+  hasRekeyed = false
+  step: Omit<Step, 'run'> = {}
+  readonly #past: Beliefs[] = []
+  readonly #random = Process.current.fork().random
+  #count = 0
+
+  get beliefs(): Beliefs {
+    return this.#past.at(-1)!
+  }
+
+  /** The members that have power. */
+  get nodes(): readonly Machine[] {
+    return this.site.running.filter(({ id }) => this.beliefs.members.includes(id))
+  }
+
+  /** The flag that signs with any valid key. */
+  get signed(): string {
+    return `--key ${this.pick(this.beliefs.keys)}`
+  }
+
+  /** A rising number for names and versions. */
+  next(): number {
+    return ++this.#count
+  }
+
+  pick<T>(items: readonly T[]): T {
+    return items[this.#random.below(items.length)]!
+  }
+
+  /** As `pick`, unless the step has the answer. */
+  choose<const T extends string | number | boolean>(name: string, options: readonly T[]): T {
+    const answer = (this.step.choices?.[name] ?? this.pick(options)) as T
+    if (!options.includes(answer)) throw new Error(`${name} is one of ${options.join(', ')}`)
+    return answer
+  }
+
+  /** For what the owner has changed without a command. */
+  assume(change: Partial<Beliefs>): void {
+    this.#past.push({ ...this.beliefs, ...change })
+  }
+
+  async keepKey(file: string): Promise<void> {
+    this.keyFiles.set((await readOperatorKey(file)).publicKey, file)
+  }
+
+  /** Runs a command that must succeed, and returns what it prints. Compares nothing. */
+  async must(line: string, on?: Machine): Promise<string> {
+    const { exit, stdout, stderr } = await this.#type(line, on)
+    demand(exit === 0, 'succeeds', stderr)
+    return stdout.trim()
+  }
+
+  /** Runs a command with the mishaps of this step. Returns whether it took effect. */
+  attempt(command: Command): Promise<boolean> {
+    return this.run(command, this.step)
+  }
+
+  /** A command that succeeds does all that it promises. Any other does all of it or nothing. */
+  async run(command: Command, mishaps: Mishaps = {}): Promise<boolean> {
+    const { line, on = this.pick(this.nodes), mayRefuse = false, isRepair = false } = command
+    const broken = isRepair ? await observeNode(this, on) : undefined
+    const { exit, stdout, stderr } = await this.suffer(line, on, mishaps)
+    const { full, isRepeated = false } = mishaps
+    const isExcused = mayRefuse || exit === 'interrupted' || full !== undefined
+    // A repeated command may find nothing left to do.
+    demand(exit === 0 || isExcused || isRepeated, 'succeeds', stderr)
+    const printed = secretsIn(stdout).at(-1)
+    const change = { ...command.change, ...(exit === 0 && printed !== undefined && { token: printed }) }
+    if (exit === 0 || !isExcused) return this.expect([change], on)
+    await this.site.quietFor(command.delayMs ?? 8_000)
+    if (broken === undefined) return this.expect([change, {}], on)
+    // A worker has no objects of its own to compare.
+    const untouched: Change = { ...broken, objects: unknown }
+    const isUntouched = differences(await this.until(() => observeNode(this, on)), untouched, []).length === 0
+    if (isUntouched && this.site.clusterCount !== 1) return this.run(command)
+    return this.expect([change], on)
+  }
+
+  /** Runs a command with these mishaps, and returns its last output. Compares nothing. */
+  async suffer(line: string, on: Machine, { cut, full, isRepeated, losesPower }: Mishaps): Promise<Output> {
+    const freed = full && this.#fillDisk(full, on)
+    let output = await this.#type(line, on, cut)
+    await freed
+    if (losesPower === true) {
+      await this.site.cutPower()
+      await this.site.quietFor(5_000)
+    }
+    if (isRepeated === true) output = await this.#type(line, on)
+    return output
+  }
+
+  /** Waits until the site is at rest after one of these changes, and believes that. Returns whether it is the first. */
+  async expect(changes: readonly Change[], via?: Machine): Promise<boolean> {
+    const before = this.beliefs
+    const outcomes = changes.map((change) => ({ ...before, ...change }))
+    const stays = ({ id }: Machine): boolean =>
+      outcomes.every(({ members }) => typeof members === 'symbol' || members.includes(id))
+    const contact = via !== undefined && stays(via) ? via : this.site.running.find(stays)!
+    const { found, outcome } = await this.until(() => this.#match(outcomes, contact))
+    this.#past.push(found)
+    if (this.#past.length > 1) {
+      if (found.token !== before.token) this.revoked.add(before.token)
+      if (outcome.authority === fresh) this.revoked.add(before.authority)
+      checkRestraint(this, before)
+    }
+    await this.until(() => checkEntrances(this, contact))
+    this.ledger.check(this.nodes)
+    return outcome === outcomes[0]
+  }
+
+  /** Retries until nothing is thrown. In the end, throws the last error. */
+  async until<T>(check: () => Promise<T> | T): Promise<T> {
+    const end = performance.now() + patienceMs
+    for (let pauseMs = 1_000; ; pauseMs += 500) {
+      try {
+        return await check()
+      } catch (error) {
+        if (performance.now() >= end)
+          throw error instanceof Violation ? error : new Violation('responds', errorText(error))
+      }
+      await sleep(pauseMs)
+    }
+  }
+
+  async #match(outcomes: readonly Change[], contact: Machine): Promise<{ found: Beliefs; outcome: Change }> {
+    await this.site.quietFor(3_000)
+    const found = await observeSite(this, contact)
+    const { outcome, wrong } = outcomes
+      .map((each) => ({ outcome: each, wrong: differences(found, each, this.#past) }))
+      .toSorted((a, b) => a.wrong.length - b.wrong.length)[0]!
+    const texts = wrong.map((name) => `${name} is [${String(found[name])}], not [${String(outcome[name])}]`)
+    demand(wrong.length === 0, wrong[0]!, texts.join('; '))
+    const nodes = this.site.running.filter(({ id }) => found.members.includes(id))
+    await checkRollout(nodes, found)
+    checkLastBackup(this, nodes, found)
+    return { found, outcome }
+  }
+
+  async #type(line: string, on: Machine | undefined, cut?: Cut): Promise<Output> {
+    const output = await runCommand(this.site, on, line, cut)
+    for (const secret of secretsIn(output.stdout)) this.secrets.add(secret)
+    return output
+  }
+
+  async #fillDisk(full: NonNullable<Mishaps['full']>, on: Machine): Promise<void> {
+    const { running } = this.site
+    const machines = { 'every node': running, 'one node': [this.pick(running)], state: [on] }[full]
+    for (const machine of machines)
+      fullPaths.add(machine.path(full === 'state' ? '/var/lib/muster' : '/var/lib/rancher'))
+    this.site.tell(`no space is left in ${[...fullPaths].join(', ')}`)
+    await sleep(full === 'state' ? 12_000 : fullDiskMs)
+    fullPaths.clear()
+    this.site.tell('there is space again')
+  }
+}

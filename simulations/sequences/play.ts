@@ -1,0 +1,65 @@
+import { mkdtempDisposableSync } from 'node:fs'
+import { join } from 'node:path'
+import { Violation } from './beliefs.ts'
+import { operations } from './operations/all.ts'
+import { bootstrap } from './operations/arrange.ts'
+import { Owner } from './owner.ts'
+import { fullPaths } from './sandbox/files.ts'
+import { inVirtualTime } from './sandbox/time.ts'
+import type { Result, Sequence } from './sequence.ts'
+import type { Site } from './site/site.ts'
+
+async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
+  const { site } = owner
+  await bootstrap(owner, sequence)
+  for (const step of sequence.steps) {
+    // Each step has other objects, so that a restore of the wrong data shows.
+    const server = await owner.until(
+      () => owner.nodes.find(({ etcd }) => etcd) ?? Promise.reject(new Error('no API')),
+    )
+    site.k3s.write(server.index)
+    owner.assume({ objects: server.etcd!.writes })
+    site.tell(`# ${JSON.stringify(step)}`)
+    owner.step = step
+    await operations[step.run](owner)
+  }
+}
+
+async function askWhy(site: Site): Promise<void> {
+  for (const machine of site.running) {
+    const { items } = await machine
+      .get('GET /v1/why')
+      .catch(() => ({ items: ['its agent does not respond'] }))
+    for (const item of items) site.log(machine, `why: ${item}`)
+  }
+}
+
+function violationOf(error: unknown): NonNullable<Result['violation']> {
+  if (error instanceof Violation) return { belief: error.belief, text: error.message.trim() }
+  return { belief: 'no crash', text: error instanceof Error ? String(error.stack) : String(error) }
+}
+
+/** Plays a sequence in the sandbox, in a new directory below `scratch`. */
+export function play(sequence: Sequence, scratch: string): Promise<Result> {
+  return inVirtualTime(sequence.seed, async () => {
+    const before = process.cpuUsage()
+    using directory = mkdtempDisposableSync(join(scratch, 'site-'))
+    process.chdir(directory.path)
+    const owner = new Owner()
+    const { promise: crashed, reject } = Promise.withResolvers<never>()
+    process.on('uncaughtException', reject)
+    const violation = await Promise.race([playSteps(owner, sequence), crashed]).catch(violationOf)
+    if (violation !== undefined) await askWhy(owner.site)
+    process.off('uncaughtException', reject)
+    for (const machine of owner.site.machines) machine.powerOff()
+    fullPaths.clear()
+    process.chdir(scratch)
+    const { user, system } = process.cpuUsage(before)
+    return {
+      name: sequence.name,
+      story: owner.site.story,
+      cpuSeconds: (user + system) / 1e6,
+      ...(violation && { violation }),
+    }
+  })
+}

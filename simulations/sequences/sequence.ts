@@ -1,0 +1,43 @@
+import type { OperationName } from './operations/names.ts'
+
+/** The request that reaches the node, but whose response is lost. Counted from 1. */
+export interface Cut {
+  readonly of: 'requests' | 'writes'
+  readonly at: number
+}
+
+/** What goes wrong with one command. */
+export interface Mishaps {
+  readonly cut?: Cut
+  /** The whole site loses power as the command ends. */
+  readonly losesPower?: boolean
+  /** The owner runs it again immediately. */
+  readonly isRepeated?: boolean
+  /** Whose data partition is full meanwhile, or the state partition of the node that takes the command. */
+  readonly full?: 'every node' | 'one node' | 'state'
+}
+
+export interface Step extends Mishaps {
+  readonly run: OperationName
+  /** Answers to the operation's calls of `choose`. The seed gives all others. */
+  readonly choices?: Readonly<Record<string, string | number | boolean>>
+}
+
+/** A run depends on this alone. */
+export interface Sequence {
+  /** The flags of `npm run sequences` that repeat it. */
+  readonly name: string
+  readonly seed: number
+  readonly nodes: number
+  /** Whether the first day's file has a voucher. */
+  readonly hasVoucher?: boolean
+  readonly steps: readonly Step[]
+}
+
+export interface Result {
+  readonly name: string
+  /** The belief that turned out wrong. */
+  readonly violation?: { readonly belief: string; readonly text: string }
+  readonly story: readonly string[]
+  readonly cpuSeconds: number
+}

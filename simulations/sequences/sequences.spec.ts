@@ -1,0 +1,58 @@
+import { afterAll, describe, expect, test } from 'vitest'
+import { commands } from '../../src/cli/commands.ts'
+import { commandsOfPage } from '../../test/support/page-commands.ts'
+import { mutatedSources } from '../mutants/apply.ts'
+import { cases } from './cases.ts'
+import { tours } from './generate.ts'
+import { mutants } from './mutants.ts'
+import { commandOperations, leftOut } from './operations/names.ts'
+import { Player, report } from './player.ts'
+
+test('every command is in the sequences, or is left out for a reason', () => {
+  const names = commands.map(({ path }) => path.join(' '))
+  const listed = [
+    ...commandOperations.map((name) => name.split(',')[0]!),
+    ...Object.values(leftOut).flatMap((list) => list.split(/,\s+/)),
+  ]
+  const matches = (entry: string, name: string): boolean =>
+    new RegExp(`^${entry.replace('*', '.*')}$`).test(name)
+  expect(names.filter((name) => !listed.some((entry) => matches(entry, name)))).toEqual([])
+  expect(listed.filter((entry) => !names.some((name) => matches(entry, name)))).toEqual([])
+})
+
+test('the tours have every ordered pair of commands', () => {
+  const pairs = tours().flatMap(({ steps }) =>
+    steps.slice(1).map(({ run }, at) => `${steps[at]!.run}; ${run}`),
+  )
+  expect(new Set(pairs).size).toBe(commandOperations.length ** 2)
+})
+
+test('the sequences follow every command of the page on keys', () => {
+  const sections = new Set(
+    cases.flatMap(({ steps }) => steps.flatMap(({ choices }) => choices?.['section'] ?? [])),
+  )
+  const followed = [...sections].flatMap((section) => commandsOfPage('docs/keys.md', String(section)))
+  expect(followed).toHaveLength(commandsOfPage('docs/keys.md').length)
+})
+
+test.each(mutants)('the seeded bug $name fits the source, and has its sequence', ({ name, edits }) => {
+  expect(mutatedSources(edits).size).toBeGreaterThan(0)
+  expect(cases.map((each) => each.name)).toContain(`--case ${name}`)
+})
+
+describe('the site is as its owner believes', () => {
+  let started: Player | undefined
+  const player = (): Player => (started ??= new Player())
+  afterAll(() => started?.[Symbol.asyncDispose]())
+
+  test('a sequence goes the same way in a new process and in a used one', async () => {
+    const sequence = cases.find(({ name }) => name.includes('heal'))!
+    const { story } = await player().play(sequence)
+    expect((await player().play(sequence)).story).toEqual(story)
+  })
+
+  test.each(cases.map((each) => [each.name, each] as const))('%s', async (_, sequence) => {
+    const result = await player().play(sequence)
+    expect(result.violation && report(result)).toBeUndefined()
+  })
+})
