@@ -522,8 +522,6 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
     readonly first: NodeId
     readonly backup: string
     readonly newKeys: boolean
-    /** Digest of the secret that it carried, if any. */
-    readonly secret?: string
   } | null
   /** Serial of the last request that took in another side; 0 if there was none. */
   readonly healSerial: number

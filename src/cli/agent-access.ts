@@ -63,7 +63,6 @@ export function optionsOf(
 ): RequestOptions {
   return {
     signal,
-    onToken: (token) => void terminal.stdout.write(`${token}\n`),
     onEvent: (event) => {
       if ('message' in event)
         terminal.stderr.write(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}\n`)

@@ -101,3 +101,16 @@ function firstLine(file: string): string {
 function refused(path: string, detail: string): MusterError {
   return new MusterError('ERR_PASSPHRASE', { path, detail })
 }
+
+export const backupKeyFlags: Readonly<Record<string, Flag>> = {
+  'backup-key': {
+    type: 'string',
+    value: 'FILE',
+    summary: 'decrypt the backup with this key, such as one that was removed; it signs nothing',
+  },
+  'backup-passphrase-file': {
+    type: 'string',
+    value: 'FILE',
+    summary: "read that key's passphrase from a file",
+  },
+}

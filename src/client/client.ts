@@ -34,6 +34,7 @@ import type { SpecChange } from './spec-changes.ts'
 import { readDestination } from './ssh/destination.ts'
 import { RemoteAgent } from './ssh/remote-agent.ts'
 import type {
+  BackupConfigOptions,
   ChangeResult,
   ClientOptions,
   ConfigPreview,
@@ -448,12 +449,9 @@ export class MusterClient {
   }
 
   /** The site's configuration in a backup file, with a token for a new cluster of `machines`, or of as many as before. It needs no agent. */
-  async backupConfig(
-    path: string,
-    options?: RequestOptions & { readonly machines?: number | undefined },
-  ): Promise<string> {
+  async backupConfig(path: string, options?: BackupConfigOptions): Promise<string> {
     const { backupConfig } = await import('./recovery/site-file.ts')
-    return backupConfig(this.#session(options), path, options?.machines)
+    return backupConfig(this.#session(options), path, options?.machines, options?.backupKey)
   }
 
   /** The operator key as an identity for the `age` tool. It is a secret, and needs no agent. */

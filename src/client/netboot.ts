@@ -3,7 +3,7 @@ import { netbootLimits } from '../api/netboot-limits.ts'
 import type { NetbootResource, NetbootTerms } from '../api/netboot-resources.ts'
 import { signRequest } from '../components/keys.ts'
 import { MusterError } from '../errors/index.ts'
-import { voucherFor } from './admission.ts'
+import { createVoucher } from './access.ts'
 import { usage } from './input.ts'
 import type { Session } from './session.ts'
 import { hasCode, requireOperator } from './session.ts'
@@ -55,7 +55,8 @@ export async function openNetboot(session: Session, options: NetbootOptions): Pr
     'muster/netboot/1',
   )
   const until = new Date(Date.now() + options.durationMs + installMs)
-  const voucher = access.admission === 'voucher' ? await voucherFor(key, access, terms.machines, until) : ''
+  const voucher =
+    access.admission === 'voucher' ? await createVoucher(session, { machines: terms.machines, until }) : ''
   const request = {
     terms,
     interface: options.interface ?? '',

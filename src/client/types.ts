@@ -170,6 +170,13 @@ export interface EpochOptions extends WaitOptions {
 }
 
 /** Options of `restore`. */
+export interface BackupConfigOptions extends RequestOptions {
+  /** Bootstrap with this many machines instead of as many as before. */
+  readonly machines?: number | undefined
+  /** As for `restore`. The file then gets a new token, since that key can read the old one. */
+  readonly backupKey?: string | undefined
+}
+
 export interface RestoreOptions extends EpochOptions {
   /** Path of a key that only decrypts the backup, such as one that was removed since. Default: the client's key. */
   readonly backupKey?: string | undefined

@@ -266,7 +266,7 @@ describe('one command after another', () => {
     expect(await sign('token', 'rotate')).toMatchObject({
       code: 1,
       stdout: expect.stringMatching(/^muster2-/),
-      stderr: expect.stringMatching(/Keep both.*concurrent change/s),
+      stderr: expect.stringMatching(/Keep both.*last line of .*new-tokens.*concurrent change/s),
     })
   })
 

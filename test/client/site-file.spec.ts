@@ -35,11 +35,14 @@ it('names the key at hand, which also signs the voucher', () => {
   expect(printed({ key: other }, file)).toMatchObject({ file, warnings: [] })
 })
 
-it('replaces a secret that was rotated', () => {
-  const { token: next, warnings } = printed({ access: { secret: 'ab'.repeat(32) } })
-  expect(next!.secret).not.toEqual(first.secret)
-  expect(warnings).toEqual(['token-rotated'])
-})
+it.each([{ access: { secret: 'ab'.repeat(32) } }, { isExposed: true }])(
+  'replaces a secret that is not safe: %j',
+  (site) => {
+    const { token: next, warnings } = printed(site)
+    expect(next!.secret).not.toEqual(first.secret)
+    expect(warnings).toEqual(['token-rotated'])
+  },
+)
 
 it('replaces a token that spans several lines', () => {
   const folded = text.replace(token, `"${token.slice(0, 40)}\\\n    ${token.slice(40)}"`)

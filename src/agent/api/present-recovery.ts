@@ -22,7 +22,6 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
   const { header, body } = plan
   const epochs = chain.headers.flatMap((link) => epochRequestOf(link.header) ?? [])
   const request = epochs.at(-1)
-  const access = request?.attached?.map(({ statement }) => statement).find((one) => one.kind === 'access')
   const ids = [...body.assignments, ...view.membership.members.map(({ record }) => record)].map(
     ({ nodeId }) => nodeId,
   )
@@ -46,7 +45,6 @@ export function presentRecovery(view: NodeView): RecoveryResource | undefined {
         : {
             ...{ serial: request.serial, first: request.first, newKeys: request.newKeys },
             backup: request.source.kind === 'backup' ? request.source.id : '',
-            ...(access && { secret: access.secret }),
           },
     healSerial: chain.headers.flatMap((link) => healRequestOf(link.header) ?? []).at(-1)?.serial ?? 0,
     uptimeMs: Math.round(now - view.startedAt),

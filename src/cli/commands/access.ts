@@ -9,6 +9,7 @@ import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { reportExposure } from '../report-exposure.ts'
 import { accessText } from './access-text.ts'
+import { printingNewToken } from '../new-token.ts'
 
 const requestFlags = { ...signingFlags, ...agentFlags }
 
@@ -125,7 +126,7 @@ into the configuration and install media of new machines.`,
     examples: ['muster token rotate --key muster-operator.key > new.token'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      const result = await client.rotateToken(optionsOf(invocation))
+      const result = await printingNewToken(invocation, (options) => client.rotateToken(options))
       report(
         invocation,
         result,

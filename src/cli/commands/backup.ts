@@ -6,7 +6,7 @@ import { type Column, formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { didYouMean, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
-import { signingFlags } from '../operator-key.ts'
+import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 
 const volumesNote = 'Persistent volumes are not in a backup: save them separately (docs/backups.md).'
@@ -55,8 +55,8 @@ computer. The cluster also takes backups automatically: --id saves one of those,
     path: ['backup', 'config'],
     subject: 'agent',
     summary: "Print the site's configuration from a backup file, to boot new machines with",
-    description: `The output contains the token. If the site had removed that token's key or rotated its secret, they are replaced.
-It needs no cluster.`,
+    description: `The output contains the token of the backup's day, which then names your key. With --backup-key, it also gets a new
+secret. It needs no cluster.`,
     positionals: [{ name: 'FILE' }],
     flags: {
       machines: {
@@ -64,6 +64,7 @@ It needs no cluster.`,
         value: 'N',
         summary: 'bootstrap with this many machines instead of as many as before',
       },
+      ...backupKeyFlags,
       ...signingFlags,
     },
     examples: ['muster backup config site.age --key muster-operator.key > site.yaml'],
@@ -73,7 +74,11 @@ It needs no cluster.`,
       const count = invocation.flags.text('machines')
       const machines = count === undefined ? undefined : wholeNumber('machines', count, 1, membersMax)
       invocation.terminal.stdout.write(
-        await client.backupConfig(invocation.words[0] ?? '', { ...optionsOf(invocation), machines }),
+        await client.backupConfig(invocation.words[0] ?? '', {
+          ...optionsOf(invocation),
+          machines,
+          backupKey: invocation.flags.text('backup-key'),
+        }),
       )
     },
   },

@@ -1,27 +1,16 @@
+import type { MusterClient } from '../../client/client.ts'
 import type { RecoveryResult, WaitOptions } from '../../client/types.ts'
-import { clientOf, optionsOf } from '../agent-access.ts'
+import { clientOf } from '../agent-access.ts'
 import { timeoutMsOf, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation } from '../command.ts'
-import { signingFlags } from '../operator-key.ts'
+import { printingNewToken } from '../new-token.ts'
+import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 
 const lostFlag: Flag = {
   type: 'string',
   value: 'NODES',
   multiple: true,
   summary: 'the servers and voters that are permanently gone, separated by commas',
-}
-
-const backupKeyFlags: Readonly<Record<string, Flag>> = {
-  'backup-key': {
-    type: 'string',
-    value: 'FILE',
-    summary: 'decrypt the backup with this key, such as one that was removed; it signs nothing',
-  },
-  'backup-passphrase-file': {
-    type: 'string',
-    value: 'FILE',
-    summary: "read that key's passphrase from a file",
-  },
 }
 
 const commonFlags: Readonly<Record<string, Flag>> = {
@@ -55,13 +44,15 @@ it. Volumes are not in a backup.`,
     examples: ['muster restore site.age --key muster-operator.key'],
     run: async (invocation) => {
       const options = {
-        ...waitOptionsOf(invocation),
         lost: lostOf(invocation),
         backupKey: invocation.flags.text('backup-key'),
         rekey: invocation.flags.isSet('rekey'),
       }
-      const client = await clientOf(invocation)
-      report(invocation, await client.restore(invocation.words[0] ?? '', options))
+      const [path = ''] = invocation.words
+      report(
+        invocation,
+        await call(invocation, (client, wait) => client.restore(path, { ...wait, ...options })),
+      )
     },
   },
   {
@@ -85,13 +76,12 @@ sides stay separate until you run \`muster heal\`.`,
     examples: ['muster recover --lost edge-2,edge-3 --key muster-operator.key'],
     run: async (invocation) => {
       const options = {
-        ...waitOptionsOf(invocation),
         lost: lostOf(invocation),
         backup: invocation.flags.text('backup'),
         backupKey: invocation.flags.text('backup-key'),
         database: invocation.flags.isSet('database'),
       }
-      report(invocation, await (await clientOf(invocation)).recover(options))
+      report(invocation, await call(invocation, (client, wait) => client.recover({ ...wait, ...options })))
     },
   },
   {
@@ -106,9 +96,8 @@ thief has read your Secrets: change what is in them.`,
     examples: ['muster rekey edge-3 --key muster-operator.key > new.token'],
     run: async (invocation) => {
       const { terminal, words } = invocation
-      const options = waitOptionsOf(invocation)
-      const client = await clientOf(invocation)
-      report(invocation, await client.rekey({ ...options, stolen: words, lost: lostOf(invocation) }))
+      const options = { stolen: words, lost: lostOf(invocation) }
+      report(invocation, await call(invocation, (client, wait) => client.rekey({ ...wait, ...options })))
       terminal.stderr.write(
         'Put the new token into the configuration and install media of new machines.\nChange the passwords and keys in your Secrets: `kubectl get secrets --all-namespaces` lists them.\n',
       )
@@ -129,7 +118,7 @@ The servers of the dropped side keep their database as an encrypted backup, whic
     run: async (invocation) => {
       const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
       if (keep === undefined || drop === undefined) throw usage('name both sides: --keep NODE --drop NODE')
-      const { nodes } = await (await clientOf(invocation)).heal({ ...waitOptionsOf(invocation), keep, drop })
+      const { nodes } = await call(invocation, (client, wait) => client.heal({ ...wait, keep, drop }))
       invocation.terminal.stderr.write(
         `The site is one cluster again. \`muster get nodes\` shows when k3s is ready on ${nodes.join(', ')}.\n`,
       )
@@ -137,8 +126,14 @@ The servers of the dropped side keep their database as an encrypted backup, whic
   },
 ]
 
-function waitOptionsOf(invocation: Invocation): WaitOptions {
-  return { ...optionsOf(invocation), timeoutMs: timeoutMsOf(invocation.flags) }
+/** Each of these commands waits, and may replace the token. */
+async function call<T>(
+  invocation: Invocation,
+  run: (client: MusterClient, wait: WaitOptions) => Promise<T>,
+): Promise<T> {
+  const timeoutMs = timeoutMsOf(invocation.flags)
+  const client = await clientOf(invocation)
+  return printingNewToken(invocation, (options) => run(client, { ...options, timeoutMs }))
 }
 
 function lostOf({ flags }: Invocation): readonly string[] {

@@ -5,7 +5,6 @@ import type { EtcdSource } from '../../core/model/statement.ts'
 import { trustOf } from '../../core/model/trust.ts'
 import { addressesIn } from '../../core/node/blocked-addresses.ts'
 import { rotateToken } from '../access.ts'
-import { secretDigest, tokenOf } from '../admission.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import { usage } from '../input.ts'
 import { hasCode, type Session } from '../session.ts'
@@ -131,7 +130,8 @@ export async function rekey(
   const toBan = stolen.filter((id) => !reported.banned.includes(id))
   const site: RecoveryResource = { ...reported, banned: [...reported.banned, ...toBan] }
   if (runningRestore(site)?.newKeys === true && toBan.length === 0) {
-    const token = await tokenOfRunningRekey(session, site)
+    // A node may have been banned since it got the token of that request.
+    const { token } = await rotateToken(session)
     session.emit({ type: 'token-rotated', token })
     return { ...(await followRestore(session, site, options)), token }
   }
@@ -145,14 +145,6 @@ export async function rekey(
   await review(session, site, { ...intent, action: 'rekey' })
   const begun = await begin(session, site, intent)
   return { ...(await followRestore(session, begun.site, options)), token: begun.token! }
-}
-
-/** The token that the running request has brought, or else a new one. */
-async function tokenOfRunningRekey(session: Session, { request }: RecoveryResource): Promise<string> {
-  const { token } = await session.call('GET /v1/token')
-  if (request?.secret !== secretDigest(tokenOf(token))) return (await rotateToken(session)).token
-  await session.onToken?.(token)
-  return token
 }
 
 /** The key has opened the backup, so it was removed since, or the cluster is a new one. */

@@ -58,9 +58,9 @@ export async function review(session: Session, site: RecoveryResource, intent: I
       `Pending requests, except bans${site.level < 4 ? '' : " and this key's changes of access"}. Repeat them afterwards.`,
     ],
     site.level < 4 &&
-      revocations.rotatesToken && [
+      (revocations.rotatesToken || revocations.keys.length > 0) && [
         'Older nodes',
-        'The token changes in a step of its own. If this command is interrupted, run `muster token rotate`.',
+        'Keys and token are revoked in steps of their own. If this command is interrupted, check `muster access`, and run `muster token rotate`.',
       ],
   ]
   const text = reviewText(lines)

@@ -10,6 +10,7 @@ import { tokenIn, withLaterToken, withValue } from '../../site-config/later-toke
 import { secretDigest } from '../admission.ts'
 import { openBackup } from '../backups.ts'
 import { usage } from '../input.ts'
+import { readOperatorKey } from '../operator.ts'
 import type { Session } from '../session.ts'
 
 /** The site's configuration in a backup file, for new machines. It contains the token. Throws ERR_USAGE. */
@@ -17,14 +18,16 @@ export async function backupConfig(
   session: Session,
   path: string,
   machines: number | undefined,
+  backupKey: string | undefined,
 ): Promise<string> {
   if (machines !== undefined && !(Number.isInteger(machines) && machines > 0))
     throw usage('a site needs a whole number of machines, at least 1')
-  const { siteConfig, plan } = await openBackup(session, { path })
+  const { siteConfig, plan } = await openBackup(session, { path }, backupKey)
   if (siteConfig === undefined) throw usage(`${path} has no configuration: its server had no site file`)
   const access = accessOf(plan.body)
-  const key = await (await session.key()).open(access.operators)
-  return forNewSite(siteConfig, { access, key, machines }, session)
+  const file = await session.key()
+  const key = await file.open([(await readOperatorKey(file.path)).publicKey])
+  return forNewSite(siteConfig, { access, key, machines, isExposed: backupKey !== undefined }, session)
 }
 
 interface NewSite {
@@ -33,12 +36,14 @@ interface NewSite {
   /** The operator key at hand. A new cluster trusts only the key in its token. */
   readonly key: { readonly publicKey: string; readonly privateKeyText: string }
   readonly machines: number | undefined
+  /** A key that the new site does not trust can read the token. */
+  readonly isExposed?: boolean
 }
 
 /** The key in the file's token may be lost or removed. Backups before 0.4.0 also have the secret of the first day. */
 export function forNewSite(
   text: string,
-  { access, key: { publicKey, privateKeyText }, machines }: NewSite,
+  { access, key: { publicKey, privateKeyText }, machines, isExposed = false }: NewSite,
   session: Pick<Session, 'warn'>,
 ): string {
   const before = tokenIn(text)
@@ -54,11 +59,11 @@ export function forNewSite(
       `the site's token named another operator key. This one names yours, ${publicKey.slice(0, 12)}…`,
     )
   }
-  if (access.secret !== '' && access.secret !== secretDigest(token)) {
+  if (isExposed || (access.secret !== '' && access.secret !== secretDigest(token))) {
     token = rotated(token, newSecret(), tokenPrimitives)
     session.warn(
       'token-rotated',
-      "the site's token had been rotated, so this file has a new one. Give all machines this same file: each run makes another token.",
+      "the site's token was rotated or exposed, so this file has a new one. Give all machines this same file: each run makes another token.",
     )
   }
   const file = withLaterToken(text, formatToken(token, tokenPrimitives))

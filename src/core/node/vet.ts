@@ -105,7 +105,10 @@ export function vetRival(held: Chain, rival: Chain, crypto: Crypto): Violation |
   const { header, body } = (held.newest as CertifiedPlan).plan
   const verdict = judgeAlone(plan, crypto)
   if (!verdict.ok) return verdict
-  if (plan.body.operatorKey !== body.operatorKey || plan.body.prefix6 !== body.prefix6)
+  // A site that was restored on new machines may have begun with its second key.
+  const hasChangedKey =
+    plan.header.clusterId === header.clusterId && plan.body.operatorKey !== body.operatorKey
+  if (hasChangedKey || plan.body.prefix6 !== body.prefix6)
     return violation('Frozen', 'the other side has a different operator key or IPv6 prefix')
   const common = commonLength(held, rival)
   if (common === held.headers.length) return vetGap(held, rival, undefined, crypto)

@@ -1,0 +1,33 @@
+import { appendFile, rm } from 'node:fs/promises'
+import type { RequestOptions } from '../client/types.ts'
+import { optionsOf } from './agent-access.ts'
+import type { Invocation } from './command.ts'
+
+/**
+ * Runs a command that may replace the token, and prints the new one. Until the command has succeeded, a copy lies beside
+ * the key: whoever repeats `muster … > new.token` empties that file first.
+ */
+export async function printingNewToken<T>(
+  invocation: Invocation,
+  run: (options: RequestOptions) => Promise<T>,
+): Promise<T> {
+  const { flags, terminal } = invocation
+  const copy = `${flags.text('key')}.new-tokens`
+  let isSaved = false
+  const onToken = async (token: string): Promise<void> => {
+    // The key may be in a read-only place, or a pipe.
+    isSaved = await appendFile(copy, `${token}\n`, { mode: 0o600, flush: true }).then(
+      () => true,
+      () => false,
+    )
+    terminal.stdout.write(`${token}\n`)
+  }
+  try {
+    const result = await run({ ...optionsOf(invocation), onToken })
+    if (isSaved) await rm(copy, { force: true })
+    return result
+  } catch (error) {
+    if (isSaved) terminal.stderr.write(`The new token is also the last line of ${copy}.\n`)
+    throw error
+  }
+}
