@@ -41,7 +41,7 @@ export const ciStages: readonly Stage[] = [
   [[{ name: 'tools', argv: ['node', 'scripts/install-test-tools.ts'] }]],
   [
     [
-      { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a', 'b', 'panics'] },
+      { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a', 'panics'] },
       tests('vm', 'test:vm', filesOf('vm').filter(isInCi)),
     ],
     [
@@ -64,7 +64,8 @@ export const ciStages: readonly Stage[] = [
 
 /** These only compute, so they run beside all stages of CI, and get the time that those leave. */
 export const ciSearches: readonly Part[] = [
-  seeds('hostile', 500),
+  { name: 'sequences', argv: ['npm', 'run', 'sequences', '--', '--pairs'] },
+  seeds('hostile', 300),
   seeds('beyond-premise', 60),
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
@@ -81,13 +82,14 @@ export const longParts: readonly Part[] = [
   { name: 'long-tools', argv: ['node', 'scripts/install-test-tools.ts', '--long'] },
   { name: 'explorer', argv: ['npm', 'run', 'explore'] },
   { name: 'mutants', argv: ['npm', 'run', 'sim', '--', '--mutants'] },
+  { name: 'sequence-mutants', argv: ['npm', 'run', 'sequences', '--', '--mutants'] },
   ...presets.map((faults) => ({
     ...seeds(faults, faults === 'hostile' ? 2_000 : 300),
     name: `long-sim-${faults}`,
   })),
   tests('long-lab', 'test:lab', filesOf('lab').filter(isLeftOut)),
   tests('life-with-pods', 'test:lab', ['test/lab/life.lab.ts'], ['env', 'MUSTER_TEST_PODS=1']),
-  tests('long-vm', 'test:vm', filesOf('vm').filter(isLeftOut)),
+  tests('long-vm', 'test:vm', filesOf('vm'), exhaustive),
 ]
 
 /** The lab scenarios with a real k3s. */

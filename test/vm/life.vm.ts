@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
+import { isExhaustive } from '../support/sample.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { mustExec, withVms } from './support/machines.ts'
@@ -13,7 +14,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 import { becomesGood, readSlots, restart, runningVersion, upgrade } from './support/slots.ts'
 
 it.skipIf(isSkipped)(
-  `one machine goes from the ISO to A, to B, to a bad image, and back by itself${skipNote}`,
+  `one machine goes from the ISO to a bad image, and back by itself${skipNote}`,
   async () => {
     await withVms({ name: 'life', nodes: 1, iso: isoOf('a') }, async (lab) => {
       const first = await becomesGood(lab, 'm1', 'a', 2)
@@ -21,36 +22,23 @@ it.skipIf(isSkipped)(
       const nodeId = (await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()
       await pausesAndShows(lab, 'm1')
 
-      // Somebody made the present image the default, in the menu of the boot loader.
-      await mustExec(lab, 'm1', ['bootctl', 'set-default', `muster_${versionOf('a')}.efi`])
-      expect(await upgrade(lab, 'm1', 'b')).toMatchObject({
-        code: 0,
-        said: expect.stringContaining('(LoaderEntryDefault): override cleared'),
-      })
-      const staged = await readSlots(lab, 'm1')
-      expect(runningVersion(staged)).toBe(versionOf('a'))
-      expect(staged.slots.find(({ next }) => next)).toMatchObject({ version: versionOf('b'), triesLeft: 3 })
-      await startPod(lab, 'm1')
-      await mustExec(lab, 'm1', ['bootctl', 'set-timeout', '1'])
-      await restart(lab, 'm1')
-      const second = await becomesGood(lab, 'm1', 'b', 3)
+      // Each boot takes minutes, so CI leaves this one out: its labs upgrade to good images.
+      if (isExhaustive) {
+        await upgradeAndRestart(lab, 'a', 'b')
+        const { slots } = await becomesGood(lab, 'm1', 'b', 3)
+        const versions = slots.flatMap(({ good, version }) => (good ? version : []))
+        expect(versions.toSorted()).toEqual([versionOf('a'), versionOf('b')])
+      }
+      const [good, boots] = isExhaustive ? (['b', 3] as const) : (['a', 2] as const)
+
+      await upgradeAndRestart(lab, good, 'panics')
+      // Three boots of the bad image, and one of the good one.
+      const third = await becomesGood(lab, 'm1', good, boots + 3 + 1, 480)
+      expect((await lab.status())[0]?.console.boots).toBe(boots + 3 + 1)
       expect(lab.console('m1')).toContain(
         'shows its menu for 1 s at every boot (LoaderConfigTimeout): override cleared',
       )
-      expect(
-        second.slots
-          .filter(({ good }) => good)
-          .map(({ version }) => version)
-          .toSorted(),
-      ).toEqual([versionOf('a'), versionOf('b')])
-
       await endedPodInOrder(lab, 'm1')
-
-      expect(await upgrade(lab, 'm1', 'panics')).toMatchObject({ code: 0 })
-      await restart(lab, 'm1')
-      // Three boots of the bad image, and one of the good one.
-      const third = await becomesGood(lab, 'm1', 'b', 3 + 3 + 1, 480)
-      expect((await lab.status())[0]?.console.boots).toBe(3 + 3 + 1)
       expect(lab.console('m1').match(/Kernel panic - not syncing/g)).toHaveLength(3)
       expect(third.rejected.map(({ version }) => version)).toEqual([versionOf('panics')])
       const table = await mustExec(lab, 'm1', ['muster', 'slots'])
@@ -66,6 +54,21 @@ it.skipIf(isSkipped)(
   },
   3_600_000 * timeFactor,
 )
+
+async function upgradeAndRestart(lab: VmLab, from: 'a' | 'b', to: 'b' | 'panics'): Promise<void> {
+  // Somebody made the present image the default, in the menu of the boot loader.
+  await mustExec(lab, 'm1', ['bootctl', 'set-default', `muster_${versionOf(from)}.efi`])
+  expect(await upgrade(lab, 'm1', to)).toMatchObject({
+    code: 0,
+    said: expect.stringContaining('(LoaderEntryDefault): override cleared'),
+  })
+  const staged = await readSlots(lab, 'm1')
+  expect(runningVersion(staged)).toBe(versionOf(from))
+  expect(staged.slots.find(({ next }) => next)).toMatchObject({ version: versionOf(to), triesLeft: 3 })
+  await startPod(lab, 'm1')
+  await mustExec(lab, 'm1', ['bootctl', 'set-timeout', '1'])
+  await restart(lab, 'm1')
+}
 
 /** A paused machine has no time, and its screen can be pictured all the same. */
 async function pausesAndShows(lab: VmLab, machine: string): Promise<void> {
