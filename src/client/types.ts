@@ -169,7 +169,7 @@ export interface EpochOptions extends WaitOptions {
   readonly lost?: readonly string[] | undefined
 }
 
-/** Options of `restore`. */
+/** Options of `backupConfig`. */
 export interface BackupConfigOptions extends RequestOptions {
   /** Bootstrap with this many machines instead of as many as before. */
   readonly machines?: number | undefined
@@ -177,6 +177,7 @@ export interface BackupConfigOptions extends RequestOptions {
   readonly backupKey?: string | undefined
 }
 
+/** Options of `restore`. */
 export interface RestoreOptions extends EpochOptions {
   /** Path of a key that only decrypts the backup, such as one that was removed since. Default: the client's key. */
   readonly backupKey?: string | undefined
