@@ -77,10 +77,11 @@ it.skipIf(released === undefined)(
 
       await writeSecret(lab, 'after')
       await old('backup', 'new.age')
-      await old('backup', 'verify', 'new.age', ...second)
-      await writeSecret(lab, 'a-mistake')
-      await old('restore', 'new.age', '--yes', ...second)
-      await expectSite(lab, ['before', 'after'], { ...revoked, token: rekeyed.token })
+      // That command line opens no backup of a higher level than its own.
+      await expect(old('restore', 'new.age', '--yes', ...second)).rejects.toThrow('ERR_BACKUP_TOO_NEW')
+      await succeeds(lab, 'h1', ['backup', 'verify', 'new.age', ...second])
+      await old('restore', 'old.age', '--yes', ...second)
+      await expectSite(lab, ['before'], { ...revoked, token: rekeyed.token })
     })
   },
   900_000 * timeFactor,
