@@ -1,6 +1,6 @@
 import { TimeAgreement } from '../../src/agent/features/clock/agreement.ts'
 import { DateRestarts } from '../../src/agent/features/clock/date-restarts.ts'
-import type { RememberedTime } from '../../src/agent/features/clock/memory.ts'
+import type { RememberedTime } from '../../src/agent/features/clock/own-clock.ts'
 import { askedBy, peersIn, roundOf } from '../../src/agent/features/clock/survey.ts'
 import type { K3sObservation, K3sStep } from '../../src/core/k3s/types.ts'
 import type { Plan } from '../plan/plan.ts'

@@ -70,7 +70,7 @@ export class Agent {
     // After an error, only the state on disk can be trusted: the loop stays off until the agent is started again.
     this.#loop = this.#run().catch((error: unknown) => {
       this.#stopping = true
-      this.fail(error)
+      this.#failure.resolve(error)
     })
     await this.#components.network.start((event) => {
       if (this.#components.subnetwork?.isOfScout(event) === true) return
@@ -122,10 +122,6 @@ export class Agent {
   /** Resolves with the error that ended the loop: this process must then end. Without such an error, never resolves. */
   get failure(): Promise<unknown> {
     return this.#failure.promise
-  }
-
-  fail(error: unknown): void {
-    this.#failure.resolve(error)
   }
 
   /** Grows with each turn of the loop and each failed write, which shows a watchdog that the loop is alive. */

@@ -10,7 +10,7 @@ import type { Time } from '../system/time.ts'
 const followMs = 10_000
 
 /** How long a peer is skipped after it was slow or did not respond. */
-const backoffMs = 30_000
+const skipMs = 30_000
 
 /** If a chunk takes longer, other peers are asked too, so that one slow peer does not hold up the whole chain. */
 const slowMs = 5_000
@@ -26,7 +26,6 @@ const roundsMax = { absent: 2, silent: 4, busy: Number.POSITIVE_INFINITY }
 
 type Answer = Uint8Array | 'absent' | 'busy' | 'silent'
 
-/** What `ChunkFetcher` needs. */
 export interface ChunkFetcherInit {
   readonly chunks: Pick<ChunkExchange, 'fetch'>
   /** Peers that may have chunks, in order of preference. */
@@ -90,7 +89,7 @@ export class ChunkFetcher {
         if (typeof answer !== 'string') return answer
         shouldRetry ||= round < roundsMax[answer]
         if (!isSpreading) continue
-        if (answer === 'silent') this.#backoffUntil.set(source, time.now() + backoffMs)
+        if (answer === 'silent') this.#backoffUntil.set(source, time.now() + skipMs)
         if (answer === 'busy') giveUpAt = time.now() + stallMs
         const isFollowed = source === this.#followed?.id && time.now() < this.#followed.until
         if (isFollowed && answer !== 'silent') break
@@ -120,7 +119,7 @@ export class ChunkFetcher {
       if (answered.signal.aborted) break
       const found = other === source ? 'absent' : await this.#request(other, chunk, signal)
       if (typeof found === 'string') continue
-      this.#backoffUntil.set(source, time.now() + backoffMs)
+      this.#backoffUntil.set(source, time.now() + skipMs)
       return found
     }
     return answer

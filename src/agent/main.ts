@@ -110,7 +110,7 @@ async function run(options: AgentOptions, ownConfig: OwnConfig, lifetime: Lifeti
       connected: () => network.peers().flatMap((peer) => (peer.connected ? [peer.id] : [])),
       status: () => agentStatus(context, features.all, conditions),
       signal: ending.signal,
-      restart: () => ending.abort(),
+      restart: (error = 'restart') => ending.abort(error),
     }
     features = await createFeatures(context)
     await serve(context, features, ending, lifetime)
@@ -147,6 +147,7 @@ async function serve(
       notifier.notify({ stopping: true })
       throw failure
     }
+    if (ending.signal.reason instanceof Error) throw ending.signal.reason
     if (!end.aborted)
       return logger.info({ reason: 'StartingAgain' }, 'restarting the agent with a different configuration')
     logger.info({ reason: 'Stopping' }, 'agent stopping; k3s keeps running and the overlay interface is kept')

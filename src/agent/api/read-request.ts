@@ -88,10 +88,10 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       return decoded('releases', () => releasesCodec.read(body, ''))
     },
     'POST /v1/releases/{piece}': async (incoming, { pathname }) => {
-      const piece = pathname.slice(pathname.lastIndexOf('/') + 1)
+      const chunk = pathname.slice(pathname.lastIndexOf('/') + 1)
       const bytes = await readBody(incoming, chunkBytesMax)
-      if (bytes === undefined) throw damagedChunk(piece, 'it is too long')
-      return { piece, bytes }
+      if (bytes === undefined) throw damagedChunk(chunk, 'it is too long')
+      return { piece: chunk, bytes }
     },
   }
 

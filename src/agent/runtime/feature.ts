@@ -41,8 +41,8 @@ export interface Context extends Components, Pick<AgentOptions, 'root' | 'servic
   readonly status: () => NodeStatus
   /** Aborts when the agent stops or restarts. */
   readonly signal: AbortSignal
-  /** Restarts the agent within this process. */
-  readonly restart: () => void
+  /** Restarts the agent within this process. With an error, this start counts as failed. */
+  readonly restart: (error?: unknown) => void
 }
 
 export type Uses<Key extends keyof Context> = Pick<Context, Key>

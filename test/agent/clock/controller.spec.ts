@@ -2,10 +2,10 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { clockAgreed } from '../../../src/agent/features/clock/conditions.ts'
 import { ClockController } from '../../../src/agent/features/clock/controller.ts'
-import type { RememberedTime } from '../../../src/agent/features/clock/memory.ts'
+import type { RememberedTime } from '../../../src/agent/features/clock/own-clock.ts'
 import type { ClockReport } from '../../../src/core/model/time-choice.ts'
 import { realTime } from '../../../src/system/time.ts'
-import { runControllers } from '../../support/controllers.ts'
+import { runControllers, silent } from '../../support/controllers.ts'
 
 const dayMs = 24 * 3_600_000
 const rightMs = Date.UTC(2027, 0, 1)
@@ -52,11 +52,12 @@ function boot(self: string, machine: Machine, stop = new AbortController()): Clo
         return typeof report === 'function' ? report() : report
       },
     },
-    memory: { found: machine.remembered, save: async (time) => void (machine.remembered = time) },
+    remembered: machine.remembered,
+    remember: (time) => void (machine.remembered = time),
     maySet: machine.maySet ?? true,
     peers: () => ({ self, voters, nodes: [...new Set([...voters, ...reports.keys()])] }),
     now: () => Date.now() - rightMs,
-    logger: { warn: () => undefined, debug: () => undefined },
+    logger: silent,
   })
   runControllers([controller], realTime, stop)
   return controller

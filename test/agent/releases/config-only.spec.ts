@@ -59,11 +59,7 @@ async function judge({ site }: OwnConfig, checkHealth: () => ConfigHealth): Prom
   let now = 0
   let outcome = 'stays'
   const restartAgent = (): void => void (outcome = 'restarts')
-  const trial = configTrial(
-    { site, checkHealth, restartAgent },
-    () => now,
-    (error) => expect.unreachable(String(error)),
-  )
+  const trial = configTrial({ site, checkHealth, restartAgent }, () => now)
   while ((await trial.reconcile(onePass)) !== 'done') now += trial.everyMs!
   return `${outcome} after ${now / 1_000} s`
 }

@@ -1,6 +1,5 @@
 import { backoffMs } from '../../../system/backoff.ts'
 
-/** What `Job` needs. */
 export interface JobInit {
   readonly now: () => number
   /** The delay after the first failure. It doubles with each further one, up to eight times that. */

@@ -1,8 +1,8 @@
 import type { ClockReport, TimeChoice } from '../../../core/model/time-choice.ts'
 import { chooseTime, isBinding, isSameTime } from '../../../core/model/time-choice.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { ClockState } from './conditions.ts'
-import type { RememberedTime } from './memory.ts'
-import type { ReadableClock } from './own-clock.ts'
+import type { ReadableClock, RememberedTime } from './own-clock.ts'
 import { OwnClock } from './own-clock.ts'
 import type { ClockPeers, ClockRound } from './survey.ts'
 
@@ -15,8 +15,7 @@ const holdMs = 120_000
 /** A machine without a battery loses this much at a power cut. Certificates begin an hour early, which must cover it. */
 const rememberMs = 600_000
 
-/** What `TimeAgreement` needs. */
-export interface TimeAgreementInit {
+export interface TimeAgreementInit extends Uses<'now'> {
   readonly wall: ReadableClock
   /** What the last run left. */
   readonly remembered: RememberedTime | undefined
@@ -26,8 +25,6 @@ export interface TimeAgreementInit {
   readonly maySet: boolean
   /** Undefined while there is no plan. */
   readonly peers: () => ClockPeers | undefined
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /** The clock must be set back by `offsetMs`. */

@@ -1,4 +1,3 @@
-import type { Logger } from '../../../components/index.ts'
 import type { WallClock } from '../../../core/model/time-ports.ts'
 import { errorText } from '../../../errors/index.ts'
 import type { Controller } from '../../runtime/controller.ts'
@@ -7,15 +6,11 @@ import type { ClockStep, TimeAgreementInit } from './agreement.ts'
 import { TimeAgreement } from './agreement.ts'
 import type { ClockState } from './conditions.ts'
 import { offsetText, sourceTexts } from './conditions.ts'
-import type { TimeMemory } from './memory.ts'
 import { askedBy, roundOf } from './survey.ts'
 
 /** What `ClockController` needs. */
-export interface ClockControllerInit
-  extends Pick<TimeAgreementInit, 'maySet' | 'peers' | 'now'>, Uses<'clocks' | 'time' | 'signal'> {
+interface ClockControllerInit extends TimeAgreementInit, Uses<'clocks' | 'time' | 'signal' | 'logger'> {
   readonly wall: WallClock
-  readonly memory: TimeMemory
-  readonly logger: Pick<Logger, 'warn' | 'debug'>
 }
 
 /** Reads the clocks of the other nodes and sets this machine's, as `TimeAgreement` decides. */
@@ -30,16 +25,9 @@ export class ClockController implements Controller {
   #heldSince: number | undefined
 
   constructor(init: ClockControllerInit) {
-    const { memory, logger, clocks } = init
     this.#init = init
-    this.#agreement = new TimeAgreement({
-      ...init,
-      remembered: memory.found,
-      // A slow disk must not delay k3s. A full one has its own condition.
-      remember: (time) =>
-        void memory.save(time).catch((error: unknown) => logger.debug({ reason: 'Clock' }, errorText(error))),
-    })
-    clocks.serve(() => this.#agreement.report())
+    this.#agreement = new TimeAgreement(init)
+    init.clocks.serve(() => this.#agreement.report())
   }
 
   /** The result of the last comparison. */

@@ -3,6 +3,7 @@ import type { K3sObservation } from '../../../core/k3s/types.ts'
 import type { DateFindings } from '../../../core/model/time-ports.ts'
 import { replaceable } from '../../../core/model/time-ports.ts'
 import { backoffMs } from '../../../system/backoff.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { ClockState } from './conditions.ts'
 
 /** If a restart has not helped, the next one waits this long, and twice as long each time. */
@@ -10,12 +11,9 @@ const retries = { firstMs: 120_000, maxMs: 3_600_000 }
 /** A clock this close to the agreed time judges certificates well enough: they begin an hour early. */
 const usableOffsetMs = 1_800_000
 
-/** What `DateRestarts` needs. */
-export interface DateRestartsInit {
+export interface DateRestartsInit extends Uses<'now'> {
   readonly clock: { readonly state: ClockState }
   readonly wallMs: () => number
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /**

@@ -1,8 +1,10 @@
 import { join } from 'node:path'
+import { clockQualities } from '../../../core/model/time-choice.ts'
+import { JsonCache } from '../../../system/json-cache.ts'
 import { isMachine } from '../../own-config.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { ClockController } from './controller.ts'
-import { openTimeMemory } from './memory.ts'
+import type { RememberedTime } from './own-clock.ts'
 import { peersIn } from './survey.ts'
 import { TimedK3s } from './timed-k3s.ts'
 
@@ -11,10 +13,15 @@ export type ClockFeature = Feature & { readonly clock: ClockController; readonly
 /** Agrees on the time with the other nodes, and makes k3s follow it. */
 export async function clockFeature(context: Context): Promise<ClockFeature> {
   const { wallClock: wall, dateRepair: repair, config, root, glance, self } = context
+  const memory = new JsonCache<RememberedTime>(join(root, config.stateDirectory, 'clock.json'))
+  const found = await memory.load()
   const clock = new ClockController({
     ...context,
     wall,
-    memory: await openTimeMemory(join(root, config.stateDirectory, 'clock.json')),
+    remembered:
+      typeof found?.timeMs === 'number' && clockQualities.includes(found.quality) ? found : undefined,
+    // A slow disk must not delay k3s. A full one has its own condition.
+    remember: (time) => void memory.save(time),
     // On another distribution the clock belongs to its administrator, and to whatever else runs there.
     maySet: config.setClock ?? isMachine(root),
     peers: () => peersIn(glance().chain.newest?.plan, self),

@@ -1,11 +1,13 @@
 import type { ClockReport, TimeChoice } from '../../../core/model/time-choice.ts'
 import { clockToleranceMs, isSameTime } from '../../../core/model/time-choice.ts'
 import type { WallClock } from '../../../core/model/time-ports.ts'
-import type { RememberedTime } from './memory.ts'
 
 const dayMs = 24 * 3_600_000
 /** A machine that seems to have been off for longer asks the others before it starts k3s. */
 const usualAbsenceMs = 30 * dayMs
+
+/** The last time that this node agreed on, and how good its clock was then. */
+export type RememberedTime = Pick<ClockReport, 'timeMs' | 'quality'>
 
 /** A wall clock that is only read. */
 export type ReadableClock = Omit<WallClock, 'set'>

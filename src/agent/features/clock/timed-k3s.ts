@@ -6,6 +6,7 @@ import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { waitFor } from '../../../core/status/condition-log.ts'
 import { errorText } from '../../../errors/index.ts'
 import type { K3sSteps } from '../../local-k3s.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { certificatesValid, clockAgreed } from './conditions.ts'
 import type { ClockController } from './controller.ts'
 import { DateRestarts } from './date-restarts.ts'
@@ -13,15 +14,12 @@ import { DateRestarts } from './date-restarts.ts'
 /** How often the certificates are read, and an invalid serving certificate is retried. */
 const inspectMs = 10_000
 
-/** What `TimedK3s` needs. */
-export interface TimedK3sInit {
+export interface TimedK3sInit extends Uses<'now'> {
   readonly repair: DateRepair
   readonly clock: Pick<ClockController, 'state' | 'beforeK3s' | 'holdsK3sSince'>
   readonly wallMs: () => number
   /** Of the newest plan. */
   readonly planHash: () => string
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
   readonly logger: Pick<Logger, 'warn'>
 }
 

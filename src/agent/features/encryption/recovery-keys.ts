@@ -8,7 +8,8 @@ import { assignmentOf } from '../../../core/model/plan.ts'
 import type { RecoveryRecord } from '../../../core/model/recovery-record.ts'
 import { recoveryRecordsCodec } from '../../../core/model/recovery-record.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
-import { type Time, timeout } from '../../../system/time.ts'
+import { timeout } from '../../../system/time.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { RecordStore } from './record-store.ts'
 import { isGenuine, signRecord } from './record-store.ts'
 
@@ -29,17 +30,13 @@ const resendMs = 3_600_000
 const retryMs = 30_000
 const timeoutMs = 8_000
 
-export interface RecoveryKeysInit {
-  readonly self: NodeId
+export interface RecoveryKeysInit extends Uses<'now' | 'time' | 'connected' | 'self'> {
   readonly store: RecordStore
   readonly port: SiteExchange
   readonly crypto: Pick<Crypto, 'sign' | 'verify'>
   /** Undefined if this node's disk is not encrypted. */
   readonly own: OwnRecoveryKey | undefined
   readonly plan: () => ClusterPlan | undefined
-  readonly connected: () => readonly NodeId[]
-  readonly time: Time
-  readonly now: () => number
 }
 
 /** What a connected peer is known to hold: a serial for each node. */

@@ -11,7 +11,6 @@ import { entryCodec } from './entry.ts'
 export const fileEntriesMax = 500
 export const fileBytesMax: number = 256 * 1_024
 
-/** What `Journal.open` needs. */
 export interface JournalInit {
   readonly directory: string
   readonly self: NodeId

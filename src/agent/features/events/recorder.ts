@@ -20,7 +20,6 @@ import { StatusEvents } from './status-events.ts'
 /** A failure that is logged with every retry is recorded once in this time. */
 const repeatAfterMs = 3_600_000
 
-/** What `Recorder` needs. */
 export interface RecorderInit {
   readonly journal: Pick<Journal, 'entries' | 'add'>
   readonly view: () => NodeView

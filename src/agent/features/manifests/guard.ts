@@ -8,7 +8,6 @@ import type { K3sSteps } from '../../local-k3s.ts'
 import type { ConfigState, Verdict, Versions } from './verdict.ts'
 import { observeVersions, verdictOf } from './verdict.ts'
 
-/** What `ManifestGuard` needs. */
 export interface ManifestGuardInit {
   readonly manifests: Kubernetes['manifests']
   /** The manifests that the running configuration writes. Others are leftovers, or come from commands and people. */

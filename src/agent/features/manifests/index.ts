@@ -1,13 +1,11 @@
 import { join, relative } from 'node:path'
-import { majorityOf } from '../../../core/model/majority.ts'
-import { membersById } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import { rolloutOf } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node.ts'
-import { isNewestKnown } from '../../../core/planner/newest.ts'
 import type { SiteConfig } from '../../../site-config/site-config.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
+import { isUpToDate } from '../nodes/reconciler.ts'
 import { ManifestGuard } from './guard.ts'
 import type { ConfigState } from './verdict.ts'
 
@@ -49,10 +47,8 @@ export async function configStateOf(
 ): Promise<ConfigState> {
   const plan = chain.newest?.plan
   if (plan === undefined) return 'unknown'
-  const { voters, epoch, phase } = plan.header
-  const members = membersById(membership)
-  const heard = voters.filter((id) => id === membership.self || members.get(id)?.liveness === 'alive')
-  const isNewest = heard.length >= majorityOf(voters.length) && isNewestKnown(plan, membership)
+  const { epoch, phase } = plan.header
+  const isNewest = isUpToDate(plan, membership)
   if (isNewest && epoch === 0 && phase !== 'active') return 'bootstrap'
   const { config } = rolloutOf(plan.body)
   if (config === null) return 'unknown'

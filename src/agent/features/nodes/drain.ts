@@ -1,5 +1,6 @@
 import type { DrainReason, KubeNode, KubeNodes, KubePod } from '../../../core/ports.ts'
 import { counted, listed } from '../../../core/status/phrases.ts'
+import type { Uses } from '../../runtime/feature.ts'
 
 /** A drain gives up if the Kubernetes API is unreachable for this long: there may be no server left. */
 const unreachableMsMax = 30_000
@@ -11,14 +12,12 @@ const replicaWaitMsMax = 60_000
 export const drainMsDefault = 300_000
 
 /** What a drain needs. */
-export interface DrainInit {
+export interface DrainInit extends Uses<'now'> {
   readonly nodes: KubeNodes
   /** Name of the node. */
   readonly name: string
   readonly reason: DrainReason
   readonly limitMs: number
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /**

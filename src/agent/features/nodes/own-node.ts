@@ -1,22 +1,18 @@
-import type { Logger } from '../../../components/index.ts'
 import type { LocalAnswer } from '../../../core/effect.ts'
 import { mayLeave } from '../../../core/node/departure.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
 import type { Agent } from '../../agent.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { Drain } from './drain.ts'
 
 /** The caller of `restart` repeats the call. If it stops for this long, the reboot counts as cancelled. */
 const restartHoldMs = 120_000
 
-/** What `OwnNode` needs. */
-export interface OwnNodeInit {
+export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
   readonly agent: Pick<Agent, 'view' | 'request'>
-  readonly logger: Logger
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /** What a drain waits for, or how it ended. */

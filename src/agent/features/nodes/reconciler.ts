@@ -1,4 +1,3 @@
-import type { Logger } from '../../../components/index.ts'
 import { parseAddress } from '../../../core/addresses/ip.ts'
 import { contains, parsePrefix } from '../../../core/addresses/prefix.ts'
 import type { K3sObservation } from '../../../core/k3s/types.ts'
@@ -8,9 +7,9 @@ import type { MembershipView } from '../../../core/model/member.ts'
 import { isWitness, membersById } from '../../../core/model/member.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
-import type { NodeView } from '../../../core/node.ts'
 import { isNewestKnown } from '../../../core/planner/newest.ts'
 import type { KubeNode, KubeNodes } from '../../../core/ports.ts'
+import type { Uses } from '../../runtime/feature.ts'
 
 /** Minimum delay between two passes. A pass over a large cluster takes longer, and so does the delay after it. */
 const reconcileIntervalMs = 15_000
@@ -46,8 +45,7 @@ export function isUpToDate(plan: ClusterPlan, view: MembershipView): boolean {
   const reachable = header.voters.filter(
     (voter) => voter === view.self || members.get(voter)?.liveness === 'alive',
   )
-  const isNewest = isNewestKnown(plan, view)
-  return header.phase === 'active' && isNewest && reachable.length >= majorityOf(header.voters.length)
+  return isNewestKnown(plan, view) && reachable.length >= majorityOf(header.voters.length)
 }
 
 /** What is out of date about a Node object of muster. Others are left alone: their addresses are not of the overlay. */
@@ -85,13 +83,8 @@ export function faultsOf(node: KubeNode, { plan, view, etcd }: ReconcileInput): 
   ]
 }
 
-/** What `NodeReconciler` needs. */
-export interface NodeReconcilerInit {
+export interface NodeReconcilerInit extends Uses<'logger' | 'now' | 'view'> {
   readonly nodes: KubeNodes
-  readonly view: () => NodeView
-  readonly logger: Logger
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /** Keeps the Kubernetes Node objects in line with the plan. Every server with an API runs it; all changes are idempotent. */
@@ -126,7 +119,11 @@ export class NodeReconciler {
     const { self, chain, membership, k3sObservation, own } = this.#init.view()
     const plan = chain.newest?.plan
     const isServing = k3sObservation?.ready === true && !k3sObservation.runsAgent && !isWitness(own)
-    if (plan === undefined || !isServing || assignmentOf(plan.body, self)?.role !== 'control-plane')
+    if (
+      plan?.header.phase !== 'active' ||
+      !isServing ||
+      assignmentOf(plan.body, self)?.role !== 'control-plane'
+    )
       return undefined
     return isUpToDate(plan, membership) ? { plan, view: membership, etcd: k3sObservation.members } : undefined
   }

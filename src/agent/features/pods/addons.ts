@@ -2,6 +2,7 @@ import type { Logger } from '../../../components/index.ts'
 import type { Addon, AddonPod, ReadAddons } from '../../../core/model/pod-ports.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
 import { backoffMs } from '../../../system/backoff.ts'
+import type { Uses } from '../../runtime/feature.ts'
 
 /** Delay between two passes. A pass over a large cluster takes longer, and so does the delay after it. */
 const intervalMs = { min: 10_000, max: 60_000 }
@@ -10,15 +11,12 @@ const backoffFactor = 50
 /** The scheduler may put an evicted pod back where it was, for a reason that is not known here. */
 const evictionBackoff = { firstMs: 30_000, maxMs: 3_600_000 }
 
-/** What `AddonSpreader` needs. */
-export interface AddonSpreaderInit {
+export interface AddonSpreaderInit extends Uses<'now'> {
   readonly addons: ReadAddons
   readonly nodes: Pick<KubeNodes, 'evict'>
   /** Whether this node is a ready server. */
   readonly isActing: () => boolean
   readonly logger: Pick<Logger, 'info'>
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /**

@@ -5,6 +5,7 @@ import type { NodeView } from '../../../core/node.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { podConditions } from '../../../core/status/pods.ts'
 import { errorText } from '../../../errors/index.ts'
+import type { Uses } from '../../runtime/feature.ts'
 
 /** Time between two checks while pods work. Otherwise every tick checks. */
 const intervalMs = 10_000
@@ -19,14 +20,11 @@ const pending: PodFinding = { kind: 'failed', check: 'PodsStart', detail: 'it ha
 
 type View = Pick<NodeView, 'self' | 'own' | 'chain' | 'membership' | 'k3sObservation'>
 
-/** What `PodHealth` needs. */
-export interface PodHealthInit {
+export interface PodHealthInit extends Uses<'now'> {
   readonly probe: ProbePod
   /** `muster.k3s.pod_checks` */
   readonly isEnabled: boolean
   readonly view: () => View
-  /** Milliseconds of a monotonic clock. */
-  readonly now: () => number
 }
 
 /** Checks that this node can start a pod, and that the pod can reach a Service and resolve a name. */

@@ -5,6 +5,7 @@ import type { Condition } from '../../../core/model/condition.ts'
 import { podBaseline, podRegression } from '../../../core/model/readiness.ts'
 import { MusterError } from '../../../errors/index.ts'
 import type { Controller, NextPass } from '../../runtime/controller.ts'
+import type { Context } from '../../runtime/feature.ts'
 
 // Without the muster image, a rollout can still deliver a configuration: only the agent restarts, while k3s and its
 // pods keep running. If the node is less healthy than before, the agent rolls back automatically.
@@ -18,12 +19,10 @@ export interface ConfigHealth {
   readonly conditions?: readonly Condition[]
 }
 
-/** What `configOnlyInstallations` needs. */
 export interface ConfigOnlyInit {
   readonly site: SiteConfig
   readonly checkHealth: () => ConfigHealth
-  /** Restarts the agent within this process. */
-  readonly restartAgent: () => void
+  readonly restartAgent: Context['restart']
 }
 
 /** Installs configurations only. The operating system is managed by something else. */
@@ -53,11 +52,10 @@ export function configOnlyInstallations({ site, checkHealth, restartAgent }: Con
 /** How long the agent must stay healthy, and how long it gets to do so before it rolls back. */
 const [steadyMs, trialTimeoutMs] = [10_000, 300_000]
 
-/** Keeps the configuration on trial, or rolls it back. @param fail ends this start, which rolls it back too */
+/** Keeps the configuration on trial, or rolls it back. An error rolls it back too. */
 export function configTrial(
   { site, checkHealth, restartAgent }: ConfigOnlyInit,
   now: () => number,
-  fail: (error: unknown) => void,
 ): Controller {
   let trial: { readonly baseline: Readonly<Record<string, unknown>>; readonly endsAt: number } | undefined
   let goodSince: number | undefined
@@ -76,7 +74,7 @@ export function configTrial(
     if (!isGood) restartAgent()
     return 'done'
   }
-  return { name: 'config-trial', everyMs: 1_000, reconcile: () => judge().catch(fail) }
+  return { name: 'config-trial', everyMs: 1_000, reconcile: () => judge().catch(restartAgent) }
 }
 
 /** How the node's health has regressed from the baseline; empty if it has not. */

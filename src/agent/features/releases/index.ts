@@ -54,7 +54,7 @@ export async function releasesFeature(
     origin: poller && ((chunk) => poller.fetch(chunk)),
   })
   const intake = new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open)
-  const trial = ownConfig.isTrial && configTrial(configOnly, context.now, (error) => agent.fail(error))
+  const trial = ownConfig.isTrial && configTrial(configOnly, context.now)
   return {
     system,
     controllers: [system, system.check, poller, imageTrial(context), trial].flatMap((one) => one || []),

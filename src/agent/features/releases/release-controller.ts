@@ -1,4 +1,3 @@
-import type { Logger } from '../../../components/index.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import type { ReleaseState, SystemIntent, SystemReport } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
@@ -7,14 +6,13 @@ import type {
   Installations,
   Installed,
   MachineSystem,
-  ChunkExchange,
   PrepareWork,
   Releases,
-  RunProgram,
 } from '../../../core/ports.ts'
 import { errorText, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
 import { type Controller, type NextPass, type Pass, Wakeup } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
 import type { PodHealth } from '../pods/health.ts'
@@ -22,7 +20,7 @@ import { failureOf, reasonOf, retries } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from '../../chunk-fetcher.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
-import { aborted, type Time } from '../../../system/time.ts'
+import { aborted } from '../../../system/time.ts'
 import type { HoldsImageSets } from '../../../components/installations.ts'
 import { isImageSet } from '../../../system/image-set-id.ts'
 
@@ -51,20 +49,15 @@ const drainMsMax: number = drainMsDefault + 60_000
 /** How long a reboot waits for a backup. A cluster that cannot take one may need this very rollout. */
 const backupWaitMsMax: number = 5 * 60_000
 
-/** What `ReleaseController` needs. */
-export interface ReleaseControllerInit extends Pick<ChunkFetcherInit, 'origin'> {
+export interface ReleaseControllerInit
+  extends Pick<ChunkFetcherInit, 'origin'>, Uses<'logger' | 'time' | 'signal' | 'run' | 'chunks'> {
   readonly installations: Installations & HoldsImageSets
-  readonly chunks: ChunkExchange
   /** Drains this node before a reboot. */
   readonly node: Pick<OwnNode, 'restart' | 'stay'>
   /** Transfers etcd leadership to another server before a reboot. */
   readonly distribution?: Pick<Distribution, 'handOver'>
   readonly backups?: { readonly isRolloutWaiting: boolean }
   readonly pods?: Pick<PodHealth, 'watch'>
-  readonly run: RunProgram
-  readonly logger: Logger
-  readonly time: Time
-  readonly signal: AbortSignal
 }
 
 /**

@@ -6,7 +6,8 @@ import type { Instant, NodeId } from '../../../core/model/ids.ts'
 import { membersById } from '../../../core/model/member.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
 import type { NodeView } from '../../../core/node.ts'
-import { type Time, timeout } from '../../../system/time.ts'
+import { timeout } from '../../../system/time.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { makesReports } from './present-site.ts'
 import type { Question, Request } from './wire.ts'
 import { hopsMax, requestCodec, responseCodec } from './wire.ts'
@@ -20,12 +21,9 @@ const allowance = { perSecond: 20, burst: 400, bytes: 16 * 1_024 }
 /** Why there is no answer. */
 export type NoAnswer = 'silent' | 'unsupported' | 'refused'
 
-/** What `Exchange` needs. */
-export interface ExchangeInit {
+export interface ExchangeInit extends Uses<'view' | 'time'> {
   readonly port: SiteExchange
   readonly crypto: Pick<Crypto, 'sign' | 'verify'>
-  readonly time: Time
-  readonly view: () => NodeView
   /** This node's answer to a question. */
   readonly answer: (question: Question) => Promise<object>
 }

@@ -13,9 +13,9 @@ import type { Crypto } from '../../../core/model/crypto.ts'
 import type { Instant, NodeId } from '../../../core/model/ids.ts'
 import type { MachineProtection } from '../../../core/model/protection.ts'
 import type { SiteExchange } from '../../../core/model/site-ports.ts'
-import type { NodeView } from '../../../core/node.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
-import { later, type Time, within } from '../../../system/time.ts'
+import { later, within } from '../../../system/time.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { Entry } from '../events/entry.ts'
 import { runOf } from '../events/recorder.ts'
 import { Exchange } from './exchange.ts'
@@ -38,12 +38,9 @@ const reuseMs = { report: 500, support: 5_000 }
 /** Of the events in one response. */
 const entryBytesMax = 512 * 1_024
 
-/** What `SiteObserver` needs. */
-export interface SiteObserverInit {
+export interface SiteObserverInit extends Uses<'view' | 'time' | 'status'> {
   readonly port: SiteExchange
   readonly crypto: Pick<Crypto, 'sign' | 'verify'>
-  readonly view: () => NodeView
-  readonly status: () => NodeStatus
   readonly usage: () => MachineUsage | null
   readonly protection?: () => MachineProtection | undefined
   /** This node's events. The same list as long as there is no new one. */
@@ -51,7 +48,6 @@ export interface SiteObserverInit {
   readonly support: () => Promise<SupportFiles>
   /** Takes secrets out of a text. */
   readonly scrub: (text: string) => string
-  readonly time: Time
 }
 
 /** Shows the whole site from this node, and this node to the others. It sends nothing unless one of its methods is called. */

@@ -54,24 +54,22 @@ function scrubbed(text: string, secrets: readonly string[]): string {
 function withoutKnown(text: string, secret: string): string {
   const start = secret.slice(0, secretLengthMin)
   if (!text.includes(start)) return text
-  const pieces = text.replaceAll(secret, '(hidden)').split('…')
-  return pieces
-    .map((piece, index) => {
-      const at = index === pieces.length - 1 ? -1 : piece.lastIndexOf(start)
-      return at >= 0 && secret.startsWith(piece.slice(at)) ? `${piece.slice(0, at)}(hidden)` : piece
+  const parts = text.replaceAll(secret, '(hidden)').split('…')
+  return parts
+    .map((part, index) => {
+      const at = index === parts.length - 1 ? -1 : part.lastIndexOf(start)
+      return at >= 0 && secret.startsWith(part.slice(at)) ? `${part.slice(0, at)}(hidden)` : part
     })
     .join('…')
 }
 
 /** A log may begin or end within a key. `LS0tLS1CRUdJTi` is `-----BEGIN` in base64, as a kubeconfig has it. */
 function withoutPrivateKeys(text: string): string {
-  const pieces = text
+  const parts = text
     .replaceAll(/LS0tLS1CRUdJTi[A-Za-z0-9+/=]+/g, '(hidden)')
     .replaceAll(/(-----BEGIN [A-Z ]*PRIVATE KEY-----)[^]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, '$1…')
     .split(/(?=-----END [A-Z ]*PRIVATE KEY-----)/)
-  return pieces
-    .map((piece, index) => (index === pieces.length - 1 ? piece : withoutLastKeyLines(piece)))
-    .join('')
+  return parts.map((part, index) => (index === parts.length - 1 ? part : withoutLastKeyLines(part))).join('')
 }
 
 /** Hides the words in base64 that end the last lines. Only the last line of a key is short. */

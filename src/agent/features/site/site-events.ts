@@ -20,7 +20,6 @@ const limitDefault = 1_000
 const limitMax = 5_000
 const plansMax = 200
 
-/** What `SiteEvents` needs. */
 export interface SiteEventsInit {
   readonly view: () => NodeView
   readonly timeMs: () => number
