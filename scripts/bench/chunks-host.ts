@@ -37,14 +37,14 @@ const pieces = new Map(
     return [createHash('sha256').update(bytes).digest('hex'), bytes] as const
   }),
 )
-network.pieces.serve(async (piece) => pieces.get(piece))
+network.chunks.serve(async (piece) => pieces.get(piece))
 
 process.on('SIGUSR2', () => {
   const ids = [...pieces.keys()]
   const { signal } = new AbortController()
   let bytes = 0
   const get = async (next: number): Promise<void> => {
-    const piece = await network.pieces.fetch(networks[index - 1]!.self, ids[next % ids.length]!, signal)
+    const piece = await network.chunks.fetch(networks[index - 1]!.self, ids[next % ids.length]!, signal)
     bytes += piece.length
     return get(next + fetchesAtOnce)
   }

@@ -18,9 +18,9 @@ export async function createNode(
   { config, token, keys, logger }: Uses<'config' | 'token' | 'keys' | 'logger'>,
 ): Promise<ClusterNode> {
   // A failing disk does not prevent the start.
-  const running = await components.installations
-    ?.running?.()
-    .catch((error: unknown) => void logger.warn({ reason: 'SystemUnseen' }, errorText(error)))
+  const running = await components.installations?.running?.().catch((error: unknown): undefined => {
+    logger.warn({ reason: 'SystemUnseen' }, errorText(error))
+  })
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,

@@ -360,7 +360,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       publicDht: outreach.publicDht,
       kubernetes: createKubernetes(root, config),
       installations: await installationsOf(init),
-      chunks: network.pieces,
+      chunks: network.chunks,
       registry: (imageKeys, signal) => publishedImages(root, imageKeys, signal),
       startBootServer: async (job, onMachine) =>
         (await import('./netboot.ts')).startBootProcess(root, job, onMachine),

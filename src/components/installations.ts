@@ -66,8 +66,8 @@ export async function createInstallations({
       restart,
       say,
     }),
-    readPiece: async (piece) =>
-      (await config.readPiece(piece)) ?? (await chunkSource.read(piece)) ?? imageSets.read(piece),
+    readChunk: async (chunk) =>
+      (await config.readChunk(chunk)) ?? (await chunkSource.read(chunk)) ?? imageSets.read(chunk),
     imageSets,
     running: () => runningOn(root, installer),
   }

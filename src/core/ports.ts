@@ -372,7 +372,7 @@ export interface Installations {
   /** Makes the prepared releases boot next, on trial, and reboots. Rejects only if the boot order is unchanged. */
   restart(releases: Releases): Promise<void>
   /** A chunk that this machine has, from the running or a prepared release. */
-  readPiece(chunk: Hash): Promise<Uint8Array | undefined>
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined>
 }
 
 /** Port: chunks of releases, from machine to machine. A chunk is named by the SHA-256 of its bytes. */

@@ -114,10 +114,10 @@ it('an image goes from pieces into the free slot, and the machine restarts into 
   expect(await installations.running!()).toMatchObject({ version: '1', imageId: one.manifest.imageId })
   // Others get it here.
   for (const piece of fetched)
-    expect(Buffer.from((await installations.readPiece(piece))!).equals((await offered.read(piece))!)).toBe(
+    expect(Buffer.from((await installations.readChunk(piece))!).equals((await offered.read(piece))!)).toBe(
       true,
     )
-  expect(await installations.readPiece('0'.repeat(64))).toBeUndefined()
+  expect(await installations.readChunk('0'.repeat(64))).toBeUndefined()
   // Without its agent, nobody knows how healthy it is: the next image could not be judged.
   await expect((await open('nobody.sock')).restart(releases)).rejects.toMatchObject({
     code: 'ERR_RELEASE_NOT_READY',
@@ -166,7 +166,7 @@ it('a configuration starts with the image of the same order, and with no other',
   await installations.prepare(releases, workFrom({ read }).work)
   expect(await installations.look(releases)).toEqual({ state: 'ready', detail: '' })
   for (const [piece, bytes] of config.pieces)
-    expect(Buffer.from((await installations.readPiece(piece))!).equals(bytes)).toBe(true)
+    expect(Buffer.from((await installations.readChunk(piece))!).equals(bytes)).toBe(true)
   void installations.restart(releases)
   await vi.waitFor(() => expect(restarts()).toBe('reboot\n'), { timeout: 30_000 })
   const site = siteConfigOfMachine(root)

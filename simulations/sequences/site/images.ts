@@ -77,7 +77,7 @@ export function installationsOf(machine: Machine): Installations {
       isOnTrial: async () => machine.isOnTrial,
       say: () => undefined,
     }),
-    readPiece: async (chunk) => chunkOf([slots.running, slots.spare], chunk) ?? config.readPiece(chunk),
+    readChunk: async (chunk) => chunkOf([slots.running, slots.spare], chunk) ?? config.readChunk(chunk),
     running: async () => ({
       version: slots.running,
       imageId: imageOf(slots.running).id,

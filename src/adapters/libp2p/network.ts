@@ -88,7 +88,7 @@ export async function createNetwork(
 ): Promise<
   Network &
     NetworkHooks & {
-      readonly pieces: ChunkExchange
+      readonly chunks: ChunkExchange
       readonly clocks: ClockExchange
       readonly site: SiteExchange
       readonly recoveryKeys: SiteExchange
@@ -105,7 +105,7 @@ export async function createNetwork(
  */
 class Libp2pNetwork implements Network, NetworkHooks {
   readonly self: NodeId
-  readonly pieces: Libp2pChunks
+  readonly chunks: Libp2pChunks
   readonly clocks: Libp2pClocks
   readonly site: Libp2pSite
   readonly recoveryKeys: Libp2pSite
@@ -139,7 +139,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.#limits = { ...defaultLimits, ...init.limits }
     this.#own = new OwnLinks(init)
     this.#gater = new ConnectionGater(init)
-    this.pieces = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
+    this.chunks = new Libp2pChunks({ limits: this.#limits.pieces, gater: this.#gater })
     this.clocks = new Libp2pClocks(this.#gater)
     this.site = new Libp2pSite(this.#gater)
     this.recoveryKeys = new Libp2pSite(this.#gater, recoveryKeysProtocol)
@@ -244,7 +244,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     await libp2p.handle(linkProtocol, (stream, connection) => this.#setup.answer(connection, stream), {
       maxInboundStreams: 2,
     })
-    await this.pieces.start(libp2p)
+    await this.chunks.start(libp2p)
     await this.clocks.start(libp2p)
     await this.site.start(libp2p)
     await this.recoveryKeys.start(libp2p)

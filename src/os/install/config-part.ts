@@ -48,7 +48,7 @@ export class ConfigPart implements ReleasePart {
   }
 
   /** A chunk of the configuration that runs, or of the one that is staged. */
-  readPiece = (piece: Hash): Promise<Uint8Array | undefined> => readConfigChunk(this.#init.site, piece)
+  readChunk = (chunk: Hash): Promise<Uint8Array | undefined> => readConfigChunk(this.#init.site, chunk)
 }
 
 /** The configuration part of a node that runs the muster image. */

@@ -38,7 +38,7 @@ const statePrecedence: readonly ReleaseState[] = [
 ]
 
 /** Treats an image and a configuration as one release that a node stages and reboots into. */
-export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, 'readPiece'> {
+export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, 'readChunk'> {
   const wanted = (releases: Releases): readonly { readonly part: ReleasePart; readonly release: Release }[] =>
     (['image', 'config'] as const).flatMap((kind) => {
       const release = releases[kind]

@@ -11,7 +11,7 @@ for (const { name, run } of chunkExchangeSuite) {
     await run({
       async start(machines, strangers) {
         site = await startSite(machines, strangers, { clientsMax: 2, slotHoldMs: 500, waitMs: 800 })
-        return site.map(({ self: id, pieces }) => ({ id, pieces }))
+        return site.map(({ self: id, chunks: pieces }) => ({ id, pieces }))
       },
     })
   } catch (error) {

@@ -16,13 +16,13 @@ it.each([
   async (_, release, expected, served) => {
     const calls: string[] = []
     const note = (name: string) => async (): Promise<void> => void calls.push(name)
-    const readers: Installations['readPiece'][] = []
+    const readers: Installations['readChunk'][] = []
     const controller = new ReleaseController({
       installations: {
         look: async () => ({ state: 'done', detail: '' }),
         prepare: note('prepare'),
         restart: note('restart'),
-        readPiece: async () => undefined,
+        readChunk: async () => undefined,
         imageSets: { seed: note('seed'), keep: note('keep') },
       },
       chunks: { serve: (read) => void readers.push(read), fetch: async () => 'absent' },

@@ -163,7 +163,7 @@ export class Rig implements Installations, ChunkExchange {
     this.disk.isProven = false
   }
 
-  async readPiece(): Promise<Uint8Array | undefined> {
+  async readChunk(): Promise<Uint8Array | undefined> {
     return undefined
   }
 

@@ -41,7 +41,7 @@ it('goes from one machine to the next, and is tried with the image that starts',
   await first.part.prepare(release, fromOperator)
   await second.part.prepare(
     release,
-    work(async (piece) => (await first.part.readPiece(piece))!),
+    work(async (piece) => (await first.part.readChunk(piece))!),
   )
   expect(await second.part.look(release)).toMatchObject({ state: 'ready' })
   await second.part.start(release)
@@ -54,8 +54,8 @@ it('goes from one machine to the next, and is tried with the image that starts',
   await second.site.conclude({ end: 'good', awaited: '' })
   expect(await second.part.look(release)).toMatchObject({ state: 'done' })
   expect(await second.part.isOnTrial()).toBe(false)
-  expect(await second.part.readPiece(release.pieces)).toEqual(pieces.get(release.pieces))
-  expect(await second.part.readPiece('0'.repeat(64))).toBeUndefined()
+  expect(await second.part.readChunk(release.pieces)).toEqual(pieces.get(release.pieces))
+  expect(await second.part.readChunk('0'.repeat(64))).toBeUndefined()
 })
 
 it('is not tried where no image would start', async () => {

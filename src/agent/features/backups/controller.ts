@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto'
 import type { BackupItem } from '../../../api/resources.ts'
 import type { BackupFiles, StoredBackup } from '../../../components/backups.ts'
 import { FileCheck } from '../../../components/backups.ts'
-import type { Logger } from '../../../components/index.ts'
 import { whyNone } from '../../../core/status/backups.ts'
 import type { BackupManifest } from '../../../core/backups/manifest.ts'
 import { backupToCopy, copyRequest } from '../../../core/backups/placement.ts'
@@ -11,15 +10,16 @@ import { isRolloutWaiting, requestProgress } from '../../../core/backups/schedul
 import type { ShownBackups } from '../../../core/backups/shown.ts'
 import type { K3sSecrets } from '../../../core/k3s/types.ts'
 import { accessOf } from '../../../core/model/access.ts'
-import type { Hash, NodeId } from '../../../core/model/ids.ts'
+import type { Hash } from '../../../core/model/ids.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type { AsideSource, Backups, ChunkExchange, Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { type Time, within } from '../../../system/time.ts'
+import { within } from '../../../system/time.ts'
 import type { Controller } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import { Holdings } from './holdings.ts'
 import { Job } from './job.ts'
 import type { SealerInit } from './sealer.ts'
@@ -41,19 +41,14 @@ const fullMs: number = 30 * 60_000
 /** How long a request for a backup may go without any server working on it. */
 const unservedMs: number = 3 * 60_000
 
-export interface BackupControllerInit extends Pick<
-  SealerInit,
-  'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'
-> {
+export interface BackupControllerInit
+  extends
+    Pick<SealerInit, 'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'>,
+    Uses<'logger' | 'time' | 'signal' | 'connected' | 'chunks'> {
   readonly files: BackupFiles
   readonly distribution: Pick<Distribution, 'snapshot' | 'rehearse'>
-  readonly chunks: ChunkExchange
-  readonly connected: () => readonly NodeId[]
   /** Puts this into the node's record. */
   readonly show: (shown: ShownBackups) => void
-  readonly logger: Logger
-  readonly time: Time
-  readonly signal: AbortSignal
 }
 
 /**

@@ -18,9 +18,9 @@ import { rolloutOf } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { AsideSource, Distribution, Store } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { Time } from '../../../system/time.ts'
+import type { Uses } from '../../runtime/feature.ts'
 
-export interface SealerInit {
+export interface SealerInit extends Uses<'time' | 'crypto'> {
   readonly files: Pick<BackupFiles, 'seal'>
   readonly distribution: Pick<Distribution, 'snapshot'>
   /** Has the passwords of k3s. */
@@ -28,8 +28,6 @@ export interface SealerInit {
   readonly siteConfig: () => Promise<string | undefined>
   readonly recoveryKeys?: () => readonly RecoveryRecord[]
   readonly view: () => NodeGlance
-  readonly time: Time
-  readonly crypto: Crypto
 }
 
 type Sealed = Awaited<ReturnType<BackupFiles['seal']>>

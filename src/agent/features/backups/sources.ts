@@ -4,7 +4,6 @@ import { decodeCatalogue, isPlausible } from '../../../core/backups/catalogue.ts
 import type { KnownBackup } from '../../../core/backups/manifest.ts'
 import { newestFirst, verifiedManifest } from '../../../core/backups/manifest.ts'
 import { shownBackups } from '../../../core/backups/shown.ts'
-import type { Crypto } from '../../../core/model/crypto.ts'
 import { historyOf } from '../../../core/model/epoch.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
 import { sortedIds } from '../../../core/model/ids.ts'
@@ -12,20 +11,18 @@ import type { MemberRecord } from '../../../core/model/member.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { ChunkExchange } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { type Time, timeout } from '../../../system/time.ts'
+import { timeout } from '../../../system/time.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 
 /** How long a peer may take to send its catalogue. */
 const catalogueMs = 6_000
 
-export interface SourcesInit {
+export interface SourcesInit extends Uses<'time' | 'crypto' | 'connected'> {
   readonly holdings: Holdings
   readonly chunks: Pick<ChunkExchange, 'fetch'>
   readonly view: () => NodeGlance
-  readonly connected: () => readonly NodeId[]
-  readonly crypto: Crypto
-  readonly time: Time
 }
 
 /** Reads backups from this node or from its peers. It needs no quorum of any kind. */

@@ -1,5 +1,4 @@
 import type { BackupFiles, StoredBackup } from '../../../components/backups.ts'
-import type { Logger } from '../../../components/index.ts'
 import type { RetentionContext } from '../../../core/backups/retention.ts'
 import type { BackupReason, ScheduleInput } from '../../../core/backups/schedule.ts'
 import {
@@ -11,6 +10,7 @@ import {
 } from '../../../core/backups/schedule.ts'
 import type { ShownBackups } from '../../../core/backups/shown.ts'
 import { faultText } from '../../../core/backups/shown.ts'
+import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 import { Job } from './job.ts'
 import type { Sealer } from './sealer.ts'
@@ -22,16 +22,13 @@ export interface Situation extends ScheduleInput {
   readonly context: RetentionContext
 }
 
-export interface TakerInit {
+export interface TakerInit extends Uses<'logger' | 'now' | 'signal'> {
   readonly sealer: Pick<Sealer, 'take'>
   readonly holdings: Holdings
   readonly trials: Pick<Trials, 'run'>
   readonly files: Pick<BackupFiles, 'store' | 'copyOffsite'>
   /** Undefined unless the cluster is active. */
   readonly situation: () => Situation | undefined
-  readonly now: () => number
-  readonly signal: AbortSignal
-  readonly logger: Logger
 }
 
 /** With one server, only some of the scheduled backups go off-site. */

@@ -45,7 +45,7 @@ export function configOnlyInstallations({ site, checkHealth, restartAgent }: Con
       await site.tryNext('', { peers: peers.join(','), k3sReady, ...podBaseline(conditions) })
       restartAgent()
     },
-    readPiece: (chunk) => readConfigChunk(site, chunk),
+    readChunk: (chunk) => readConfigChunk(site, chunk),
   }
 }
 

@@ -174,7 +174,7 @@ export class ReleaseController implements MachineSystem, Controller {
   /** A chunk for a peer. The node that polls a channel downloads those of another architecture on demand. */
   async #read(chunk: Hash): Promise<Uint8Array | undefined> {
     const { installations, origin, logger } = this.#init
-    const stored = await installations.readPiece(chunk)
+    const stored = await installations.readChunk(chunk)
     if (stored !== undefined || !isImageSet(this.#intent?.image?.id)) return stored
     const pulled = await origin?.(chunk)
     if (pulled !== undefined)
