@@ -34,7 +34,7 @@ groups:
           severity: warning
         annotations:
           summary: A node cannot reach another one.
-          description: Run `muster status --site`.
+          description: Run `muster status --all`.
       - alert: MusterNoQuorum
         expr: muster_voters_alive < muster_voters_needed
         for: 5m

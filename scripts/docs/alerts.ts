@@ -45,7 +45,7 @@ export const alerts: readonly Alert[] = [
     for: '10m',
     severity: 'warning',
     summary: 'A node cannot reach another one.',
-    action: 'Run `muster status --site`.',
+    action: 'Run `muster status --all`.',
   },
   {
     alert: 'MusterNoQuorum',

@@ -81,7 +81,7 @@ The keys for the machine itself (\`users\`, \`ssh_authorized_keys\`, \`ssh_pwaut
 \`runcmd\`, \`stages\`, \`install\`, \`upgrade\`, \`reset\`, \`bundles\`, …) are validated just as strictly. A machine that runs a
 muster image applies the first nine; [machine.md](machine.md) explains when and how, and covers the cloud-init keys.
 \`muster config validate\` does a dry run for such a machine and reports the users, files and commands that it would skip.
-The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster reset\` instead.
+The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster machine reset\` instead.
 On any other OS, the agent ignores all of these keys and warns about them.
 
 Unsupported \`install\` options (\`grub_options\`, \`bundles\`, …) are errors in

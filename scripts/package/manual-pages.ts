@@ -9,7 +9,11 @@ export function manualPages(sections: readonly Section[], version: string): Read
   const commands = sections.flatMap((section) => section.commands)
   return new Map([
     ['muster', overviewPage(sections, version)],
-    ...commands.map((command) => [nameOf(command), commandPage(command, version)] as const),
+    ...commands.flatMap((command) =>
+      [command.path, ...(command.aliases ?? [])].map(
+        (path) => [nameOf({ ...command, path }), commandPage(command, version)] as const,
+      ),
+    ),
   ])
 }
 

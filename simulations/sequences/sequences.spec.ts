@@ -9,13 +9,13 @@ import { commandOperations, leftOut } from './operations/names.ts'
 import { Player, report } from './player.ts'
 
 test('every command is in the sequences, or is left out for a reason', () => {
-  const names = commands.map(({ path }) => path.join(' '))
+  const names = commands.map(({ path, aliases = [] }) => [path, ...aliases].map((words) => words.join(' ')))
   const listed = [
     ...commandOperations.map((name) => name.split(',')[0]!),
     ...Object.values(leftOut).flatMap((list) => list.split(/,\s+/)),
   ]
-  const matches = (entry: string, name: string): boolean =>
-    new RegExp(`^${entry.replace('*', '.*')}$`).test(name)
+  const matches = (entry: string, spellings: readonly string[]): boolean =>
+    spellings.some((name) => new RegExp(`^${entry.replace('*', '.*')}$`).test(name))
   expect(names.filter((name) => !listed.some((entry) => matches(entry, name)))).toEqual([])
   expect(listed.filter((entry) => !names.some((name) => matches(entry, name)))).toEqual([])
 })

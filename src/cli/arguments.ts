@@ -21,6 +21,15 @@ export function flagsOf(command: Command): Readonly<Record<string, Flag>> {
   return { ...command.flags, ...(command.subject && { host }), help: helpFlag }
 }
 
+/** Every name of a command's flags, with the flag and its key. */
+export function spellingsOf(command: Command): ReadonlyMap<string, Flag & { readonly key: string }> {
+  return new Map(
+    Object.entries(flagsOf(command)).flatMap(([key, flag]) =>
+      [...(flag.aliases ?? []), key].map((name) => [name, { ...flag, key }] as const),
+    ),
+  )
+}
+
 /**
  * Takes each `--host` out of a command line: it may stand before the command or anywhere after it, up to a `--`. Throws
  * ERR_USAGE.
@@ -85,9 +94,9 @@ export function parseCommand(
   argv: readonly string[],
   commands: readonly Command[] = [],
 ): ParsedCommand {
-  const flags = flagsOf(command)
+  const flags = spellingsOf(command)
   const options = Object.fromEntries(
-    Object.entries(flags).map(([name, flag]) => [
+    [...flags].map(([name, flag]) => [
       name,
       { type: flag.type, multiple: true, ...(flag.short === undefined ? {} : { short: flag.short }) },
     ]),
@@ -104,11 +113,11 @@ export function parseCommand(
   for (const token of tokens) {
     if (token.kind === 'positional') words.push(token.value)
     if (token.kind !== 'option') continue
-    const flag = Object.hasOwn(flags, token.name) ? flags[token.name] : undefined
+    const flag = flags.get(token.name)
     if (flag === undefined) {
-      const candidates = Object.keys(flags).map((name) => `--${name}`)
+      const candidates = [...flags.keys()].map((name) => `--${name}`)
       const isProgram = command.positionals?.at(-1)?.program === true
-      const isJson = token.name === 'json' && flags['output'] !== undefined
+      const isJson = token.name === 'json' && flags.has('output')
       const advice = isJson
         ? '; did you mean `-o json`?'
         : isProgram
@@ -120,14 +129,14 @@ export function parseCommand(
     if (value === undefined) throw usage(`${token.rawName} needs a value (${flag.value ?? 'TEXT'})`)
     if (flag.type === 'boolean' && token.value !== undefined) throw usage(`${token.rawName} takes no value`)
     checkChoice(token.rawName, value, flag.choices)
-    const given = values.get(token.name) ?? []
+    const given = values.get(flag.key) ?? []
     if (given.length > 0 && flag.type === 'string' && flag.multiple !== true) {
       throw usage(`${token.rawName} is given twice`)
     }
-    values.set(token.name, [...given, value])
+    values.set(flag.key, [...given, value])
   }
-  for (const [name, flag] of Object.entries(flags)) {
-    if (flag.default !== undefined && !values.has(name)) values.set(name, [flag.default])
+  for (const flag of flags.values()) {
+    if (flag.default !== undefined && !values.has(flag.key)) values.set(flag.key, [flag.default])
   }
   if (!values.has('help')) checkWords(command, words, commands)
   return { command, words, flags: new FlagValues(values) }

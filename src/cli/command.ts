@@ -10,6 +10,8 @@ export interface Flag {
   /** Name of the value in the help, for example `N`; strings only. */
   readonly value?: string
   readonly short?: string
+  /** Clearer names, which the help shows first. The code reads the flag by its key, which every release accepts. */
+  readonly aliases?: readonly string[]
   readonly choices?: readonly string[]
   readonly default?: string
   readonly multiple?: boolean
@@ -49,7 +51,7 @@ export interface Command {
   readonly agentFlag?: string
   /** `--host` may be repeated. */
   readonly takesHosts?: true
-  /** Other names, for example those of Kairos. */
+  /** Other names: of earlier releases, or of Kairos. A remote machine gets the first, so every release must know it. */
   readonly aliases?: readonly (readonly string[])[]
   /** Only muster itself calls it. It works and has its own help, but no list of commands shows it. */
   readonly hidden?: true

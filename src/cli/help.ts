@@ -22,37 +22,35 @@ Inspect the cluster:
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
-  upgrade       Roll out a new image to every node, or upgrade this machine
-  rollout       Show, pause, resume or abort a rollout
+  rollout       Roll out an image to every node; show, pause, resume or abort it
+  config        Create, validate, show or roll out the configuration
   spec, start   Change cluster-wide settings; bootstrap without missing nodes
-  leave, remove Drain this node and remove it; remove a dead node
-  backup        Save a backup of the cluster to a file; list or verify backups
-  restore       Restore the cluster from a backup file
-  recover, heal Recover from a lost majority; reunite two clusters
 
-Control access:
-  access, admit Show the admission policy, pending nodes and bans; admit nodes
-  rekey         Replace all keys after a server was stolen
-  recovery-key  Print the key that unlocks a node's encrypted disk
-  ban, unblock  Ban nodes permanently; unblock their addresses
+Manage nodes and access:
+  node          Admit, remove or ban nodes; make this node leave
+  access        Show the admission policy, pending nodes and bans
   admission     Set the admission policy
   voucher       Create a voucher that lets machines join unattended
   operator      Add or remove an operator key
 
+Back up and recover:
+  backup        Save a backup of the cluster to a file; list or verify backups
+  restore       Restore the cluster from a backup file
+  recover, heal Recover from a lost majority; reunite two clusters
+  rekey         Replace all keys after a server was stolen
+  recovery-key  Print the key that unlocks a node's encrypted disk
+
 Set up a site:
-  config        Create, validate, show or roll out the configuration
   token, key    Create, show or rotate the network token; manage operator keys
   image         Build or inspect the OS image and its ISO; make Secure Boot keys
   netboot       Install machines over the network, from an ISO or from a node
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 
 Manage this machine:
+  machine       Show its boot, images and disks; roll it back or reset it
   install       Install the OS to a disk
-  slots         List the installed images
-  rollback      Go back to the previous image
-  reset         Delete data, the identity or the whole installation
+  upgrade       Upgrade only this machine
   health        Check whether this boot is healthy
-  machine       Show how this machine booted, and whether it is encrypted
   agent         Run the agent in the foreground
 
 Other commands: connect, identity, relay, support, version, completion.
@@ -136,7 +134,7 @@ function placeholder(positional: Positional): string {
 /** A flag as it is written, with the name of its value. */
 export function spell(name: string, flag: Flag): string {
   const short = flag.short === undefined ? '    ' : `-${flag.short}, `
-  return `${short}--${name}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
+  return `${short}--${[...(flag.aliases ?? []), name].join(', --')}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
 }
 
 /** What a flag does, its choices and its default. */

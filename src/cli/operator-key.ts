@@ -19,6 +19,7 @@ export const passphraseFlag: Readonly<Record<'passphrase-file', Flag>> = {
 /** Flags of every command that signs a request. */
 export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
   key: {
+    aliases: ['operator-key'],
     type: 'string',
     value: 'FILE',
     summary: 'the operator key, from `muster config init` or `muster token new`',
@@ -26,10 +27,11 @@ export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
   ...passphraseFlag,
 }
 
-/** The path in `--key`. Throws ERR_USAGE if there is none. */
+/** The path in `--operator-key`. Throws ERR_USAGE if there is none. */
 export function operatorKeyPath({ flags }: Invocation): string {
   const path = flags.text('key')
-  if (path === undefined) throw usage('this request must be signed: pass the operator key with --key FILE')
+  if (path === undefined)
+    throw usage('this request must be signed: pass the operator key with --operator-key FILE')
   return path
 }
 

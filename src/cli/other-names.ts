@@ -17,14 +17,13 @@ const otherNames: Readonly<Record<string, string>> = {
   logs: '`journalctl -u muster` shows the log, and `muster lab logs` the logs of a lab',
   ls: listsNodes,
   members: listsNodes,
-  node: listsNodes,
   nodes: listsNodes,
   peers: '`muster get peers` lists the connections',
   ps: listsNodes,
   restart: '`systemctl restart muster` restarts the agent; k3s keeps running',
   server: '`muster agent` runs on every machine, and muster chooses the servers',
   uninstall:
-    '`muster leave` removes this node from its cluster; docs/operating.md explains how to uninstall muster',
+    '`muster node leave` removes this node from its cluster; docs/operating.md explains how to uninstall muster',
   up: '`muster lab up` starts a cluster on this computer',
 }
 

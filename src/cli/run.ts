@@ -40,7 +40,8 @@ export async function runCommandLine(
     if (host === undefined) return await runCommand(invocation)
     if (subjectOf(found.command, flags) === 'agent') return await runCommand({ ...invocation, host })
     const { runRemote } = await import('./remote.ts')
-    return await runRemote(host, invocation, words)
+    const { path, aliases } = found.command
+    return await runRemote(host, invocation, [...(aliases?.[0] ?? path), ...found.rest])
   } catch (error) {
     return report(error, terminal, commandName)
   }

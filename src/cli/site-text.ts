@@ -56,7 +56,7 @@ const nodeColumns: readonly Column<SiteNode>[] = [
   },
 ]
 
-/** The text of `muster status --site`. */
+/** The text of `muster status --all`. */
 export function siteText(site: SiteResource, view: TableView): string {
   const { plan, quorum, rollout, backups, pending } = site
   const line = (text: string): string => `${folded(text, view.width, 10)}\n`

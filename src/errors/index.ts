@@ -70,7 +70,7 @@ const catalogue = {
   },
   ERR_CONFIG_LEVEL: {
     message: 'Not all nodes support configuration rollouts: an older muster runs on {names}.',
-    hint: 'Upgrade all nodes first with `muster upgrade --site SOURCE --key FILE`. No rollout was started.',
+    hint: 'Upgrade all nodes first with `muster rollout start --image SOURCE --operator-key FILE`. No rollout was started.',
     exitCode: 1,
   },
   ERR_SCENARIO_INVALID: {
@@ -131,13 +131,13 @@ const catalogue = {
   ERR_OPERATOR_SELF: {
     message:
       'An operator key cannot remove itself: if none of the remaining keys worked, you would be locked out of the cluster.',
-    hint: 'Sign with one of the remaining keys: `muster operator remove {key} --key OTHER-KEY`.',
+    hint: 'Sign with one of the remaining keys: `muster operator remove {key} --operator-key OTHER-KEY`.',
     exitCode: 1,
   },
   ERR_NOT_TOKEN_KEY: {
     message:
       "This requires the operator key named in the site's token ({key}…): a new node trusts no other key until it has joined.",
-    hint: 'Sign with that key. If it is lost, remove it first with `muster operator remove {key} --key FILE`; the token then names another key.',
+    hint: 'Sign with that key. If it is lost, remove it first with `muster operator remove {key} --operator-key FILE`; the token then names another key.',
     exitCode: 1,
   },
   ERR_NOT_CONFIRMED: {
@@ -212,7 +212,7 @@ const catalogue = {
   },
   ERR_OLDER_OFF: {
     message: 'The other nodes have the image, but {names} did not get it and may still run muster 0.1.0.',
-    hint: 'Power them on and run the same command again. If a node is not coming back, remove it with `muster remove NODE --key FILE`.',
+    hint: 'Power them on and run the same command again. If a node is not coming back, remove it with `muster node remove NODE --operator-key FILE`.',
     exitCode: 3,
   },
   ERR_NOT_READY: {
@@ -228,7 +228,7 @@ const catalogue = {
   ERR_NO_OPERATOR: {
     message:
       'This cluster was bootstrapped with a token that has no operator key, so its spec cannot be changed and dead nodes cannot be removed.',
-    hint: 'A running node can still leave with `muster leave`. For your next cluster, use `muster token new`, which also creates an operator key.',
+    hint: 'A running node can still leave with `muster node leave`. For your next cluster, use `muster token new`, which also creates an operator key.',
     exitCode: 1,
   },
   ERR_SPEC_INVALID: {
@@ -586,7 +586,7 @@ const catalogue = {
   },
   ERR_PUSH_KEY: {
     message: 'The image at {source} was not signed with this key.',
-    hint: 'Pass the key of its build with `--key FILE`. Nothing was pushed.',
+    hint: 'Pass the key of its build with `--signing-key FILE`. Nothing was pushed.',
     exitCode: 1,
   },
   ERR_CHANNEL_LEVEL: {
@@ -781,7 +781,7 @@ const catalogue = {
   ERR_RESET_NOT_LEFT: {
     message:
       'This node has not left the cluster: after a {level} reset it would join as a new node, and its old entry would remain.',
-    hint: 'Start the agent and run `muster leave`, or reset anyway with `--force`; the other nodes will then report this one as missing.',
+    hint: 'Start the agent and run `muster node leave`, or reset anyway with `--force`; the other nodes will then report this one as missing.',
     exitCode: 1,
   },
   ERR_RESET_NO_MEDIUM: {
@@ -837,12 +837,12 @@ const catalogue = {
   },
   ERR_SITE_ENTRY: {
     message: 'This node cannot distribute an image because it does not run a muster image.',
-    hint: 'Start the rollout from a node that was installed from a muster image: `muster --host admin@ADDRESS upgrade --site SOURCE --key FILE`.',
+    hint: 'Start the rollout from a node that was installed from a muster image: `muster --host admin@ADDRESS rollout start --image SOURCE --operator-key FILE`.',
     exitCode: 1,
   },
   ERR_ROLLOUT_NONE: {
     message: 'There is no rollout.',
-    hint: '`muster upgrade --site SOURCE --key FILE` rolls out an image to every node.',
+    hint: '`muster rollout start --image SOURCE --operator-key FILE` rolls out an image to every node.',
     exitCode: 1,
   },
   ERR_ROLLOUT_REPLACED: {

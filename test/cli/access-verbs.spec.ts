@@ -88,7 +88,7 @@ Voucher: 3 of 9 used, expires 2027-01-31.
 PENDING NODE   FINGERPRINT           SINCE   WHY               ID
 edge7          ${print}   60s     is not admitted   ${idOf('edge7')}
 
-Check that the machine's console shows the same fingerprint, then run \`muster admit FINGERPRINT --key FILE\`.
+Check that the machine's console shows the same fingerprint, then run \`muster node admit FINGERPRINT --operator-key FILE\`.
 `,
     })
   })
@@ -96,7 +96,7 @@ Check that the machine's console shows the same fingerprint, then run \`muster a
   it('is told how to come in', async () => {
     access = { ...access, self: { ...access.self, isLetIn: false } }
     expect((await agent.run('access')).stdout).toBe(
-      'This node is not admitted. Run `muster admit aaaa-bbbb-cccc-dddd --key FILE`, here or on a node of the cluster.\n',
+      'This node is not admitted. Run `muster node admit aaaa-bbbb-cccc-dddd --operator-key FILE`, here or on a node of the cluster.\n',
     )
   })
 
@@ -148,7 +148,8 @@ describe('admission', () => {
     access = { ...access, admission: 'open' }
     expect(await sign('admission', 'approve')).toMatchObject({
       code: 0,
-      stderr: 'admission is approve: `muster access` lists pending nodes, and `muster admit` admits them\n',
+      stderr:
+        'admission is approve: `muster access` lists pending nodes, and `muster node admit` admits them\n',
     })
     expect(orders()).toMatchObject([
       { kind: 'admit', subject: idOf('h1') },
@@ -214,7 +215,9 @@ describe('the addresses of a banned node', () => {
   })
 
   it('are listed, and freed by name or by address', async () => {
-    expect((await agent.run('access')).stdout).toContain('Blocked addresses: 192.0.2.3 (h3). `muster unblock')
+    expect((await agent.run('access')).stdout).toContain(
+      'Blocked addresses: 192.0.2.3 (h3). `muster node unblock',
+    )
     expect(await sign('unblock', 'h2')).toMatchObject({ code: 2 })
     expect(await sign('unblock', '192.0.2.3')).toMatchObject({ code: 0, stderr: '192.0.2.3: unblocked\n' })
     expect(orders()).toMatchObject([{ kind: 'access', admission: 'voucher', unblocked: [idOf('h3')] }])

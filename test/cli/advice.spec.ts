@@ -4,11 +4,13 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { findCommand, flagsOf } from '../../src/cli/arguments.ts'
+import { findCommand, spellingsOf } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
-const firstWords = new Set(commands.map(({ path }) => path[0]))
+const firstWords = new Set(
+  commands.flatMap(({ path, aliases = [] }) => [path, ...aliases].map(([word]) => word)),
+)
 
 /** Calls in a text: in backquotes (escaped within a template), also without `muster` where a flag follows, or as a line of an example. */
 function callsIn(text: string, isPage: boolean): readonly string[] {
@@ -32,10 +34,7 @@ function flawOf(call: string): string | undefined {
   try {
     const found = findCommand(commands, words)
     if (found === undefined) return undefined
-    const flags = Object.entries(flagsOf(found.command)).flatMap(([name, { short }]) => [
-      `--${name}`,
-      `-${short}`,
-    ])
+    const flags = [...spellingsOf(found.command)].flatMap(([name, { short }]) => [`--${name}`, `-${short}`])
     const end = found.rest.indexOf('--')
     const given = found.rest.slice(0, end < 0 ? undefined : end).filter((word) => word.startsWith('-'))
     const unknown = given.find((word) => !flags.includes(word.split('=')[0]!))

@@ -187,7 +187,7 @@ h2     control-plane   Restart the agent (k3s keeps running)
 h4     worker          Excluded
 
 After bootstrap, a configuration file does not change cluster-wide settings. To change them too, run:
-  muster spec set controlPlane=5 'k3s.disable=["traefik"]' --key FILE
+  muster spec set controlPlane=5 'k3s.disable=["traefik"]' --operator-key FILE
 `,
   })
   const idle = await apply(textOf(', control_plane: 5'), '--dry-run', '-o', 'json')

@@ -1,7 +1,8 @@
 // Proves that the top-level help fits one screen and leads to every command, and that older spellings still work.
 import { expect, it } from 'vitest'
-import { findCommand } from '../../src/cli/arguments.ts'
+import { findCommand, parseCommand } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'
+import { placesOf } from '../../src/cli/completion.ts'
 import { muster } from './fake-agent.ts'
 
 const lines = (await muster(['--help'])).stdout.trimEnd().split('\n')
@@ -21,7 +22,7 @@ it('the top-level help lists the first word of every visible command exactly onc
 
 it('commands that only muster calls are hidden, but work', async () => {
   expect((await muster(['machine', '--help'])).stdout).toMatch(
-    /Commands:\n( {2}machine (status|seal|disks|forget-disk) .*\n){4}\n/,
+    /Commands:\n( {2}machine (rollback|slots|reset|status|seal|disks|forget-disk) .*\n){7}\n/,
   )
   for (const words of [['console'], ['machine', 'apply'], ['machine', 'write-release']]) {
     expect(findCommand(commands, words)?.command.hidden).toBe(true)
@@ -32,6 +33,46 @@ it('commands that only muster calls are hidden, but work', async () => {
 it.each([
   ['get members', 'get nodes'],
   ...['status', 'pause', 'resume', 'abort'].map((verb) => [`upgrade ${verb}`, `rollout ${verb}`]),
+  ...['admit', 'ban', 'unblock', 'remove', 'leave'].map((verb) => [verb, `node ${verb}`]),
+  ...['slots', 'rollback', 'reset'].map((verb) => [verb, `machine ${verb}`]),
 ])('`%s` is an alias of `%s`', (alias, name) => {
   expect(findCommand(commands, alias.split(' '))?.command.path.join(' ')).toBe(name)
+})
+
+it.each([
+  ['status', '--all', '--site', []],
+  ['config apply', '--file', '--site', ['a']],
+  ['rollout start', '--image', '--site', ['a']],
+  ['rollout start', '--operator-key', '--key', ['a']],
+  ['token new', '--operator-key', '--key', ['a']],
+  ['image build', '--signing-key', '--key', ['a']],
+  ['install', '--verify-key', '--key', ['a']],
+])('`%s` takes, shows and completes %s like %s', async (name, alias, flag, value) => {
+  const { command } = findCommand(commands, name.split(' '))!
+  const { candidates } = placesOf(commands).find(({ words }) => words === name)!
+  for (const spelling of [alias, flag]) {
+    expect(parseCommand(command, [spelling, ...value]).flags.texts(flag.slice(2))).toEqual([
+      value[0] ?? 'true',
+    ])
+    expect(candidates.has(spelling)).toBe(true)
+  }
+  expect((await muster([...command.path, '--help'])).stdout).toContain(`${alias}, ${flag}`)
+})
+
+it('every --key and --site has a name that says what it means', () => {
+  const vague = commands.filter(({ flags = {} }) =>
+    [flags['key'], flags['site']].some((flag) => flag !== undefined && flag.aliases === undefined),
+  )
+  expect(vague.map(({ path }) => path.join(' '))).toEqual([])
+})
+
+it.each([
+  ['rollout pause --key a --operator-key b', 2, '--operator-key is given twice'],
+  ['rollout start', 2, '--image SOURCE'],
+  ['backup', 2, 'needs FILE'],
+  ['backup create', 3, 'the file is ./create'],
+  ['backup create package.json', 2, 'package.json exists'],
+])('`%s` ends with %i and says: %s', async (line, code, message) => {
+  const ran = await muster(line.split(' '), { MUSTER_SOCKET: '/nowhere/agent.sock' })
+  expect(ran).toMatchObject({ code, stderr: expect.stringContaining(message) })
 })

@@ -20,9 +20,9 @@ const commandsOf = (groups?: readonly string[], hosts: readonly HostObservation[
 it('names the operator key where the lab has one', () => {
   const key = join(directory, 'operator.key')
   expect(commandsOf()).not.toContain(key)
-  expect(commandsOf()).toContain('lab exec h1 -- muster spec set timers.dead_after=1m --key FILE')
+  expect(commandsOf()).toContain('lab exec h1 -- muster spec set timers.dead_after=1m --operator-key FILE')
   writeFileSync(key, '')
-  expect(commandsOf()).toContain(`--key ${key}`)
+  expect(commandsOf()).toContain(`--operator-key ${key}`)
 })
 
 it('says how to upgrade hosts that run an image, to one that is newer', () => {
@@ -30,7 +30,7 @@ it('says how to upgrade hosts that run an image, to one that is newer', () => {
   const hints = labHints({ name: 'default', directory, machine }, [])
   const { upgrade } = Object.fromEntries(hints.map(([what, command]) => [what.split(' ')[0], command]))
   expect(upgrade).toContain(`lab image ${directory}/1.0.0.1; `)
-  expect(upgrade).toContain(`muster upgrade --site ${directory}/1.0.0.1 --key FILE`)
+  expect(upgrade).toContain(`muster rollout start --image ${directory}/1.0.0.1 --operator-key FILE`)
   expect(commandsOf()).not.toContain('upgrade')
 })
 

@@ -1,4 +1,4 @@
-// Proves that `muster leave` sends nothing before its flags have been read, and that the goodbye outlives the wait.
+// Proves that `muster node leave` sends nothing before its flags have been read, and that the goodbye outlives the wait.
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { statusFixture } from '../support/status-fixture.ts'
 import { FakeAgent, muster } from './fake-agent.ts'
@@ -8,7 +8,7 @@ const departed = (status: 'true' | 'false'): object =>
   statusFixture({
     conditions: [{ type: 'Departed', status, reason: '', message: '', hint: '', since: 0 }],
   })
-const goesOn = 'This node is still leaving the cluster. To keep it, run `muster leave --cancel`.\n'
+const goesOn = 'This node is still leaving the cluster. To keep it, run `muster node leave --cancel`.\n'
 
 let agent: FakeAgent
 beforeEach(async () => {

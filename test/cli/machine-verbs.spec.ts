@@ -104,7 +104,7 @@ describe('identity keep', () => {
     agent.answer({ '/v1/identity': identity })
     expect(await agent.run('identity', 'keep')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining('--key FILE'),
+      stderr: expect.stringContaining('--operator-key FILE'),
     })
     agent.answer({ '/v1/identity': { ...identity, operatorKey: 'none' }, '/v1/identity/keep': accepted })
     expect(await agent.run('identity', 'keep')).toMatchObject({ code: 0, stderr: 'it is done\n' })
@@ -186,7 +186,7 @@ describe('remove', () => {
 
   it.each([
     [['remove', 'edge-9', '--key', 'k'], 'unknown node edge-9'],
-    [['remove', 'edge-3'], '--key FILE'],
+    [['remove', 'edge-3'], '--operator-key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })
     expect(await agent.run(...words)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
@@ -217,7 +217,7 @@ describe('start --without', () => {
   it.each([
     [['start'], 'name the missing nodes'],
     [['start', '--without', 'h5', '--key', 'k'], 'unknown node h5'],
-    [['start', '--without', 'h4'], '--key FILE'],
+    [['start', '--without', 'h4'], '--operator-key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })
     expect(await agent.run(...words)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })

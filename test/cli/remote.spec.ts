@@ -238,3 +238,9 @@ describe('a command about a machine', () => {
     expect(existsSync(`/proc/${readFileSync(mark, 'utf8').trim()}`)).toBe(false)
   })
 })
+
+it('a remote machine gets the name of a command that every release knows', async () => {
+  program(there, 'muster', `echo "$@" >${agent.directory}/words`)
+  await muster(['--host', 'far', 'machine', 'slots', '-o', 'json'])
+  expect(readFileSync(join(agent.directory, 'words'), 'utf8')).toBe('slots -o json\n')
+})

@@ -164,7 +164,7 @@ describe('a reset that does not come about', () => {
     answerInTurn(statusFixture, accepted, unwilling)
     const { stderr } = await agent.run(...late())
     expect(stderr).toMatch(
-      /could not be cancelled, and this node is still leaving.*\n.*`muster leave --cancel`/,
+      /could not be cancelled, and this node is still leaving.*\n.*`muster node leave --cancel`/,
     )
   })
 

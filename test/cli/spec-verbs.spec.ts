@@ -122,7 +122,7 @@ describe('spec', () => {
   })
 
   it.each([
-    [['spec', 'set', 'controlPlane=5'], 2, '--key FILE'],
+    [['spec', 'set', 'controlPlane=5'], 2, '--operator-key FILE'],
     [['spec', 'set', 'controlPlane=9', '--dry-run'], 4, '.controlPlane: expected an integer from 1 to 7'],
     [['spec', 'set', 'controlPlanes=5', '--dry-run'], 2, "no key 'controlPlanes'"],
     [

@@ -49,7 +49,7 @@ describe('the table', () => {
         'start',
         'partition',
       ].map((verb) => `lab ${verb}`),
-      ...['leave', 'remove', 'identity keep', 'start'],
+      ...['node leave', 'node remove', 'identity keep', 'start'],
       ...['lab heal', 'lab add', 'lab logs', 'lab down'],
     ]
     expect(names).toEqual(expect.arrayContaining(verbs))
@@ -221,7 +221,7 @@ describe('the program', () => {
 
 it('proposes no installation to somebody who wants to be rid of muster', async () => {
   const { stderr } = await muster(['uninstall'])
-  expect(stderr).toContain('`muster leave`')
+  expect(stderr).toContain('`muster node leave`')
   expect(stderr).not.toContain("'install'")
 })
 

@@ -59,6 +59,7 @@ export const leftOut: Readonly<Record<string, string>> = {
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
     slots, machine status, machine disks, console, version, completion`,
+  'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, config init, config validate,
     config schema, token new, token inspect, key *, image *, relay key`,

@@ -17,7 +17,7 @@ export function accessText(access: AccessResource, view: TableView): string {
   const { admission, operators } = inForce ?? access
   // A node that is not admitted does not know the cluster's settings.
   if (!self.isLetIn)
-    return `This node is not admitted. Run \`muster admit ${self.fingerprint} --key FILE\`, here or on a node of the cluster.\n`
+    return `This node is not admitted. Run \`muster node admit ${self.fingerprint} --operator-key FILE\`, here or on a node of the cluster.\n`
   const parts = [
     `Admission: ${admission} (${admissions[admission]}).`,
     `Operator keys: ${keysText(operators)}.`,
@@ -28,7 +28,9 @@ export function accessText(access: AccessResource, view: TableView): string {
     const texts = blocked.map(
       ({ name, nodeId, addresses = [] }) => `${addresses.join(', ')} (${name || nodeId})`,
     )
-    parts.push(`Blocked addresses: ${texts.join('; ')}. \`muster unblock NODE --key FILE\` unblocks them.`)
+    parts.push(
+      `Blocked addresses: ${texts.join('; ')}. \`muster node unblock NODE --operator-key FILE\` unblocks them.`,
+    )
   }
   if (inForce !== undefined) parts.push(`Pending until the next plan: ${pendingText(access, inForce)}.`)
   for (const { machines, used, until } of vouchers)
@@ -48,7 +50,7 @@ export function accessText(access: AccessResource, view: TableView): string {
     guests,
     view,
   )
-  return `${text}\n${table}\nCheck that the machine's console shows the same fingerprint, then run \`muster admit FINGERPRINT --key FILE\`.\n`
+  return `${text}\n${table}\nCheck that the machine's console shows the same fingerprint, then run \`muster node admit FINGERPRINT --operator-key FILE\`.\n`
 }
 
 function keysText(operators: readonly string[]): string {

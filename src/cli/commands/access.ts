@@ -30,14 +30,15 @@ export const accessCommands: readonly Command[] = [
     },
   },
   {
-    path: ['admit'],
+    path: ['node', 'admit'],
+    aliases: [['admit']],
     subject: 'agent',
     summary: 'Admit pending nodes to the cluster',
     description: `MACHINE is the fingerprint that the machine's console shows, its hostname, or its node id. \`muster access\` lists the
 pending nodes. Check the fingerprint: anyone who has the token can choose any hostname.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,
-    examples: ['muster admit 12ab-34cd-56ef-7890 --key muster-operator.key'],
+    examples: ['muster node admit 12ab-34cd-56ef-7890 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const { stderr } = invocation.terminal
       const client = await clientOf(invocation)
@@ -49,7 +50,8 @@ pending nodes. Check the fingerprint: anyone who has the token can choose any ho
     },
   },
   {
-    path: ['ban'],
+    path: ['node', 'ban'],
+    aliases: [['ban']],
     subject: 'agent',
     summary: 'Ban nodes immediately and permanently, for example stolen ones',
     description: `Every other node cuts them off as soon as it learns of the ban: peer connections, overlay, Kubernetes API and etcd.
@@ -57,7 +59,7 @@ Their identities can never rejoin. A stolen machine still has the token, and pos
 policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: { force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' }, ...requestFlags },
-    examples: ['muster ban edge-3 --key muster-operator.key'],
+    examples: ['muster node ban edge-3 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const { words, flags, terminal } = invocation
       const client = await clientOf(invocation)
@@ -66,14 +68,15 @@ policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
     },
   },
   {
-    path: ['unblock'],
+    path: ['node', 'unblock'],
+    aliases: [['unblock']],
     subject: 'agent',
     summary: 'Unblock the IP addresses of a banned node',
     description: `A ban also blocks the node's IP addresses, which DHCP may later give to another computer. NODE is the name or id of a
 banned node, or one of its addresses; \`muster access\` lists them. The node itself stays banned.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,
-    examples: ['muster unblock edge-3 --key muster-operator.key'],
+    examples: ['muster node unblock edge-3 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.unblock(invocation.words, optionsOf(invocation))
@@ -84,11 +87,11 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     path: ['admission'],
     subject: 'agent',
     summary: 'Set the admission policy for new nodes',
-    description: `\`open\`: any machine with the token may join. \`approve\`: only machines that you admit (\`muster admit\`).
+    description: `\`open\`: any machine with the token may join. \`approve\`: only machines that you admit (\`muster node admit\`).
 \`voucher\`: also machines with a voucher in their configuration (\`muster voucher new\`). Existing nodes stay.`,
     positionals: [{ name: 'POLICY', choices: ['open', 'approve', 'voucher'] }],
     flags: requestFlags,
-    examples: ['muster admission voucher --key muster-operator.key'],
+    examples: ['muster admission voucher --operator-key muster-operator.key'],
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
       const client = await clientOf(invocation)
@@ -113,7 +116,7 @@ whose token is in --token-file or, without that flag, for the site of the agent.
       'token-file': { type: 'string', value: 'FILE', summary: "file with the site's token (`-` for stdin)" },
       ...requestFlags,
     },
-    examples: ['muster voucher new --machines 3 --token-file site.token --key muster-operator.key'],
+    examples: ['muster voucher new --machines 3 --token-file site.token --operator-key muster-operator.key'],
     run: newVoucher,
   },
   {
@@ -123,7 +126,7 @@ whose token is in --token-file or, without that flag, for the site of the agent.
     description: `Existing nodes get the new secret from each other, including those that are offline now. Prints the new token: put it
 into the configuration and install media of new machines.`,
     flags: requestFlags,
-    examples: ['muster token rotate --key muster-operator.key > new.token'],
+    examples: ['muster token rotate --operator-key muster-operator.key > new.token'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await printingNewToken(invocation, (options) => client.rotateToken(options))
@@ -154,7 +157,7 @@ into the configuration and install media of new machines.`,
     description: 'KEY is a key file, or the public key that `muster key show` prints.',
     positionals: [{ name: 'KEY' }],
     flags: requestFlags,
-    examples: ['muster operator add second.key --key muster-operator.key'],
+    examples: ['muster operator add second.key --operator-key muster-operator.key'],
     run: (invocation) => changeOperatorKeys(invocation, 'addOperatorKey'),
   },
   {
@@ -165,7 +168,7 @@ into the configuration and install media of new machines.`,
       'KEY is the prefix that `muster access` shows, or the key file. Sign with a different key, which proves that you still\nhave one.',
     positionals: [{ name: 'KEY' }],
     flags: requestFlags,
-    examples: ['muster operator remove 3f9c0a7be512 --key second.key'],
+    examples: ['muster operator remove 3f9c0a7be512 --operator-key second.key'],
     run: (invocation) => changeOperatorKeys(invocation, 'removeOperatorKey'),
   },
 ]
@@ -173,7 +176,7 @@ into the configuration and install media of new machines.`,
 /** What to do after the admission policy has changed. */
 const nextSteps: Readonly<Record<Admission, string>> = {
   open: 'any machine with the token can join',
-  approve: '`muster access` lists pending nodes, and `muster admit` admits them',
+  approve: '`muster access` lists pending nodes, and `muster node admit` admits them',
   voucher: '`muster voucher new` creates a voucher for new machines',
 }
 

@@ -11,26 +11,40 @@ import { formatOf, printResource } from '../render.ts'
 
 const volumesNote = 'Persistent volumes are not in a backup: save them separately (docs/backups.md).'
 
-export const backupCommands: readonly Command[] = [
-  {
-    path: ['backup'],
-    subject: 'agent',
-    summary: 'Take a backup of the cluster and save it to a file',
-    description: `The file has the etcd snapshot, the credentials of k3s, the plan and the site's configuration, encrypted to the
+const create: Command = {
+  path: ['backup', 'create'],
+  subject: 'agent',
+  summary: 'Take a backup of the cluster and save it to a file',
+  description: `The file has the etcd snapshot, the credentials of k3s, the plan and the site's configuration, encrypted to the
 operator keys. Persistent volumes are not in it. Any node can be asked. With --host, the file is written on this
-computer. The cluster also takes backups automatically: --id saves one of those, and works without quorum.`,
-    positionals: [{ name: 'FILE' }],
-    flags: {
-      id: {
-        type: 'string',
-        value: 'ID',
-        summary: 'save this backup from `muster backup list` instead of a new one',
-      },
-      force: { type: 'boolean', summary: 'replace FILE if it exists' },
-      ...agentFlags,
+computer. The cluster also takes backups automatically: --id saves one of those, and works without quorum.
+\`muster backup FILE\` does the same, so without FILE the file is named \`create\`.`,
+  positionals: [{ name: 'FILE', optional: true }],
+  flags: {
+    id: {
+      type: 'string',
+      value: 'ID',
+      summary: 'save this backup from `muster backup list` instead of a new one',
     },
-    examples: ['muster --host admin@192.0.2.7 backup site.age', 'muster backup site.age --id 3f9a1c07be52'],
-    run: save,
+    force: { type: 'boolean', summary: 'replace FILE if it exists' },
+    ...agentFlags,
+  },
+  examples: [
+    'muster --host admin@192.0.2.7 backup create site.age',
+    'muster backup create site.age --id 3f9a1c07be52',
+  ],
+  run: save,
+}
+
+export const backupCommands: readonly Command[] = [
+  create,
+  // Not an alias, because only this form requires FILE.
+  {
+    ...create,
+    path: ['backup'],
+    summary: 'Short for `muster backup create`',
+    description: 'The other subcommands are `list`, `verify`, `config` and `identity`.',
+    positionals: [{ name: 'FILE' }],
   },
   {
     path: ['backup', 'list'],
@@ -48,7 +62,7 @@ computer. The cluster also takes backups automatically: --id saves one of those,
     description: 'It needs no cluster, and writes nothing to disk.',
     positionals: [{ name: 'FILE' }],
     flags: { ...signingFlags, ...outputFlag },
-    examples: ['muster backup verify site.age --key muster-operator.key'],
+    examples: ['muster backup verify site.age --operator-key muster-operator.key'],
     run: verify,
   },
   {
@@ -67,7 +81,7 @@ secret. It needs no cluster.`,
       ...backupKeyFlags,
       ...signingFlags,
     },
-    examples: ['muster backup config site.age --key muster-operator.key > site.yaml'],
+    examples: ['muster backup config site.age --operator-key muster-operator.key > site.yaml'],
     run: async (invocation) => {
       requireKey(invocation)
       const client = await clientOf(invocation)
@@ -89,7 +103,9 @@ secret. It needs no cluster.`,
     description:
       'The output is a secret: it opens every backup that the operator key opens. It needs no cluster.',
     flags: signingFlags,
-    examples: ['muster backup identity --key muster-operator.key | age -d -i - site.age | zstd -d > content'],
+    examples: [
+      'muster backup identity --operator-key muster-operator.key | age -d -i - site.age | zstd -d > content',
+    ],
     run: async (invocation) => {
       requireKey(invocation)
       const client = await clientOf(invocation)
@@ -100,7 +116,8 @@ secret. It needs no cluster.`,
 
 async function save(invocation: Invocation): Promise<void> {
   const { flags, terminal, words } = invocation
-  const [path = ''] = words
+  const [path = 'create'] = words
+  if (words.length === 0) terminal.stderr.write('warning: no FILE was given, so the file is ./create\n')
   // A mistyped subcommand would otherwise become a file.
   const suggestion = /^[a-z]+$/.test(path) ? didYouMean(path, ['list', 'verify', 'config', 'identity']) : ''
   if (suggestion !== '' || path === 'ls' || path === '-')
@@ -165,7 +182,8 @@ function reportText(path: string, report: BackupReport): string {
 }
 
 function requireKey({ flags }: Invocation): void {
-  if (!flags.isSet('key')) throw usage('backups are encrypted: pass the operator key with --key FILE')
+  if (!flags.isSet('key'))
+    throw usage('backups are encrypted: pass the operator key with --operator-key FILE')
 }
 
 function dateText(seconds: number): string {

@@ -56,6 +56,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
     },
     ...relayFlag,
     key: {
+      aliases: ['operator-key'],
       type: 'string',
       value: 'FILE',
       default: 'muster-operator.key',
@@ -207,7 +208,7 @@ ${isEncrypted ? '  encrypt: tpm   # docs/secure-boot.md\n' : ''}
 ${method === 'iso' ? system : ''}muster:
   # The shared network secret. The cluster bootstraps once ${machines === 1 ? 'one machine is' : `${machines} machines are`} up.
   token: ${token}
-  # Lets ${join} machines join until ${until.toISOString().slice(0, 10)}. After that, use a new voucher or \`muster admit\`.
+  # Lets ${join} machines join until ${until.toISOString().slice(0, 10)}. After that, use a new voucher or \`muster node admit\`.
   voucher: ${voucher}
   # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}

@@ -34,6 +34,7 @@ A node that is less healthy than before rolls back automatically, and halts the 
 \`muster rollout status|pause|resume|abort\`. See docs/changing.md.`,
     flags: {
       site: {
+        aliases: ['file'],
         type: 'string',
         value: 'FILE',
         summary: 'the cloud-config that all nodes share (`-` for stdin)',
@@ -45,8 +46,8 @@ A node that is less healthy than before rolls back automatically, and halts the 
       ...agentFlags,
     },
     examples: [
-      'muster config apply --site site.yaml --dry-run',
-      'muster config apply --site site.yaml --key muster-operator.key',
+      'muster config apply --file site.yaml --dry-run',
+      'muster config apply --file site.yaml --operator-key muster-operator.key',
     ],
     run: async (invocation) => {
       const { applyConfig } = await import('../rollout/apply-config.ts')

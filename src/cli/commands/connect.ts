@@ -44,8 +44,8 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
       },
     },
     examples: [
-      'muster connect --config site.yaml --key muster-operator.key',
-      'muster connect --token-file site.token --key muster-operator.key --peer 203.0.113.7',
+      'muster connect --config site.yaml --operator-key muster-operator.key',
+      'muster connect --token-file site.token --operator-key muster-operator.key --peer 203.0.113.7',
     ],
     run: connect,
   },
@@ -71,7 +71,7 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
 async function connect(invocation: Invocation): Promise<void> {
   const { flags, terminal, signal } = invocation
   const [keyPath, pinned] = [flags.text('key'), flags.text('node')]
-  if (keyPath === undefined) throw usage('pass the operator key with --key FILE')
+  if (keyPath === undefined) throw usage('pass the operator key with --operator-key FILE')
   if (pinned !== undefined && !isNodeId(pinned))
     throw usage('--node must be a whole node id, as in `muster get nodes -o wide`')
   const apiPort = wholeNumber('api-port', flags.text('api-port') ?? '', 0, 65_535)

@@ -14,7 +14,7 @@ export const dashboardCommand: Command = {
   description: `Shows every node, what the site is waiting for, and its events and plans. Keys: 1 to 4 switch pages, the arrows scroll,
 q quits. Repeat --host to see a fleet, with one line for each site.
 
-With --web, this computer serves a page on 127.0.0.1 and prints a link that works once. With --key, the page can admit
+With --web, this computer serves a page on 127.0.0.1 and prints a link that works once. With --operator-key, the page can admit
 machines, and pause or resume a rollout. You confirm a ban, a removal or an abort in this terminal.`,
   flags: {
     web: { type: 'boolean', summary: 'serve a page for the browser' },
@@ -24,7 +24,7 @@ machines, and pause or resume a rollout. You confirm a ban, a removal or an abor
   },
   examples: [
     'muster dashboard',
-    'muster dashboard --host admin@192.0.2.7 --web --key muster-operator.key',
+    'muster dashboard --host admin@192.0.2.7 --web --operator-key muster-operator.key',
     'muster dashboard --host admin@shop-1 --host admin@shop-2 --web',
   ],
   run: async (invocation) => (await import('../dashboard/sites.ts')).showSites(invocation),

@@ -20,6 +20,7 @@ import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
 
 const keyFlag: Readonly<Record<'key', Flag>> = {
   key: {
+    aliases: ['verify-key'],
     type: 'string',
     value: 'FILE',
     multiple: true,
@@ -99,9 +100,8 @@ Before it erases a disk that holds data, it verifies the whole image and lists w
     path: ['upgrade'],
     subject: 'machine',
     agentFlag: 'site',
-    summary: 'Roll out a new image to every node, or upgrade only this machine',
-    description: `With --site, nodes download the image from each other and reboot into it in a rolling upgrade; see
-docs/upgrading.md. The flags from --site to --dry-run apply only to rollouts.
+    summary: 'Upgrade only this machine',
+    description: `With --site, this is \`muster rollout start\` instead, to which the flags from --site to --dry-run belong.
 
 With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media),
 \`file:PATH\` (a tar archive) or \`oci:REGISTRY/REPO:TAG\`. The image is written to a slot that holds neither the
@@ -117,15 +117,14 @@ server is down and etcd would lose quorum.`,
       ...drainFlags,
       key: {
         ...keyFlag.key,
-        summary: 'operator key (with --site), or a public key to verify the image with',
+        aliases: ['verify-key', 'operator-key'],
+        summary: 'public key to verify the image with; with --site, the operator key',
       },
       ...passphraseFlag,
       ...agentFlags,
       ...outputFlag,
     },
     examples: [
-      'muster --host admin@192.0.2.7 upgrade --site muster.tar --key muster-operator.key',
-      'muster upgrade --site oci:registry.example.com/os:stable --follow --key muster-operator.key',
       'muster upgrade --source file:/persist/muster-1.2.0.tar --reboot',
       'muster upgrade --source file:/persist/muster-1.2.0.tar --recovery',
     ],
@@ -143,7 +142,8 @@ server is down and etcd would lose quorum.`,
     },
   },
   {
-    path: ['rollback'],
+    path: ['machine', 'rollback'],
+    aliases: [['rollback']],
     subject: 'machine',
     summary: 'Roll back to the previous image at the next boot and reject the current one',
     flags: {
@@ -151,14 +151,14 @@ server is down and etcd would lose quorum.`,
         type: 'string',
         value: 'TEXT',
         default: 'rolled back manually',
-        summary: 'the reason that `muster slots` shows',
+        summary: 'the reason that `muster machine slots` shows',
       },
       force: { type: 'boolean', summary: 'roll back even if the previous muster is too old for the cluster' },
       ...rebootFlag,
       ...drainFlags,
       ...agentFlags,
     },
-    examples: ['muster rollback --reboot'],
+    examples: ['muster machine rollback --reboot'],
     run: async (invocation) => {
       drainMsOf(invocation)
       const { runRollback } = await import('../../os/install/commands.ts')
@@ -175,15 +175,17 @@ server is down and etcd would lose quorum.`,
     },
   },
   {
-    path: ['slots'],
+    path: ['machine', 'slots'],
+    aliases: [['slots']],
     subject: 'machine',
     summary: 'List the images on this machine: running, good, next and rejected',
     flags: { ...outputFlag, ...rootFlag },
-    examples: ['muster slots', 'muster slots -o json'],
+    examples: ['muster machine slots', 'muster machine slots -o json'],
     run: slots,
   },
   {
-    path: ['reset'],
+    path: ['machine', 'reset'],
+    aliases: [['reset']],
     subject: 'machine',
     summary: 'Delete the data, the identity or the whole installation at the next boot',
     description: `\`soft\` reapplies the configuration. \`data\` deletes everything on the data partition (k3s, its volumes, the
@@ -192,7 +194,7 @@ machine id and the SSH keys. \`reinstall\` deletes the installation, and require
 reinstalls the machine unattended. Data deleted by these levels can still be recovered from the disk. Before you
 give a machine away, use \`erase\`: it overwrites the whole disk, which can take hours, and then powers off. On an
 encrypted disk it destroys the keys instead, which takes seconds. Each level treats data disks like the same paths on
-the system disk, and the command first lists the disks that it touches.
+the system disk, and the command first lists the disks that it touches. It does not ask for confirmation.
 
 For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member does.
 If it is not allowed to leave, times out, or its agent is not running, the reset is refused and the node stays
@@ -222,7 +224,11 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
       ...drainFlags,
       ...agentFlags,
     },
-    examples: ['muster reset --level data --reboot', 'muster reset --level factory', 'muster reset --cancel'],
+    examples: [
+      'muster machine reset --level data --reboot',
+      'muster machine reset --level factory --dry-run',
+      'muster machine reset --cancel',
+    ],
     run: reset,
   },
 ]
@@ -293,7 +299,7 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   const source = flags.text('source')
   if (source === undefined)
-    throw usage('specify the image: --site SOURCE for all nodes, or --source REF for this machine')
+    throw usage('specify the image with --source REF, or upgrade all nodes with `muster rollout start`')
   drainMsOf(invocation)
   keepHeapSmall()
   const { runUpgrade, readSlots } = await import('../../os/install/commands.ts')
@@ -388,7 +394,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
     terminal.stderr.write('No reset is pending now.\n')
     if (await isDeparting(invocation).catch(() => false))
       terminal.stderr.write(
-        'This node is leaving or has left the cluster. Run `muster leave --cancel` to rejoin.\n',
+        'This node is leaving or has left the cluster. Run `muster node leave --cancel` to rejoin.\n',
       )
     return 0
   }

@@ -45,7 +45,10 @@ export const getCommands: readonly Command[] = [
       (client, options) => client.nodes(options),
       ({ now, items }, view) => formatTable(nodeColumns(now), items, view),
     ),
-    aliases: [['get', 'members']],
+    aliases: [
+      ['get', 'members'],
+      ['node', 'list'],
+    ],
   },
   readCommand(
     'get volumes',

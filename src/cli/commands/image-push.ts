@@ -23,6 +23,7 @@ docs/registries.md.`,
     },
     ...archFlag('amd64'),
     key: {
+      aliases: ['signing-key'],
       type: 'string',
       value: 'FILE',
       summary: 'the key that signed the image (default: signing.key next to the image)',
@@ -31,7 +32,7 @@ docs/registries.md.`,
   },
   examples: [
     'muster image push oci:registry.example.com/os:1.4.0',
-    'muster image push oci:registry.example.com/os:stable --image out/image --key release.pem',
+    'muster image push oci:registry.example.com/os:stable --image out/image --signing-key release.pem',
   ],
   run: push,
 }

@@ -88,7 +88,8 @@ export async function writeNewKey(invocation: Invocation, path: string, key: Ope
     if (cause?.code === undefined) throw error
     const { code } = cause
     const { command } = invocation
-    const other = command.flags?.['key'] === undefined ? 'name another file' : 'name another file with --key'
+    const other =
+      command.flags?.['key'] === undefined ? 'name another file' : 'name another file with --operator-key'
     throw usage(
       code === 'EEXIST'
         ? `${path} already exists, and a key is never overwritten: move it, or ${other}`

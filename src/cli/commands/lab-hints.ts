@@ -52,7 +52,7 @@ function upgradeHint(
   on: (command: string) => string,
 ): readonly [string, string] {
   const image = join(directory, `${version}.1`)
-  const rollout = on(`muster upgrade --site ${image} --key ${keyIn(directory) ?? 'FILE'}`)
+  const rollout = on(`muster rollout start --image ${image} --operator-key ${keyIn(directory) ?? 'FILE'}`)
   return ['upgrade all hosts', `${spelledMuster()} lab image ${image}; ${rollout}`]
 }
 
@@ -65,6 +65,6 @@ function keyIn(directory: string): string | undefined {
 function changeHint(directory: string, on: (command: string) => string): readonly [string, string] {
   const key = keyIn(directory)
   // Not the number of servers: that would change etcd's membership while the next hint kills a server's agent.
-  const change = (file: string): string => on(`muster spec set timers.dead_after=1m --key ${file}`)
+  const change = (file: string): string => on(`muster spec set timers.dead_after=1m --operator-key ${file}`)
   return key === undefined ? ['change it (with your key)', change('FILE')] : ['change a setting', change(key)]
 }

@@ -53,7 +53,7 @@ export class Departure {
       stderr.write(`the leave request is cancelled: ${await client.cancelLeave()}\n`)
     } catch (error) {
       stderr.write(
-        `the leave request could not be cancelled, and this node is still leaving: ${(error as Error).message}\nTo keep it in the cluster, run \`muster leave --cancel\`.\n`,
+        `the leave request could not be cancelled, and this node is still leaving: ${(error as Error).message}\nTo keep it in the cluster, run \`muster node leave --cancel\`.\n`,
       )
     }
   }

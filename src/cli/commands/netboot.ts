@@ -52,7 +52,9 @@ An installed machine is never installed again. See docs/netboot.md.`,
 network that boot by PXE or UEFI HTTP. If the cluster admits by voucher, the key also signs one for as many machines,
 valid until an hour after the window. An installed machine is never installed again. See docs/netboot.md.`,
     flags: { ...windowFlags, ...signingFlags, ...agentFlags, ...outputFlag },
-    examples: ['muster --host admin@192.0.2.7 netboot open --machines 5 --for 1h --key muster-operator.key'],
+    examples: [
+      'muster --host admin@192.0.2.7 netboot open --machines 5 --for 1h --operator-key muster-operator.key',
+    ],
     run: async (invocation) => {
       const { flags, terminal } = invocation
       if (!flags.isSet('machines') && !flags.isSet('mac'))

@@ -10,7 +10,8 @@ import { leaveOptionsOf } from './leaving.ts'
 /** Commands about single nodes. */
 export const nodeCommands: readonly Command[] = [
   {
-    path: ['leave'],
+    path: ['node', 'leave'],
+    aliases: [['leave']],
     subject: 'agent',
     summary: 'Drain this node and remove it from the cluster permanently',
     description: `The drain respects pod disruption budgets. A server then hands its role to a worker; if there is none to take it, the
@@ -28,21 +29,22 @@ data stays. The servers delete its Kubernetes Node object. The command waits unt
       ...drainFlags,
       ...agentFlags,
     },
-    examples: ['muster leave', 'muster leave --no-drain', 'muster leave --cancel'],
+    examples: ['muster node leave', 'muster node leave --no-drain', 'muster node leave --cancel'],
     run: leave,
   },
   {
-    path: ['remove'],
+    path: ['node', 'remove'],
+    aliases: [['remove']],
     subject: 'agent',
     summary: 'Remove a dead node from the cluster',
     description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for
 \`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live node,
-run \`muster leave\` on it instead. A node that comes back before it is removed stays, and the request is dropped; one
+run \`muster node leave\` on it instead. A node that comes back before it is removed stays, and the request is dropped; one
 that comes back later rejoins. If the node is still listed much later, run the command again. Needs the operator key.
 The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
     positionals: [{ name: 'NODE' }],
     flags: { ...signingFlags, ...agentFlags },
-    examples: ['muster remove edge-3 --key muster-operator.key'],
+    examples: ['muster node remove edge-3 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.remove(invocation.words[0] ?? '', optionsOf(invocation))
@@ -57,7 +59,7 @@ The exit code is 3 if the voters have no quorum, and so cannot apply the request
     description: `Use this only if the original machine is permanently off: two machines must never run with the same identity. Needs
 the operator key; if the token has none, root on this machine is enough.`,
     flags: { ...signingFlags, ...agentFlags },
-    examples: ['muster identity keep --key muster-operator.key'],
+    examples: ['muster identity keep --operator-key muster-operator.key'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       invocation.terminal.stderr.write(`${await client.keepIdentity(optionsOf(invocation))}\n`)
@@ -80,7 +82,7 @@ is enough.`,
       ...signingFlags,
       ...agentFlags,
     },
-    examples: ['muster start --without h4 --key muster-operator.key'],
+    examples: ['muster start --without h4 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const missing = invocation.flags.texts('without')
       if (missing.length === 0) throw usage('name the missing nodes: --without NODE')
@@ -103,7 +105,7 @@ async function leave(invocation: Invocation): Promise<void> {
     // The end of the wait does not cancel the request.
     if (seen.has('leaving') || (signal.aborted && seen.has('draining')))
       terminal.stderr.write(
-        'This node is still leaving the cluster. To keep it, run `muster leave --cancel`.\n',
+        'This node is still leaving the cluster. To keep it, run `muster node leave --cancel`.\n',
       )
     throw error
   }

@@ -45,7 +45,7 @@ written on this computer.`,
   },
 ]
 
-/** `muster status --site`. */
+/** `muster status --all`. */
 export async function showSite(invocation: Invocation): Promise<void> {
   const { terminal, flags } = invocation
   const { siteText } = await import('../site-text.ts')

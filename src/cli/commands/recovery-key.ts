@@ -22,16 +22,17 @@ a secret. Enter it at that screen. See docs/secure-boot.md.`,
     ...agentFlags,
   },
   examples: [
-    'muster --host admin@192.0.2.7 recovery-key edge-3 --key muster-operator.key',
-    'muster recovery-key edge-3 --from site.age --key muster-operator.key',
-    "muster recovery-key --code '6QD0M2XA …' --key muster-operator.key",
+    'muster --host admin@192.0.2.7 recovery-key edge-3 --operator-key muster-operator.key',
+    'muster recovery-key edge-3 --from site.age --operator-key muster-operator.key',
+    "muster recovery-key --code '6QD0M2XA …' --operator-key muster-operator.key",
   ],
   run: async (invocation) => {
     const { flags, words, terminal } = invocation
     const [node, code, backup] = [words[0], flags.text('code'), flags.text('from')]
     if (code === undefined ? node === undefined : node !== undefined || backup !== undefined)
       throw usage('name a node, or pass only --code')
-    if (!flags.isSet('key')) throw usage('recovery keys are sealed: pass the operator key with --key FILE')
+    if (!flags.isSet('key'))
+      throw usage('recovery keys are sealed: pass the operator key with --operator-key FILE')
     const client = await clientOf(invocation)
     const source = code === undefined ? { node: node ?? '', backup } : { code }
     terminal.stdout.write(`${await client.recoveryKey(source, optionsOf(invocation))}\n`)

@@ -41,7 +41,7 @@ it. Volumes are not in a backup.`,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
-    examples: ['muster restore site.age --key muster-operator.key'],
+    examples: ['muster restore site.age --operator-key muster-operator.key'],
     run: async (invocation) => {
       const options = {
         lost: lostOf(invocation),
@@ -73,7 +73,7 @@ sides stay separate until you run \`muster heal\`.`,
       database: { type: 'boolean', summary: "use a server's database, even if a backup is newer" },
       ...commonFlags,
     },
-    examples: ['muster recover --lost edge-2,edge-3 --key muster-operator.key'],
+    examples: ['muster recover --lost edge-2,edge-3 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const options = {
         lost: lostOf(invocation),
@@ -93,7 +93,7 @@ Secrets. Prints the new token. The API is down meanwhile, all pods restart, and 
 thief has read your Secrets: change what is in them.`,
     positionals: [{ name: 'NODE', rest: true, optional: true }],
     flags: { lost: lostFlag, ...commonFlags },
-    examples: ['muster rekey edge-3 --key muster-operator.key > new.token'],
+    examples: ['muster rekey edge-3 --operator-key muster-operator.key > new.token'],
     run: async (invocation) => {
       const { terminal, words } = invocation
       const options = { stolen: words, lost: lostOf(invocation) }
@@ -114,7 +114,7 @@ The servers of the dropped side keep their database as an encrypted backup, whic
       drop: { type: 'string', value: 'NODE', summary: 'a node of the side to give up' },
       ...commonFlags,
     },
-    examples: ['muster heal --keep edge-1 --drop edge-2 --key muster-operator.key'],
+    examples: ['muster heal --keep edge-1 --drop edge-2 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
       if (keep === undefined || drop === undefined) throw usage('name both sides: --keep NODE --drop NODE')

@@ -3,12 +3,25 @@ import { clientOf, noQuorumText, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
-import { strategyFlags, timeoutFlag } from '../rollout/flags.ts'
+import { siteFlags, strategyFlags, timeoutFlag } from '../rollout/flags.ts'
 
 const requestFlags = { ...signingFlags, ...outputFlag, ...agentFlags }
 
-/** Commands for the rollout of an image (`upgrade --site`) or a configuration (`config apply`). */
+/** Commands for the rollout of an image (`rollout start --image`) or a configuration (`config apply`). */
 export const rolloutCommands: readonly Command[] = [
+  {
+    path: ['rollout', 'start'],
+    subject: 'agent',
+    summary: 'Roll out a new image to every node',
+    description: `Nodes download the image from each other and reboot into it one at a time; see docs/upgrading.md.
+\`muster upgrade --site\` does the same.`,
+    flags: { ...siteFlags, ...requestFlags },
+    examples: [
+      'muster --host admin@192.0.2.7 rollout start --image muster.tar --operator-key muster-operator.key',
+      'muster rollout start --image oci:registry.example.com/os:stable --follow --operator-key site.key',
+    ],
+    run: async (invocation) => (await import('../rollout/upgrade-site.ts')).upgradeSite(invocation),
+  },
   {
     path: ['rollout', 'status'],
     aliases: [['upgrade', 'status']],
@@ -34,7 +47,7 @@ rollout needs your attention, and 3 after --timeout.`,
     description:
       'No further node reboots. A node that is already rebooting finishes its upgrade, and downloads continue.',
     flags: requestFlags,
-    examples: ['muster rollout pause --key muster-operator.key'],
+    examples: ['muster rollout pause --operator-key muster-operator.key'],
     run: (invocation) => run(invocation, 'pauseRollout'),
   },
   {
@@ -46,8 +59,8 @@ rollout needs your attention, and 3 after --timeout.`,
 that you do not give keep their values.`,
     flags: { ...strategyFlags, ...requestFlags },
     examples: [
-      'muster rollout resume --key muster-operator.key',
-      'muster rollout resume --without edge-3 --key muster-operator.key',
+      'muster rollout resume --operator-key muster-operator.key',
+      'muster rollout resume --without edge-3 --operator-key muster-operator.key',
     ],
     run: (invocation) => run(invocation, 'resumeRollout'),
   },
@@ -59,7 +72,7 @@ that you do not give keep their values.`,
     description:
       'A node that is already rebooting finishes its upgrade. No node is rolled back. A site that follows a\nchannel stops following it.',
     flags: requestFlags,
-    examples: ['muster rollout abort --key muster-operator.key'],
+    examples: ['muster rollout abort --operator-key muster-operator.key'],
     run: (invocation) => run(invocation, 'abortRollout'),
   },
 ]

@@ -58,7 +58,7 @@ export const specCommands: readonly Command[] = [
     positionals: [{ name: 'KEY=VALUE', rest: true }],
     flags: changeFlags,
     examples: [
-      'muster spec set controlPlane=5 --key muster-operator.key',
+      'muster spec set controlPlane=5 --operator-key muster-operator.key',
       "muster spec set 'k3s.disable=[traefik]' --dry-run",
     ],
     run: async (invocation) => {
@@ -76,7 +76,7 @@ changed since it was written.`,
     positionals: [{ name: 'FILE' }],
     flags: changeFlags,
     examples: [
-      'muster spec apply spec.yaml --key muster-operator.key',
+      'muster spec apply spec.yaml --operator-key muster-operator.key',
       'muster spec apply spec.yaml --dry-run',
     ],
     run: async (invocation) => {

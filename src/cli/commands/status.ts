@@ -15,12 +15,16 @@ export const statusCommands: readonly Command[] = [
     description: `For each thing that the node is waiting for, shows how many it has and needs, which nodes are missing, since when, and
 when it retries. \`-o wide\` also shows the conditions that are met.`,
     flags: {
-      site: { type: 'boolean', summary: 'show every node of the site, as this node sees it' },
+      site: {
+        aliases: ['all'],
+        type: 'boolean',
+        summary: 'show every node of the site, as this node sees it',
+      },
       watch: { type: 'boolean', short: 'w', summary: 'print every change until interrupted' },
       ...outputFlag,
       ...agentFlags,
     },
-    examples: ['muster status', 'muster status --site', 'muster status --watch', 'muster status -o json'],
+    examples: ['muster status', 'muster status --all', 'muster status --watch', 'muster status -o json'],
     run: async (invocation) => {
       if (invocation.flags.isSet('site')) return showSite(invocation)
       if (invocation.flags.isSet('watch')) return watch(invocation)

@@ -23,6 +23,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
     flags: {
       name: { type: 'string', value: 'NAME', default: 'muster', summary: 'a name for the site' },
       key: {
+        aliases: ['operator-key'],
         type: 'string',
         value: 'FILE',
         default: 'muster-operator.key',
@@ -50,7 +51,10 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
       short: { type: 'boolean', summary: 'a shorter token, which muster 0.1.0 cannot read' },
       ...outputFlag,
     },
-    examples: ['muster token new --expect 3', 'muster token new --name site-7 --expect 5 --key ~/site-7.key'],
+    examples: [
+      'muster token new --expect 3',
+      'muster token new --name site-7 --expect 5 --operator-key ~/site-7.key',
+    ],
     run: newToken,
   },
   {

@@ -81,7 +81,7 @@ function checkedKey({ flags, terminal }: Invocation): string | undefined {
   if (stray !== undefined) throw usage(`--${stray} needs --web`)
   const key = flags.text('key')
   if (key === undefined) return undefined
-  if (!existsSync(key)) throw usage(`--key: ${key} does not exist`)
+  if (!existsSync(key)) throw usage(`--operator-key: ${key} does not exist`)
   reportExposure(terminal, key, 'sign requests with it')
   return key
 }

@@ -19,7 +19,7 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
     view.onEvent(event)
   })
   const path = flags.text('site')
-  if (path === undefined) throw usage('name the configuration file that all nodes share: --site FILE')
+  if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
   const client = await clientOf(invocation)
   if (!flags.isSet('dry-run')) return view.finish(client.applyConfig(text, options))
@@ -74,10 +74,10 @@ function settingsText(settings: readonly SpecChange[]): string {
   const removed = settings.flatMap(({ key, to }) => (to === undefined ? [key] : []))
   return [
     'After bootstrap, a configuration file does not change cluster-wide settings. To change them too, run:',
-    ...(changed.length === 0 ? [] : [`  muster spec set ${changed.join(' ')} --key FILE`]),
+    ...(changed.length === 0 ? [] : [`  muster spec set ${changed.join(' ')} --operator-key FILE`]),
     ...(removed.length === 0
       ? []
-      : [`  muster spec apply FILE --key FILE    (without ${removed.join(', ')})`]),
+      : [`  muster spec apply FILE --operator-key FILE    (without ${removed.join(', ')})`]),
     '',
   ].join('\n')
 }

@@ -44,9 +44,10 @@ export const startFlags: Readonly<Record<string, Flag>> = {
   ...timeoutFlag,
 }
 
-/** Flags of `muster upgrade` for a whole site. */
+/** Flags of the rollout of an image. */
 export const siteFlags: Readonly<Record<string, Flag>> = {
   site: {
+    aliases: ['image'],
     type: 'string',
     value: 'SOURCE',
     multiple: true,

@@ -60,7 +60,7 @@ export class RolloutView {
     if (event.type === 'rollout-started') {
       const subject = `The rollout of ${this.#noun} ${event.release.version}`
       if (!event.isNew) this.#invocation.terminal.stderr.write(`${subject} was already requested.\n`)
-      this.#afterInterrupt = `${subject} continues in the background. Follow it with \`muster rollout status --watch\`, or pause it with \`muster rollout pause --key FILE\`.\n`
+      this.#afterInterrupt = `${subject} continues in the background. Follow it with \`muster rollout status --watch\`, or pause it with \`muster rollout pause --operator-key FILE\`.\n`
     }
     if (event.type === 'unreachable') this.#report('no response: the node may be rebooting')
     if (event.type === 'rollout-progress') this.#show(event.rollout)

@@ -32,7 +32,7 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
     : nodeColumns
   const summary = [headline(rollout), ...(hint === '' || serial > applied ? [] : [hint])]
   if (rollout.isPaused && state !== 'paused')
-    summary.push('The rollout is paused until `muster rollout resume --key FILE`.')
+    summary.push('The rollout is paused until `muster rollout resume --operator-key FILE`.')
   const strategy = [
     `Strategy: one server at a time, then ${strategyText(pace)}.`,
     ...(pace.check === '' ? [] : [`Check before each reboot: ${pace.check}`]),
@@ -56,7 +56,7 @@ function channelLines(
   return [`Following ${reference}. ${polls}.`, ...(poller?.message ? [poller.message] : [])]
 }
 
-/** What `upgrade --site --dry-run` prints. */
+/** What `rollout start --image --dry-run` prints. */
 export function previewText({ image, pace, items }: RolloutPreview, view: TableView): string {
   const k3s = image.k3sVersion === '' ? 'no k3s' : `k3s ${image.k3sVersion}`
   const about = `These nodes can run image ${image.version} (${Math.ceil(image.bytes / 1_000_000)} MB, ${k3s}). Servers would reboot first, then ${strategyText(pace)}.`

@@ -1,15 +1,16 @@
 import type { ExitCode } from '../../errors/index.ts'
 import { clientOf } from '../agent-access.ts'
-import { durationMs } from '../arguments.ts'
+import { durationMs, usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { rolloutOptionsOf, RolloutView } from './follow.ts'
 import { previewText } from './text.ts'
 
-/** `muster upgrade --site`. */
+/** `muster rollout start --image`. */
 export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
   const source = flags.texts('site')
+  if (source.length === 0) throw usage('specify the image: --image SOURCE')
   const view = new RolloutView(invocation, 'image')
   const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))
   const interval = flags.text('poll-interval')

@@ -79,7 +79,7 @@ async function untilBootstrapped(session: Session, path: string, options: WaitOp
     if (!hasGrown(status))
       throw refused(
         `the new cluster expects ${need} machines, and has ${have}`,
-        `If more are coming, run \`muster wait active\` first. Otherwise, boot these from the file that \`muster backup config ${path} --machines ${have} --key KEY\` prints.`,
+        `If more are coming, run \`muster wait active\` first. Otherwise, boot these from the file that \`muster backup config ${path} --machines ${have} --operator-key KEY\` prints.`,
       )
   }
   const { plan } = status
@@ -98,7 +98,7 @@ export async function recover(session: Session, options: RecoverOptions): Promis
   if (hasEtcdQuorum(site) && hasVotersQuorum(site))
     throw refused(
       'the cluster has its quorum, so there is nothing to recover',
-      'A dead server is replaced automatically, and `muster remove` frees its name. To go back in time, run `muster restore FILE`.',
+      'A dead server is replaced automatically, and `muster node remove` frees its name. To go back in time, run `muster restore FILE`.',
     )
   if (!hasEtcdQuorum(site)) site = await untilServersNotice(session)
   const isIntact = hasEtcdQuorum(site) && backup === undefined
@@ -152,7 +152,7 @@ function explainOtherKey(error: unknown): never {
   if (!hasCode(error, 'ERR_OPERATOR_KEY')) throw error
   throw refused(
     "the key opens the backup, but is not one of this cluster's operator keys",
-    'Sign with a key of this cluster, and only decrypt with the other: `--key CURRENT_KEY --backup-key OLD_KEY`. New machines trust the key in their token: `muster backup config` prints a file for your key.',
+    'Sign with a key of this cluster, and only decrypt with the other: `--operator-key CURRENT_KEY --backup-key OLD_KEY`. New machines trust the key in their token: `muster backup config` prints a file for your key.',
   )
 }
 

@@ -22,13 +22,13 @@ export function checkFit(
     )
     throw refused(
       `the backup does not fit this cluster: ${keys.join('; ')}`,
-      'These settings cannot change after bootstrap. Reset the machines, and boot them with the settings of the backup: `muster backup config FILE --key KEY` prints its configuration.',
+      'These settings cannot change after bootstrap. Reset the machines, and boot them with the settings of the backup: `muster backup config FILE --operator-key KEY` prints its configuration.',
     )
   }
   if (isOlder(first.k3sVersion, manifest.k3sVersion))
     throw refused(
       `the backup was taken with k3s ${manifest.k3sVersion}, and ${first.name} has ${first.k3sVersion}`,
-      'Kubernetes cannot be downgraded. Upgrade the nodes first: `muster upgrade --site SOURCE`.',
+      'Kubernetes cannot be downgraded. Upgrade the nodes first: `muster rollout start --image SOURCE`.',
     )
 }
 

@@ -39,7 +39,7 @@ export function firstServerOf(site: RecoveryResource, holders: readonly NodeId[]
   if (first !== undefined) return first
   throw refused(
     'no surviving node can be a server',
-    'Save a backup with `muster backup FILE --id ID`, boot new machines with a new token, and run `muster restore FILE` there.',
+    'Save a backup with `muster backup create FILE --id ID`, boot new machines with a new token, and run `muster restore FILE` there.',
   )
 }
 

@@ -31,14 +31,15 @@ export const conditionCatalogue = {
         cause:
           'The disk was moved to another machine or cloned. The node is quarantined: it does not vote or start k3s.',
         action:
-          'Wait: the quarantine ends if the original machine stays offline, and a clone gets a new key if the original is online. If you know that the original is gone, run `muster identity keep --key FILE`.',
+          'Wait: the quarantine ends if the original machine stays offline, and a clone gets a new key if the original is online. If you know that the original is gone, run `muster identity keep --operator-key FILE`.',
       },
       {
         status: 'false',
         reasons: ['RolledBackDisk'],
         cause:
           'The disk was restored from a snapshot or backup. Other voters remember votes that it lacks, so the node no longer votes.',
-        action: 'Run `muster reset --level factory`. The machine leaves the cluster and joins as a new node.',
+        action:
+          'Run `muster machine reset --level factory`. The machine leaves the cluster and joins as a new node.',
       },
     ],
   },
@@ -48,8 +49,9 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['Banned'],
-        cause: 'The operator ran `muster ban` for this node. A ban is permanent.',
-        action: 'To reuse the machine, run `muster reset --level factory --force`. It joins as a new node.',
+        cause: 'The operator ran `muster node ban` for this node. A ban is permanent.',
+        action:
+          'To reuse the machine, run `muster machine reset --level factory --force`. It joins as a new node.',
       },
       {
         status: 'false',
@@ -61,13 +63,13 @@ export const conditionCatalogue = {
     ],
   },
   Departed: {
-    meaning: 'Whether this node has left the cluster. Shown only after `muster leave`.',
+    meaning: 'Whether this node has left the cluster. Shown only after `muster node leave`.',
     cases: [
       {
         status: 'true',
         reasons: ['Retired'],
         cause: 'The node has left. Its name and address are released.',
-        action: 'Stop the agent, or run `muster leave --cancel` to rejoin.',
+        action: 'Stop the agent, or run `muster node leave --cancel` to rejoin.',
       },
       {
         status: 'false',
@@ -162,7 +164,7 @@ export const conditionCatalogue = {
         reasons: ['Silent'],
         cause: 'Some nodes are powered off or cut off from the network. muster cannot tell which.',
         action:
-          'Check power first, then cables, switches and firewalls. If a node is permanently gone or was reinstalled, run `muster remove NAME --key FILE`.',
+          'Check power first, then cables, switches and firewalls. If a node is permanently gone or was reinstalled, run `muster node remove NAME --operator-key FILE`.',
       },
       {
         status: 'unknown',
@@ -211,7 +213,7 @@ export const conditionCatalogue = {
         reasons: ['Clone'],
         cause: 'Two machines use the same node key, usually because a disk was cloned.',
         action:
-          'See [IdentityTrusted](#identitytrusted) on both. Reset the copy with `muster reset --level factory --force`.',
+          'See [IdentityTrusted](#identitytrusted) on both. Reset the copy with `muster machine reset --level factory --force`.',
       },
       {
         status: 'false',
@@ -241,7 +243,7 @@ export const conditionCatalogue = {
         cause:
           'A machine has the token, but is not admitted, was removed earlier, or has an expired or used-up voucher.',
         action:
-          "Compare the fingerprint with the machine's console, then run `muster admit FINGERPRINT --key FILE`. If you do not recognise it, run `muster token rotate`.",
+          "Compare the fingerprint with the machine's console, then run `muster node admit FINGERPRINT --operator-key FILE`. If you do not recognise it, run `muster token rotate`.",
       },
     ],
   },
@@ -499,7 +501,7 @@ export const conditionCatalogue = {
         reasons: ['Halted'],
         cause: 'A node failed its health check and rolled back. No other node reboots.',
         action:
-          'Roll out a fixed version, skip the node with `muster rollout resume --without NAME --key FILE`, or run `muster rollout abort --key FILE`.',
+          'Roll out a fixed version, skip the node with `muster rollout resume --without NAME --operator-key FILE`, or run `muster rollout abort --operator-key FILE`.',
       },
       { status: 'unknown', reasons: ['Getting'], cause: 'Nodes are downloading the image or configuration.' },
       {
@@ -518,7 +520,8 @@ export const conditionCatalogue = {
         reasons: ['TagMovedBack'],
         cause:
           "The channel's tag has moved back to an older image. No further node reboots, and none is downgraded.",
-        action: 'Push the same image or a newer one to the tag, or run `muster rollout abort --key FILE`.',
+        action:
+          'Push the same image or a newer one to the tag, or run `muster rollout abort --operator-key FILE`.',
       },
       { status: 'unknown', reasons: ['Check'], cause: 'The pre-reboot check has not run yet.' },
       {
@@ -531,7 +534,7 @@ export const conditionCatalogue = {
         status: 'unknown',
         reasons: ['Paused', 'Stopped'],
         cause: 'The operator paused the rollout.',
-        action: 'Run `muster rollout resume --key FILE`.',
+        action: 'Run `muster rollout resume --operator-key FILE`.',
       },
       {
         status: 'unknown',
@@ -563,13 +566,13 @@ export const conditionCatalogue = {
         reasons: ['NotBack'],
         cause: 'A node rebooted and did not come back.',
         action:
-          'Check its console. To continue without it, run `muster rollout resume --without NAME --key FILE` for a worker, or `muster remove NAME --key FILE` for a server.',
+          'Check its console. To continue without it, run `muster rollout resume --without NAME --operator-key FILE` for a worker, or `muster node remove NAME --operator-key FILE` for a server.',
       },
       {
         status: 'unknown',
         reasons: ['ServerMissing', 'ServerCannot'],
         cause: 'A server is offline, or cannot install the update. Workers reboot only after all servers.',
-        action: 'Fix that server, or run `muster rollout resume --without NAME --key FILE`.',
+        action: 'Fix that server, or run `muster rollout resume --without NAME --operator-key FILE`.',
       },
       {
         status: 'unknown',
@@ -656,7 +659,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['NotLetIn'],
         cause: 'A node is not admitted, or its voucher is expired or used up.',
-        action: 'Check its clock. Then run `muster admit`, or put a new voucher into the configuration.',
+        action: 'Check its clock. Then run `muster node admit`, or put a new voucher into the configuration.',
       },
       {
         status: 'false',
@@ -1077,7 +1080,7 @@ export const conditionCatalogue = {
         reasons: ['Replaced'],
         cause: 'This node also runs on another machine, which has a newer disk.',
         action:
-          'To join as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',
+          'To join as a new node, run `systemctl stop muster`, then `muster machine reset --level factory --force --reboot`.',
       },
       {
         status: 'false',
@@ -1317,7 +1320,7 @@ export const conditionCatalogue = {
         reasons: ['NoBackup', 'BackupOverdue'],
         cause:
           'A backup has been due for ten minutes. etcd may have no quorum, or the disks of the servers are almost full.',
-        action: 'Fix what the message names. `muster backup FILE` on a server retries immediately.',
+        action: 'Fix what the message names. `muster backup create FILE` on a server retries immediately.',
       },
       {
         status: 'false',

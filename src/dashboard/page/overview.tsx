@@ -126,7 +126,7 @@ function Pending({ machines }: { readonly machines: readonly PendingMachine[] })
       <footer>
         <span>
           Compare the fingerprint with the machine’s screen: a machine can claim any hostname.
-          {!canSign && withCode(' To admit it here, restart the dashboard with `--key`.')}
+          {!canSign && withCode(' To admit it here, restart the dashboard with `--operator-key`.')}
         </span>
       </footer>
     </Card>

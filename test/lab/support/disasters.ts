@@ -42,7 +42,7 @@ export function commandsOf(
 
 /** Runs a command that has to succeed, and confirms if it asks. Prints how long the API was down for. */
 export async function succeeds(lab: Lab, host: string, words: readonly string[] = []): Promise<Finished> {
-  const asks = words[0] !== 'backup' && words.includes('--key')
+  const asks = words[0] !== 'backup' && words.some((word) => word === '--key' || word === '--operator-key')
   const startedAt = performance.now()
   const finished = await muster(lab, host, asks ? [...words, '--yes'] : words)
   expect(
