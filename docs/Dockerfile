@@ -1,4 +1,4 @@
-# The default root filesystem of muster's image. dockerfile.md shows how to build on it.
+# The default root filesystem of muster's image. guides/dockerfile.md shows how to build on it.
 # Generated from src/os/image/packages.ts by `npm run docs`.
 FROM debian:13
 

@@ -1,4 +1,4 @@
-// Makes the pictures of docs/dashboard.md from a simulated run: `node scripts/dashboard-pictures.ts`. It needs Chromium, and
+// Makes the pictures of docs/guides/dashboard.md from a simulated run: `node scripts/dashboard-pictures.ts`. It needs Chromium, and
 // looks best with the font Inter.
 import { fileURLToPath } from 'node:url'
 import { record } from '../simulations/dashboard/record.ts'

@@ -1,7 +1,7 @@
 /**
  * muster as a library.
  *
- * `MusterClient` operates a cluster, as the `muster` command does (docs/api.md).
+ * `MusterClient` operates a cluster, as the `muster` command does (docs/reference/api.md).
  * `runAgent` does what `muster agent` does. `readConfig` checks cloud-config files. `ClusterNode` is the core without
  * I/O: give it each `Input` with `handle`, apply the `Effect`s of `drain` in order, and give it
  * `{ kind: 'deadline' }` at `nextDeadline`.

@@ -1,5 +1,5 @@
-// Proves that every relative link in the Markdown pages leads to a file and a heading that exist, and that the README
-// links to every page of the manual.
+// Proves that every relative link in the Markdown pages leads to a file and a heading that exist, as does every page
+// that the source names, and that the index lists the whole manual.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -35,10 +35,10 @@ function isBroken(page: string, link: string): boolean {
 }
 
 it.each([
-  ['docs/install.md#3-build-the-iso', false],
+  ['docs/getting-started/install.md#3-build-the-iso', false],
   ['#documentation', false],
   ['docs/no-such-page.md', true],
-  ['docs/install.md#no-such-heading', true],
+  ['docs/getting-started/install.md#no-such-heading', true],
 ])('classifies the link %s', (link, broken) => {
   expect(isBroken('README.md', link)).toBe(broken)
 })
@@ -49,7 +49,21 @@ it('finds no broken link', () => {
   expect(links.filter(({ page, link }) => isBroken(page, link))).toEqual([])
 })
 
-it('finds every page of the manual in the README', () => {
-  const linked = linksOf('README.md')
-  expect(pages.filter((page) => dirname(page) === 'docs' && !linked.includes(page))).toEqual([])
+it('finds every page and heading that the source or a page names by its path', () => {
+  const files = [...pages, ...globSync('{src,scripts,simulations}/**/*.{ts,tsx,sh}', { cwd: top })]
+  const named = files.flatMap((file) =>
+    (
+      readFileSync(join(top, file), 'utf8').match(/\bdocs\/[\w/-]+(\.md(#[\w-]+)?|\/\d{4}(?![\w-]))/g) ?? []
+    ).map((path) => ({ file, path })),
+  )
+  expect(named.length).toBeGreaterThan(100)
+  // A decision is named by its number.
+  const isLost = (path: string): boolean =>
+    isBroken('README.md', path) && !pages.some((page) => page.startsWith(`${path}-`))
+  expect(named.filter(({ path }) => isLost(path))).toEqual([])
+})
+
+it('finds every page of the manual in its index', () => {
+  const linked = linksOf('docs/README.md')
+  expect(globSync('*/*.md', { cwd: join(top, 'docs') }).filter((page) => !linked.includes(page))).toEqual([])
 })

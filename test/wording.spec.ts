@@ -1,6 +1,6 @@
 // Proves that what users read uses the words of Kubernetes, k3s and etcd, by searching the strings of src and the prose of
 // the manual for terms that muster does not use.
-import { readdirSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { parseAst } from 'rolldown/parseAst'
 import { describe, expect, it } from 'vitest'
@@ -39,14 +39,14 @@ const exceptions: readonly (readonly [path: string, text: RegExp, why: string])[
     /(wait|phase|default:) chartered|chartered( +the initial plan|, active)/,
     'a goal of `muster wait`, and a phase of the plan',
   ],
-  ['docs/conditions.md', /Chartered/, 'a condition type'],
+  ['docs/reference/conditions.md', /Chartered/, 'a condition type'],
   ['src/core/planner/level1-causes.ts', /initialiser/, 'hashed into plans of level 1'],
   ['src/os/releases/', /muster pieces 1/, 'the header of a chunk list, which is hashed'],
   ['src/os/image/image-accounts.ts', /nobody:/, 'a system account'],
 ]
 
 /** Pages for people who work on muster. They use the protocol's own terms. */
-const internalPages = new Set(['protocol.md', 'proof.md', 'transcripts.md'])
+const internalPages = /^internals\/(protocol|proof|transcripts|decisions)/
 
 interface Passage {
   /** Where it starts in its file. */
@@ -127,7 +127,7 @@ describe('the search', () => {
 })
 
 describe('what users read', () => {
-  const pages = readdirSync(`${top}/docs`).filter((name) => name.endsWith('.md') && !internalPages.has(name))
+  const pages = globSync('**/*.md', { cwd: `${top}/docs` }).filter((name) => !internalPages.test(name))
   const files = [
     // The strings of src/testing are titles of tests.
     ...[...readTree(top, ['src'])].filter(([path]) => !path.startsWith('src/testing/')),

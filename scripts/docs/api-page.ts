@@ -91,7 +91,7 @@ const resourcesIntroduction = `## Resources
 Within \`muster/v1\`, fields are only ever added. An \`Instant\` is in milliseconds on the agent's monotonic clock, so
 \`now - since\` is an age. The package exports the resource types.`
 
-/** docs/api.md, from the route table, the methods of the client, and the types of both. */
+/** docs/reference/api.md, from the route table, the methods of the client, and the types of both. */
 export function apiPage(): string {
   const clientTypes = declarationsOf(read('client/types.ts'))
   const resources = ['resources', 'site-resources'].flatMap((name) => declarationsOf(read(`api/${name}.ts`)))

@@ -8,7 +8,7 @@ import { aliasesOf, exitCodes, usageOf, visibleSections } from './reference.ts'
 const commonFlags: Readonly<Record<string, Flag>> = { host: hostFlag, ...outputFlag, ...agentFlags }
 const common: ReadonlySet<Flag> = new Set([...Object.values(commonFlags), rootFlag.root])
 
-/** docs/cli.md, from the command registry. */
+/** docs/reference/cli.md, from the command registry. */
 export function cliPage(): string {
   const visible = visibleSections(sections)
   const blocks = [

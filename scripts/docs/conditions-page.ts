@@ -5,7 +5,7 @@ interface Entry {
   readonly cases: readonly ConditionCase[]
 }
 
-/** docs/conditions.md, from the catalogue in src/core/model/condition-catalogue.ts. */
+/** docs/reference/conditions.md, from the catalogue in src/core/model/condition-catalogue.ts. */
 export function conditionsPage(): string {
   const entries = Object.entries<Entry>(conditionCatalogue)
   return [
@@ -17,7 +17,7 @@ export function conditionsPage(): string {
     'those that are false, most important first. `true` is healthy; `unknown` means in progress or not applicable.',
     '',
     'A condition describes what one node sees, so nodes on two sides of a network fault disagree. In scripts, match on type,',
-    'status and reason: messages and hints may change. To start from a symptom, see [Troubleshooting](troubleshooting.md).',
+    'status and reason: messages and hints may change. To start from a symptom, see [Troubleshooting](../guides/troubleshooting.md).',
     '',
     entries.map(([type]) => `[${type}](#${type.toLowerCase()})`).join(' · '),
     '',

@@ -79,7 +79,7 @@ const machineGuide = `
 
 The keys for the machine itself (\`users\`, \`ssh_authorized_keys\`, \`ssh_pwauth\`, \`timezone\`, \`locale\`, \`write_files\`,
 \`runcmd\`, \`stages\`, \`install\`, \`upgrade\`, \`reset\`, \`bundles\`, …) are validated just as strictly. A machine that runs a
-muster image applies the first nine; [machine.md](machine.md) explains when and how, and covers the cloud-init keys.
+muster image applies the first nine; [machine.md](../guides/machine.md) explains when and how, and covers the cloud-init keys.
 \`muster config validate\` does a dry run for such a machine and reports the users, files and commands that it would skip.
 The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster machine reset\` instead.
 On any other OS, the agent ignores all of these keys and warns about them.
@@ -90,7 +90,7 @@ ones; \`muster config schema\` prints the keys of the other blocks.
 
 `
 
-/** docs/configuration.md, from the schema and the table of Kairos keys. */
+/** docs/reference/configuration.md, from the schema and the table of Kairos keys. */
 export function configurationPage(): string {
   return [
     guide,

@@ -5,7 +5,7 @@ export function dockerfile(): string {
   const packages = packagesOf({ ...defaultRecipe, firmware: false })
   const firmware = packagesOf(defaultRecipe).filter((name) => !packages.includes(name))
   const lines = (words: readonly string[]): string => words.map((word) => `      ${word} \\\n`).join('')
-  return `# The default root filesystem of muster's image. dockerfile.md shows how to build on it.
+  return `# The default root filesystem of muster's image. guides/dockerfile.md shows how to build on it.
 # Generated from src/os/image/packages.ts by \`npm run docs\`.
 FROM debian:${defaultRecipe.debian}
 

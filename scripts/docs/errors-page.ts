@@ -1,6 +1,6 @@
 import { errorCatalogue, type ExitCode } from '../../src/errors/index.ts'
 
-/** docs/errors.md, from the catalogue of coded errors. */
+/** docs/reference/errors.md, from the catalogue of coded errors. */
 export function errorsPage(): string {
   const sections = Object.entries(errorCatalogue)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

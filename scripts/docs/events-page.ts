@@ -11,7 +11,7 @@ const sections: readonly (readonly [EventScope, string, string])[] = [
   ['node', 'One node', 'The message begins with the node that recorded it.'],
 ]
 
-/** docs/events.md, from the catalogue in src/agent/features/events/catalogue.ts. */
+/** docs/reference/events.md, from the catalogue in src/agent/features/events/catalogue.ts. */
 export function eventsPage(): string {
   const entries = Object.entries<EventKind>(eventCatalogue)
   return [
@@ -20,7 +20,7 @@ export function eventsPage(): string {
     '<!-- Generated from src/agent/features/events/catalogue.ts by `npm run docs`. -->',
     '',
     "`muster events`, the API and the dashboards show these codes, and the agent's log has them as `reason`. In scripts, match on",
-    'code and fields: messages may change. [Observing a site](observing.md#events) explains how events are kept and merged.',
+    'code and fields: messages may change. [Observing a site](../guides/observing.md#events) explains how events are kept and merged.',
     '',
     ...sections.flatMap(([scope, title, text]) => [
       `## ${title}`,

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import * as limits from '../../src/core/model/limits.ts'
 import { parseDocComments } from './doc-comments.ts'
 
-/** docs/limits.md, from the constants in src/core/model/limits.ts. Throws if a limit has no comment. */
+/** docs/reference/limits.md, from the constants in src/core/model/limits.ts. Throws if a limit has no comment. */
 export function limitsPage(): string {
   const source = readFileSync(new URL('../../src/core/model/limits.ts', import.meta.url), 'utf8')
   const reasons = parseDocComments(source)

@@ -14,17 +14,17 @@ import { scenarioJsonSchema } from '../../simulations/scenarios/schema.ts'
 
 /** Every generated page: its path from the top of the repository, and the function that creates its text. */
 export const generatedPages: ReadonlyMap<string, () => string> = new Map([
-  ['docs/cli.md', cliPage],
-  ['docs/conditions.md', conditionsPage],
-  ['docs/api.md', apiPage],
-  ['docs/configuration.md', configurationPage],
-  ['docs/errors.md', errorsPage],
-  ['docs/events.md', eventsPage],
-  ['docs/metrics.md', metricsPage],
+  ['docs/reference/cli.md', cliPage],
+  ['docs/reference/conditions.md', conditionsPage],
+  ['docs/reference/api.md', apiPage],
+  ['docs/reference/configuration.md', configurationPage],
+  ['docs/reference/errors.md', errorsPage],
+  ['docs/reference/events.md', eventsPage],
+  ['docs/reference/metrics.md', metricsPage],
   ['docs/monitoring/alerts.yaml', alertRules],
   ['docs/monitoring/grafana.json', grafanaDashboard],
-  ['docs/limits.md', limitsPage],
-  ['docs/transcripts.md', transcriptsPage],
+  ['docs/reference/limits.md', limitsPage],
+  ['docs/internals/transcripts.md', transcriptsPage],
   ['docs/Dockerfile', dockerfile],
   ['docs/scenario.schema.json', scenarioJsonSchema],
 ])

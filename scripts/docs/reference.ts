@@ -1,4 +1,4 @@
-// What docs/cli.md and the manual pages have in common.
+// What docs/reference/cli.md and the manual pages have in common.
 import type { Command } from '../../src/cli/command.ts'
 import type { Section } from '../../src/cli/commands.ts'
 import { callOf } from '../../src/cli/help.ts'

@@ -26,7 +26,7 @@ const site: Plan = {
   crypto: 'tagged',
 }
 
-/** docs/transcripts.md: the messages of the production core in a simulated cluster. */
+/** docs/internals/transcripts.md: the messages of the production core in a simulated cluster. */
 export function transcriptsPage(): string {
   const part = transcribe(site, endMs)
   return `# Transcripts

@@ -1,13 +1,5 @@
-import {
-  chmodSync,
-  copyFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { chmodSync, copyFileSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { completionScript } from '../../src/cli/completion.ts'
 import { commands, sections } from '../../src/cli/commands.ts'
@@ -109,8 +101,7 @@ Libraries in /usr/lib/muster/muster.js: their notices are in that file.\n`,
   )
   const compressed = gzipSync(readFileSync(join(repository, 'CHANGELOG.md')), { level: 9 })
   write(`${documents}/changelog.gz`, compressed)
-  for (const name of readdirSync(join(repository, 'docs')).filter((each) => /\.md$|^Dockerfile/.test(each)))
-    write(`${documents}/${basename(name)}`, { from: join(repository, 'docs', name) })
-  for (const name of readdirSync(join(repository, 'docs/monitoring')))
-    write(`${documents}/monitoring/${name}`, { from: join(repository, 'docs/monitoring', name) })
+  const docs = join(repository, 'docs')
+  for (const path of globSync(['**/*.*', 'Dockerfile'], { cwd: docs }))
+    write(`${documents}/${path}`, { from: join(docs, path) })
 }

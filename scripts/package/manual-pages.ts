@@ -31,7 +31,7 @@ function overviewPage(sections: readonly Section[], version: string): string {
     ...lists,
     '.SH FILES',
     ...entry('/etc/muster/*.yaml', 'The configuration of the agent.'),
-    ...entry('/usr/share/doc/muster', 'The manual: install.md, operating.md, configuration.md and others.'),
+    ...entry('/usr/share/doc/muster', 'The manual. Start at README.md.'),
     '.SH EXIT STATUS',
     ...Object.entries(exitCodes).flatMap(([code, meaning]) => entry(code, meaning)),
   ])

@@ -14,7 +14,7 @@ import { agree, isOut, lacks } from './liveness.ts'
 /** Where a site stands after its disasters, by its disks and its etcd. */
 export type Standing =
   | { readonly kind: 'whole' }
-  /** docs/protocol.md asks for a command, on this machine. */
+  /** docs/internals/protocol.md asks for a command, on this machine. */
   | {
       readonly kind: 'needs'
       readonly how: 'recover' | 'restore' | 'heal'

@@ -27,7 +27,7 @@ interface Step {
 /**
  * S6, S7: from the grant to `active` the servers are the team. From then on the roles differ from those of the parent
  * by the change that the plan opens, or by an addition that it gives up, and by nothing else. Each change begins and
- * ends as docs/protocol.md says.
+ * ends as docs/internals/protocol.md says.
  */
 export function controlPlaneViolations(before: ClusterPlan, after: ClusterPlan): readonly Finding[] {
   const first = restoreIn(after.header)?.first
@@ -83,7 +83,7 @@ function rolesViolation(step: Step): string | undefined {
   return `its servers are ${found}, and by the change that it names they are ${right}`
 }
 
-/** A change ends when etcd has carried it out. The exceptions are those of docs/protocol.md. */
+/** A change ends when etcd has carried it out. The exceptions are those of docs/internals/protocol.md. */
 function endViolation(step: Step): string | undefined {
   const { before, was, ended, begun, isGivenUp, lists } = step
   if (ended === null) return undefined

@@ -4,7 +4,7 @@ import type { ClusterPlan, NodeAssignment } from '../../src/core/model/plan.ts'
 import type { EtcdMember } from '../../src/core/model/statement.ts'
 import type { Finding } from './violations.ts'
 
-// What the evidence of a plan proves to whoever holds its parent. Written from docs/protocol.md and without the
+// What the evidence of a plan proves to whoever holds its parent. Written from docs/internals/protocol.md and without the
 // planner's functions: with them the checkers would make the same mistakes as the judge.
 
 /** The public keys that may sign orders under this plan. At level 1 it is that of the charter. */

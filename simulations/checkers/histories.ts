@@ -5,7 +5,7 @@ import type { Write } from '../../src/core/ports.ts'
 import type { Machine } from '../world/machine.ts'
 import type { Watcher } from '../world/watcher.ts'
 
-// What a disk says about epochs. Written from docs/protocol.md, without the core's functions.
+// What a disk says about epochs. Written from docs/internals/protocol.md, without the core's functions.
 
 export type Headers = readonly PlanHeader[]
 

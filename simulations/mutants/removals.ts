@@ -78,7 +78,7 @@ export const wordsAreSaidOnce: Edit = {
   replace: '? 1_000 * remindMs : Number.POSITIVE_INFINITY',
 }
 
-/** Bugs in how members leave etcd (docs/decisions/0013 to 0016), or stay in it twice. */
+/** Bugs in how members leave etcd (docs/internals/decisions/0013 to 0016), or stay in it twice. */
 export const removalMutants: readonly Mutant[] = [
   {
     name: 'clears-without-a-tombstone',

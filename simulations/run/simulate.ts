@@ -50,7 +50,7 @@ import type { SimulatedRun } from './result.ts'
 /** How often the healed machines are checked. */
 const pollEveryMs = 250
 
-/** So long nobody founds a cluster who heard of one whose last disk is gone by now (docs/protocol.md, "Bootstrap"). */
+/** So long nobody founds a cluster who heard of one whose last disk is gone by now (docs/internals/protocol.md, "Bootstrap"). */
 const forgetMs = 600_000
 
 /** How a plan is run. */

@@ -284,7 +284,7 @@ describe('judging', () => {
 })
 
 describe('the guide', () => {
-  const guide = readFileSync(new URL('../../docs/scenarios.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../docs/internals/scenarios.md', import.meta.url), 'utf8')
   /** Moments of virtual time differ with every change of the core. */
   const timeless = (text: string): string => text.replaceAll(/\d+\.\ds/g, '…s')
 

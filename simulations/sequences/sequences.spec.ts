@@ -31,8 +31,8 @@ test('the sequences follow every command of the page on keys', () => {
   const sections = new Set(
     cases.flatMap(({ steps }) => steps.flatMap(({ choices }) => choices?.['section'] ?? [])),
   )
-  const followed = [...sections].flatMap((section) => commandsOfPage('docs/keys.md', String(section)))
-  expect(followed).toHaveLength(commandsOfPage('docs/keys.md').length)
+  const followed = [...sections].flatMap((section) => commandsOfPage('docs/guides/keys.md', String(section)))
+  expect(followed).toHaveLength(commandsOfPage('docs/guides/keys.md').length)
 })
 
 test.each(mutants)('the seeded bug $name fits the source, and has its sequence', ({ name, edits }) => {

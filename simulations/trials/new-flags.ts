@@ -5,7 +5,7 @@ import type { TrialSite } from './site.ts'
 
 /** All machines restart their k3s within this time, one after the other. */
 const restartedWithinMs = 300_000
-/** One server restarts at a time, or two if the record of one was late (docs/decisions/0009). */
+/** One server restarts at a time, or two if the record of one was late (docs/internals/decisions/0009). */
 const serversDownMax = 2
 
 /** A server that has started again says within this time that it has halted. */

@@ -92,7 +92,7 @@ export interface PlanSummary {
   readonly hash: string
   readonly phase: PlanPhase
   readonly epoch: number
-  /** The protocol level that every node of the cluster supports (docs/protocol.md). */
+  /** The protocol level that every node of the cluster supports (docs/internals/protocol.md). */
   readonly level: number
 }
 
@@ -112,7 +112,7 @@ export interface MemberItem extends Dated {
   readonly address4: string
   readonly address6: string
   readonly version: string
-  /** The highest protocol level that it has announced (docs/protocol.md). */
+  /** The highest protocol level that it has announced (docs/internals/protocol.md). */
   readonly level: number
   readonly k3sVersion: string
   /** Generation of the latest plan that it reports; -1 if there is none yet. */
@@ -234,7 +234,7 @@ export interface AddressItem {
 /** The overlay addresses. */
 export type AddressList = ResourceList<'AddressList', AddressItem>
 
-/** A certified plan. docs/protocol.md defines its terms. */
+/** A certified plan. docs/internals/protocol.md defines its terms. */
 export interface PlanResource extends Resource<'Plan'> {
   readonly summary: PlanSummary
   readonly parentHash: string

@@ -66,7 +66,7 @@ interface Stream<Line, Request = undefined> {
 }
 
 /**
- * Every route of the agent's API. The server's handlers and the client's calls are typed by this table, and docs/api.md is
+ * Every route of the agent's API. The server's handlers and the client's calls are typed by this table, and docs/reference/api.md is
  * generated from it. The request of a GET is its query; that of a POST is its JSON body.
  */
 export interface Routes {

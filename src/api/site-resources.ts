@@ -171,7 +171,7 @@ export interface SiteResource extends Resource<'Site'> {
   readonly pending: readonly SitePendingNode[]
 }
 
-/** One change in a site. docs/events.md lists the codes and their fields. */
+/** One change in a site. docs/reference/events.md lists the codes and their fields. */
 export interface SiteEvent {
   /** Identifies the event, also across streams and restarts. */
   readonly id: string

@@ -23,7 +23,7 @@ const otherNames: Readonly<Record<string, string>> = {
   restart: '`systemctl restart muster` restarts the agent; k3s keeps running',
   server: '`muster agent` runs on every machine, and muster chooses the servers',
   uninstall:
-    '`muster node leave` removes this node from its cluster; docs/operating.md explains how to uninstall muster',
+    '`muster node leave` removes this node from its cluster; docs/guides/operating.md explains how to uninstall muster',
   up: '`muster lab up` starts a cluster on this computer',
 }
 

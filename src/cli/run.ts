@@ -83,7 +83,7 @@ export function report(error: unknown, terminal: Terminal, commandName = 'COMMAN
     const hint = error.hint.replace('muster COMMAND --help', `muster ${commandName} --help`)
     const { columns } = terminal.stderr
     terminal.stderr.write(`${folded(`muster: ${error.message}`, columns, 8)}\n`)
-    // A usage error explains itself. The other codes help to find the error in docs/errors.md.
+    // A usage error explains itself. The other codes help to find the error in docs/reference/errors.md.
     const code = error.code === 'ERR_USAGE' ? '' : ` (${error.code})`
     if (hint !== '') terminal.stderr.write(`        ${folded(`${hint}${code}`, columns && columns - 8, 8)}\n`)
     return error.exitCode

@@ -6,7 +6,7 @@ import type { Release, RolloutStrategy } from '../core/model/rollout.ts'
 import type { MusterError } from '../errors/index.ts'
 import type { SpecChange } from './spec-changes.ts'
 
-// What `MusterClient` takes, emits and returns. docs/api.md is generated from these declarations.
+// What `MusterClient` takes, emits and returns. docs/reference/api.md is generated from these declarations.
 
 /** Which agent a client talks to, and how it signs. */
 export interface ClientOptions {

@@ -13,7 +13,7 @@ import { errorText } from '../errors/index.ts'
 import { readIfThere, writeDurably } from '../system/files.ts'
 import { aborted } from '../system/time.ts'
 
-// Kairos' `p2p.network_id` splits the machines of one token into clusters that never meet (docs/decisions/0032). The id is
+// Kairos' `p2p.network_id` splits the machines of one token into clusters that never meet (docs/internals/decisions/0032). The id is
 // mixed into the keys of links. Releases before 0.3.0 ignore it, so their clusters use the plain keys, forever.
 
 /** In the state directory: the id that is in effect. Empty: this node has found a cluster that ignores it. */

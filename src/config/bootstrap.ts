@@ -37,7 +37,7 @@ export function readBootstrap(
   return mode === 'auto' ? { mode: 'auto' } : undefined
 }
 
-/** `tolerate: t` needs 2·(N − t) > N + slack: two disjoint groups of voters must not both fit (docs/protocol.md). */
+/** `tolerate: t` needs 2·(N − t) > N + slack: two disjoint groups of voters must not both fit (docs/internals/protocol.md). */
 function readExpect(
   block: BootstrapBlock,
   expect: number,

@@ -6,7 +6,7 @@ import type { RootBlock } from './schema/root.ts'
 import type { Stated, Statements } from './statements.ts'
 import { notYet, stated } from './statements.ts'
 
-/** How a key of Kairos is read: a row of the table in docs/configuration.md. */
+/** How a key of Kairos is read: a row of the table in docs/reference/configuration.md. */
 export interface KairosKey {
   readonly key: string
   /** Its equivalent in muster, or why it has none. */

@@ -9,7 +9,7 @@ interface Absent {
 }
 
 const networkd =
-  'Put a systemd-networkd `.network` file in /etc/systemd/network instead. See docs/machine.md for an example.'
+  'Put a systemd-networkd `.network` file in /etc/systemd/network instead. See docs/guides/machine.md for an example.'
 const timers = 'Use the `reconcile` stage, which runs hourly, or a systemd timer.'
 const timesyncd = 'Set the time servers with `timesyncd: {NTP: …}` in a stage.'
 const atBoot = 'Use `runcmd`, which runs at every boot.'

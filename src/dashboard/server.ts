@@ -9,7 +9,7 @@ import type { Action, Message, Outcome } from './messages.ts'
 import { pageFiles } from './page-files.ts'
 
 // Serves the page on loopback. Other users of this computer, and every website that the operator visits, can reach that
-// port too. docs/security.md explains each check. Nothing here forwards a request to an agent.
+// port too. docs/reference/security.md explains each check. Nothing here forwards a request to an agent.
 
 export interface PageOptions {
   readonly board: Board

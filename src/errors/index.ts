@@ -11,7 +11,7 @@ interface CatalogueEntry {
   readonly exitCode: ExitCode
 }
 
-/** Every coded error that a user can see. A test compares `docs/errors.md` with it. */
+/** Every coded error that a user can see. A test compares `docs/reference/errors.md` with it. */
 const catalogue = {
   ERR_USAGE: {
     message: '{detail}',
@@ -75,7 +75,7 @@ const catalogue = {
   },
   ERR_SCENARIO_INVALID: {
     message: 'The scenario {path} cannot be run:\n{detail}',
-    hint: 'Each error gives its file, line and column. See docs/scenarios.md for the format.',
+    hint: 'Each error gives its file, line and column. See docs/internals/scenarios.md for the format.',
     exitCode: 4,
   },
   ERR_SCENARIO_IMPOSSIBLE: {
@@ -248,7 +248,7 @@ const catalogue = {
   },
   ERR_SIMULATION: {
     message: 'The scenario cannot be shown: {detail}.',
-    hint: 'Run the command in a checkout of muster, with a file as described in docs/scenarios.md.',
+    hint: 'Run the command in a checkout of muster, with a file as described in docs/internals/scenarios.md.',
     exitCode: 1,
   },
   ERR_LAB_ABSENT: {
@@ -390,12 +390,12 @@ const catalogue = {
   },
   ERR_IMAGE_RIGHTS: {
     message: "Building the image's Debian root filesystem requires root.",
-    hint: 'Build from a container image with `--from`, which needs no root (docs/dockerfile.md). Or build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`).',
+    hint: 'Build from a container image with `--from`, which needs no root (docs/guides/dockerfile.md). Or build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`).',
     exitCode: 1,
   },
   ERR_IMAGE_MIRROR: {
     message: "This machine's apt sources have no mirror for Debian {suite}.",
-    hint: 'Build from a container image with `--from` (docs/dockerfile.md), or on Debian with a mirror in /etc/apt/sources.list.',
+    hint: 'Build from a container image with `--from` (docs/guides/dockerfile.md), or on Debian with a mirror in /etc/apt/sources.list.',
     exitCode: 1,
   },
   ERR_IMAGE_COMMAND: {
@@ -420,7 +420,7 @@ const catalogue = {
   },
   ERR_IMAGE_CONTRACT: {
     message: 'The root filesystem {source} lacks what muster needs: {detail}.',
-    hint: 'Add these packages to its Dockerfile. `muster image check` lists them, and docs/root-contract.md has the requirements.',
+    hint: 'Add these packages to its Dockerfile. `muster image check` lists them, and docs/reference/root-contract.md has the requirements.',
     exitCode: 1,
   },
   ERR_IMAGE_CHECKOUT: {
@@ -450,7 +450,7 @@ const catalogue = {
   },
   ERR_ENCRYPTION: {
     message: 'The disk cannot be encrypted: {detail}.',
-    hint: 'See the requirements in docs/secure-boot.md, or remove `install.encrypt`. Nothing was written.',
+    hint: 'See the requirements in docs/guides/secure-boot.md, or remove `install.encrypt`. Nothing was written.',
     exitCode: 1,
   },
   ERR_TPM_SEAL: {
@@ -460,7 +460,7 @@ const catalogue = {
   },
   ERR_FIRMWARE_KEYS: {
     message: "The firmware's Secure Boot variable {name} cannot be read or updated: {detail}.",
-    hint: 'The firmware takes only updates that its own PK or KEK has signed. Enrol the keys manually: docs/secure-boot.md.',
+    hint: 'The firmware takes only updates that its own PK or KEK has signed. Enrol the keys manually: docs/guides/secure-boot.md.',
     exitCode: 1,
   },
   ERR_RECOVERY_KEY: {
@@ -511,12 +511,12 @@ const catalogue = {
   },
   ERR_DATA_DISK: {
     message: 'A data disk cannot be used: {detail}.',
-    hint: '{remedy} See docs/disks.md.',
+    hint: '{remedy} See docs/guides/disks.md.',
     exitCode: 1,
   },
   ERR_NETBOOT: {
     message: 'Cannot serve network boot: {detail}.',
-    hint: '{remedy} See docs/netboot.md.',
+    hint: '{remedy} See docs/guides/netboot.md.',
     exitCode: 1,
   },
   ERR_NETBOOT_REFUSED: {
@@ -531,7 +531,7 @@ const catalogue = {
   },
   ERR_INSTALL_UNSUPPORTED: {
     message: 'The installer does not support this configuration: {detail}.',
-    hint: 'Change or remove these keys; docs/configuration.md lists the supported ones. Nothing was written.',
+    hint: 'Change or remove these keys; docs/reference/configuration.md lists the supported ones. Nothing was written.',
     exitCode: 4,
   },
   ERR_REGISTRY_REFERENCE: {
@@ -541,7 +541,7 @@ const catalogue = {
   },
   ERR_REGISTRY_SETTINGS: {
     message: 'The registry settings in {path} cannot be used: {detail}.',
-    hint: 'Correct the file, or run the command as a user who may read it. See docs/registries.md.',
+    hint: 'Correct the file, or run the command as a user who may read it. See docs/guides/registries.md.',
     exitCode: 4,
   },
   ERR_REGISTRY_UNREACHABLE: {

@@ -1,4 +1,4 @@
-// Proves with a real agent that the commands of docs/changing.md change the configuration of a site, while k3s runs on; that
+// Proves with a real agent that the commands of docs/guides/changing.md change the configuration of a site, while k3s runs on; that
 // the agent goes back by itself from one with which it cannot start; and that it goes on where it was when it is killed.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ import { commandsOfPage } from '../support/page-commands.ts'
 import { timeFactor } from '../support/time-factor.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
-const [print = [], preview = [], apply = []] = commandsOfPage('docs/changing.md')
+const [print = [], preview = [], apply = []] = commandsOfPage('docs/guides/changing.md')
 const patience = { timeout: 180_000 * timeFactor, interval: 500 }
 
 describe.skipIf(!canNetns)('a site (skipped without root and network namespaces)', () => {

@@ -61,8 +61,7 @@ it.each([
 })
 
 it('names only commands and flags that exist', () => {
-  const pages = readdirSync(join(top, 'docs')).filter((file) => file.endsWith('.md'))
-  const files = ['README.md', ...pages.map((page) => join('docs', page)), ...filesBelow('src', '.ts')]
+  const files = ['README.md', ...filesBelow('docs', '.md'), ...filesBelow('src', '.ts')]
   const calls = files.flatMap((file) =>
     callsIn(readFileSync(join(top, file), 'utf8'), file.endsWith('.md')).map((call) => ({ file, call })),
   )

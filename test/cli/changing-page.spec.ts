@@ -1,10 +1,10 @@
-// Proves that every command of docs/changing.md is one that muster takes. test/agent/changing.lab.ts runs them.
+// Proves that every command of docs/guides/changing.md is one that muster takes. test/agent/changing.lab.ts runs them.
 import { expect, it } from 'vitest'
 import { findCommand, parseCommand, takeHost } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 
-const calls = commandsOfPage('docs/changing.md')
+const calls = commandsOfPage('docs/guides/changing.md')
 
 it('has the commands of a change, from the present file to the order', () => {
   expect(calls.map((words) => words.slice(0, 2))).toContainEqual(['config', 'site'])

@@ -27,11 +27,15 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(directory, { recursive: true }))
 
-it.each(['docs/first-application.md', 'docs/machine.md', 'docs/operating.md'])('%s', async (page) => {
-  const examples = examplesOf(page)
-  expect(examples.length).toBeGreaterThan(2)
-  for (const yaml of examples) expect(await validate(yaml, site), yaml).toMatchObject({ code: 0, stdout: '' })
-})
+it.each(['docs/getting-started/first-application.md', 'docs/guides/machine.md', 'docs/guides/operating.md'])(
+  '%s',
+  async (page) => {
+    const examples = examplesOf(page)
+    expect(examples.length).toBeGreaterThan(2)
+    for (const yaml of examples)
+      expect(await validate(yaml, site), yaml).toMatchObject({ code: 0, stdout: '' })
+  },
+)
 
 it('README.md, with a real token', async () => {
   const [token = ''] = /muster\d-\S+/.exec(readFileSync(site, 'utf8')) ?? []

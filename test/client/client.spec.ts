@@ -120,7 +120,7 @@ describe('an abort', () => {
   })
 })
 
-it('docs/api.md has every method', () => {
+it('docs/reference/api.md has every method', () => {
   const methods = Object.getOwnPropertyNames(MusterClient.prototype).filter((name) => name !== 'constructor')
   expect(methods.filter((name) => !apiPage().includes(`| \`${name}(`))).toEqual([])
 })

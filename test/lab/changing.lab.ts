@@ -1,4 +1,4 @@
-// Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/changing.md.
+// Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/guides/changing.md.
 // A configuration that breaks a machine stops there, and the machine rolls back. (test/agent/changing.lab.ts does the same
 // for an agent that runs without an image.)
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ import { isReady } from './support/kubernetes.ts'
 import { rolloutUntil } from './support/rollout.ts'
 import { oneLab } from './support/scenarios.ts'
 
-const [print = [], preview = [], apply = []] = commandsOfPage('docs/changing.md')
+const [print = [], preview = [], apply = []] = commandsOfPage('docs/guides/changing.md')
 const nodes = ['h1', 'h2', 'h3']
 const isWell = (said: Said): boolean => said.size === nodes.length && [...said.values()].every(isReady)
 

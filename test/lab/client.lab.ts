@@ -1,4 +1,4 @@
-// Proves the example of docs/api.md with real agents: a program without a terminal lists the nodes, admits one, and rolls
+// Proves the example of docs/reference/api.md with real agents: a program without a terminal lists the nodes, admits one, and rolls
 // out an image.
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +19,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 /** Writes the page's program into a project in which `muster` is this source tree. Returns its path. */
 function writeProgram(): string {
-  const page = readFileSync(new URL('../../docs/api.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/reference/api.md', import.meta.url), 'utf8')
   const library = join(directory, 'node_modules/muster')
   mkdirSync(library, { recursive: true })
   writeFileSync(join(library, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
@@ -32,7 +32,7 @@ function writeProgram(): string {
   return path
 }
 
-it.skipIf(isSkipped)(`the program of docs/api.md operates a cluster${skipNote}`, async () => {
+it.skipIf(isSkipped)(`the program of docs/reference/api.md operates a cluster${skipNote}`, async () => {
   const options = { name: 'client', nodes: 1, admission: 'approve', image: imageIn(directory, '1') } as const
   await withLab(options, async (lab) => {
     await until(lab, 'h1 is ready', 120, (said) => said.size === 1 && [...said.values()].every(isReady))

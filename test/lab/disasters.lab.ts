@@ -1,4 +1,4 @@
-// Proves docs/recovery.md: its commands lead from each disaster to a working site that has its objects. One site of three
+// Proves docs/guides/recovery.md: its commands lead from each disaster to a working site that has its objects. One site of three
 // servers goes through all of them.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

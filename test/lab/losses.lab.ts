@@ -96,7 +96,7 @@ describe('a control plane that loses servers', () => {
   })
 })
 
-/** What docs/recovery.md says: the agent and k3s stop, k3s forgets the other servers, and the agent starts it again. */
+/** What docs/guides/recovery.md says: the agent and k3s stop, k3s forgets the other servers, and the agent starts it again. */
 async function resetCluster(lab: Lab, host: string): Promise<void> {
   const { root } = lab.hosts.find(({ name }) => name === host)!
   await lab.stop(host)

@@ -1,5 +1,5 @@
 // Proves that two machines of muster 0.2.0 get backups and recovery by an ordinary upgrade: the worker takes over when the
-// server dies, and the site can go back in time. The commands are those of docs/recovery.md.
+// server dies, and the site can go back in time. The commands are those of docs/guides/recovery.md.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

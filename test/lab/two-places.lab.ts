@@ -1,4 +1,4 @@
-// Proves that the commands of docs/networks.md lead from a token to one cluster: with an office behind NAT, a shop behind
+// Proves that the commands of docs/guides/networks.md lead from a token to one cluster: with an office behind NAT, a shop behind
 // another with the same addresses, a bank that has only an HTTP proxy, and nothing reachable but a relay.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -35,7 +35,7 @@ describe('two places and a relay', () => {
     'shop-1.muster.internal': 'h3.muster.internal',
   }
   const there = ['env', '-C', directory, `MUSTER_CONNECT_DIRECTORY=${join(directory, 'run')}`]
-  const page = commandsOfPage('docs/networks.md', 'Two places and a relay').map((words) => [
+  const page = commandsOfPage('docs/guides/networks.md', 'Two places and a relay').map((words) => [
     ...there,
     'muster',
     ...words.map((word) => names[word] ?? word),

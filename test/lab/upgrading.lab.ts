@@ -1,4 +1,4 @@
-// Proves docs/upgrading.md: somebody who runs its commands, in their order, brings a site from one image to another.
+// Proves docs/guides/upgrading.md: somebody who runs its commands, in their order, brings a site from one image to another.
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
  * Without those that build a real image, that go to other sites, that are for machines of muster 0.1.0, and that need a
  * registry: steps/channel.ts has these.
  */
-const commands = commandsOfPage('docs/upgrading.md').filter(
+const commands = commandsOfPage('docs/guides/upgrading.md').filter(
   (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),
 )
 

@@ -16,12 +16,12 @@ describe('generated pages', () => {
   })
 
   it('tell every code of the catalogue', () => {
-    const page = generatedPages.get('docs/errors.md')?.() ?? ''
+    const page = generatedPages.get('docs/reference/errors.md')?.() ?? ''
     for (const code of Object.keys(errorCatalogue)) expect(page).toContain(`## ${code}\n`)
   })
 
   it('describe every command that is not hidden, with all its flags and examples', () => {
-    const parts = (generatedPages.get('docs/cli.md')?.() ?? '').split('\n### ')
+    const parts = (generatedPages.get('docs/reference/cli.md')?.() ?? '').split('\n### ')
     for (const command of commands) {
       const name = `muster ${command.path.join(' ')}`
       const part = parts.find((each) => each.startsWith(`${name}\n`))
@@ -34,7 +34,7 @@ describe('generated pages', () => {
   })
 
   it('tell every own key', () => {
-    const page = generatedPages.get('docs/configuration.md')?.() ?? ''
+    const page = generatedPages.get('docs/reference/configuration.md')?.() ?? ''
     const keys = declaredKeys(configSchema().properties?.['muster'], 'muster')
     expect(keys.length).toBeGreaterThan(40)
     for (const { key, schema } of keys) {
@@ -44,7 +44,7 @@ describe('generated pages', () => {
   })
 
   it('tell the keys of an installation that the installer takes, and no other', () => {
-    const page = generatedPages.get('docs/configuration.md')?.() ?? ''
+    const page = generatedPages.get('docs/reference/configuration.md')?.() ?? ''
     const keys = [...page.matchAll(/^\| `install\.(\S+)`/gm)].map(([, key]) => key)
     for (const taken of [
       'auto',

@@ -28,13 +28,13 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
     ...exported.flatMap(([, names = '']) => names.match(/\w+/g) ?? []).map((name) => `export ${name}`),
     ...typeSurfaceOf(join(top, 'src/index.ts')).map((line) => `type ${line}`),
     // These pages are generated from the catalogues.
-    ...rowsOf(read('docs/metrics.md').split('## Alerts')[0]).flatMap(([name, type, labels]) =>
+    ...rowsOf(read('docs/reference/metrics.md').split('## Alerts')[0]).flatMap(([name, type, labels]) =>
       [`(${type})`, ...namesIn(labels)].map((part) => `metric ${namesIn(name).join()} ${part}`),
     ),
-    ...rowsOf(read('docs/events.md')).flatMap((cells) =>
+    ...rowsOf(read('docs/reference/events.md')).flatMap((cells) =>
       ['', ...namesIn(cells[3])].map((field) => `event ${namesIn(cells[0]).join()} ${field}`.trimEnd()),
     ),
-    ...read('docs/conditions.md')
+    ...read('docs/reference/conditions.md')
       .split('\n## ')
       .slice(1)
       .flatMap((section) =>

@@ -1,4 +1,4 @@
-// Executes docs/dockerfile.md: buildah builds a root with a package and a service, an ordinary user makes it an image and pushes
+// Executes docs/guides/dockerfile.md: buildah builds a root with a package and a service, an ordinary user makes it an image and pushes
 // it to a real registry, and an emulated machine installs it from there, is upgraded to the next tag, and rolls back.
 import { execFile, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -22,7 +22,7 @@ const top = fileURLToPath(new URL('../..', import.meta.url))
 const tools = ['buildah', 'docker-registry', 'skopeo', 'socat', 'cosign', 'pyspdxtools']
 const lacking = tools.filter((tool) => spawnSync('which', [tool]).status !== 0)
 const needs = lacking.length === 0 ? '' : ` (SKIPPED: needs ${lacking.join(', ')})`
-const steps = stepsOfPage('dockerfile.md')
+const steps = stepsOfPage('guides/dockerfile.md')
 
 /** What the test changes on the page: one machine, the k3s double and its packages, and no firmware. */
 const changes = [
@@ -94,7 +94,7 @@ pyspdxtools -i pulled.spdx.json`)
 
 function textOf(step: string): string {
   const text = steps.get(step)
-  if (text === undefined) throw new Error(`docs/dockerfile.md has no step ${step}`)
+  if (text === undefined) throw new Error(`docs/guides/dockerfile.md has no step ${step}`)
   return changes.reduce((all, [from, to]) => all.replace(from, to), text)
 }
 

@@ -13,7 +13,7 @@ import { reached } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { shell, steppedLab } from './support/stepped-lab.ts'
 
-const manual = readFileSync(new URL('../../docs/machine.md', import.meta.url), 'utf8')
+const manual = readFileSync(new URL('../../docs/guides/machine.md', import.meta.url), 'utf8')
 const example = (heading: string) => manual.split(`### ${heading}\n`)[1]!.split(/```(?:yaml)?\n/)[1]!
 const password = 'correct horse battery'
 

@@ -4,7 +4,7 @@ import type { Owner } from '../owner.ts'
 import { otherThan } from './arrange.ts'
 import { keySections } from './names.ts'
 
-/** Types the commands of one section of docs/keys.md, and expects what its heading is about. */
+/** Types the commands of one section of docs/guides/keys.md, and expects what its heading is about. */
 export async function followKeysPage(owner: Owner): Promise<void> {
   const section = owner.choose('section', keySections)
   const stolen = owner.pick(owner.nodes)
@@ -30,7 +30,7 @@ export async function followKeysPage(owner: Owner): Promise<void> {
     rekey: 'rekey --yes',
   }
   if (section === 'The token is lost') owner.secrets.clear()
-  for (const words of commandsOfPage('docs/keys.md', section))
+  for (const words of commandsOfPage('docs/guides/keys.md', section))
     await owner.must(words.map((word) => ours[word] ?? word).join(' '), on)
   if (section === 'Before anything happens') await owner.keepKey('second.key')
   await owner.expect([promised[section]], on)

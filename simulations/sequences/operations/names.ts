@@ -44,7 +44,7 @@ export const operationNames = [...commandOperations, ...events] as const
 
 export type OperationName = (typeof operationNames)[number] | 'keys.md'
 
-/** The sections of docs/keys.md that have commands. */
+/** The sections of docs/guides/keys.md that have commands. */
 export const keySections = [
   'Before anything happens',
   'An operator key is lost',

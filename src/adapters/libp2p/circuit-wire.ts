@@ -1,4 +1,4 @@
-// The messages of libp2p's circuit relay v2, as far as muster uses them (docs/decisions/0033).
+// The messages of libp2p's circuit relay v2, as far as muster uses them (docs/internals/decisions/0033).
 // They are Protocol Buffers with a varint length.
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Stream } from '@libp2p/interface'

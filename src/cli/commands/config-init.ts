@@ -200,11 +200,11 @@ install:
   auto: true
   device: auto
   reboot: true
-${isEncrypted ? '  encrypt: tpm   # docs/secure-boot.md\n' : ''}
+${isEncrypted ? '  encrypt: tpm   # docs/guides/secure-boot.md\n' : ''}
 `
   return `#cloud-config
 # Site "${name}". Use the same file on every machine. Anyone who has it can join, so keep it secret.
-# All settings: docs/configuration.md
+# All settings: docs/reference/configuration.md
 ${method === 'iso' ? system : ''}muster:
   # The shared network secret. The cluster bootstraps once ${machines === 1 ? 'one machine is' : `${machines} machines are`} up.
   token: ${token}

@@ -31,7 +31,7 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     summary: 'Roll out a new configuration to every node, and wait until it is applied',
     description: `FILE replaces the file that contains the token on every node; per-node files stay. Nodes reboot into it one at a time.
 A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
-\`muster rollout status|pause|resume|abort\`. See docs/changing.md.`,
+\`muster rollout status|pause|resume|abort\`. See docs/guides/changing.md.`,
     flags: {
       site: {
         aliases: ['file'],

@@ -7,7 +7,7 @@ export const imageKeysCommand: Command = {
   description: `Writes a platform key, a key exchange key and a signing key to a new directory, for \`image build --secure-boot\`.
 Microsoft's UEFI CAs stay trusted, because they sign the firmware of graphics, network and storage cards. They are
 taken from a Debian package. With --replaces, machines with the previous keys get the new ones with their next
-upgrade. See docs/secure-boot.md.`,
+upgrade. See docs/guides/secure-boot.md.`,
   positionals: [{ name: 'DIR' }],
   flags: {
     name: { type: 'string', value: 'NAME', default: 'muster', summary: 'name in the certificates' },

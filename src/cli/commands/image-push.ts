@@ -13,7 +13,7 @@ export const imagePushCommand: Command = {
   summary: 'Push a built image to a container registry',
   description: `Uploads the image with its SBOM, signs it for \`cosign verify\`, and prints its reference with the digest. Files that
 the registry already has are skipped, and the tag moves last. Uses the logins of Docker or Podman; see
-docs/registries.md.`,
+docs/guides/registries.md.`,
   positionals: [{ name: 'oci:REGISTRY/REPO:TAG' }],
   flags: {
     image: {

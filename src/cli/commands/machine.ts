@@ -32,7 +32,8 @@ an action fails, the failure is reported and recorded, the remaining actions sti
   {
     path: ['machine', 'setup-card'],
     summary: 'Create the partitions of a card image at its first boot',
-    description: "Run by the initrd. DIR has the files of the card's partition MUSTER; see docs/arm64.md.",
+    description:
+      "Run by the initrd. DIR has the files of the card's partition MUSTER; see docs/guides/arm64.md.",
     positionals: [{ name: 'DIR' }, { name: 'DEVICE' }],
     flags: rootFlag,
     examples: ['muster machine setup-card /MUSTER /dev/loop0'],

@@ -28,7 +28,7 @@ export const netbootCommands: readonly Command[] = [
     summary: 'Install machines over the network from an ISO on this computer',
     description: `Serves PXE and UEFI HTTP boot next to the network's own DHCP server, and needs root for their ports. Every machine
 that boots from this network gets the configuration with the token, unless you limit that with --machines or --mac.
-An installed machine is never installed again. See docs/netboot.md.`,
+An installed machine is never installed again. See docs/guides/netboot.md.`,
     positionals: [{ name: 'ISO' }],
     flags: {
       config: {
@@ -50,7 +50,7 @@ An installed machine is never installed again. See docs/netboot.md.`,
     summary: 'Let a node install new machines over the network',
     description: `The node serves the image that it runs and the site's configuration, with the current token, to machines on its
 network that boot by PXE or UEFI HTTP. If the cluster admits by voucher, the key also signs one for as many machines,
-valid until an hour after the window. An installed machine is never installed again. See docs/netboot.md.`,
+valid until an hour after the window. An installed machine is never installed again. See docs/guides/netboot.md.`,
     flags: { ...windowFlags, ...signingFlags, ...agentFlags, ...outputFlag },
     examples: [
       'muster --host admin@192.0.2.7 netboot open --machines 5 --for 1h --operator-key muster-operator.key',

@@ -12,7 +12,7 @@ export const observingCommands: readonly Command[] = [
     subject: 'agent',
     summary: 'Show what has happened on all nodes, and who signed each change',
     description: `Times are converted to the clock of the node that you ask, so the sequence is right even if the clocks differ. \`~\` marks
-an estimated time. Nodes whose events are missing are named on stderr. docs/events.md lists the codes.`,
+an estimated time. Nodes whose events are missing are named on stderr. docs/reference/events.md lists the codes.`,
     flags: {
       since: {
         type: 'string',

@@ -9,7 +9,7 @@ export const recoveryKeyCommand: Command = {
   summary: "Print the key that unlocks a node's encrypted disk when its TPM refuses",
   description: `Ask any node that is running: other nodes keep the key, sealed to the operator keys, and it is opened on this
 computer. If no node is running, use a backup file, or the code on the screen of the locked machine. The output is
-a secret. Enter it at that screen. See docs/secure-boot.md.`,
+a secret. Enter it at that screen. See docs/guides/secure-boot.md.`,
   positionals: [{ name: 'NODE', optional: true }],
   flags: {
     from: { type: 'string', value: 'FILE', summary: 'take it from this backup instead of the site' },

@@ -25,7 +25,7 @@ const commonFlags: Readonly<Record<string, Flag>> = {
   ...agentFlags,
 }
 
-/** Commands for disasters (docs/recovery.md). */
+/** Commands for disasters (docs/guides/recovery.md). */
 export const recoveryCommands: readonly Command[] = [
   {
     path: ['restore'],

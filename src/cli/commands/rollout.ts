@@ -13,7 +13,7 @@ export const rolloutCommands: readonly Command[] = [
     path: ['rollout', 'start'],
     subject: 'agent',
     summary: 'Roll out a new image to every node',
-    description: `Nodes download the image from each other and reboot into it one at a time; see docs/upgrading.md.
+    description: `Nodes download the image from each other and reboot into it one at a time; see docs/guides/upgrading.md.
 \`muster upgrade --site\` does the same.`,
     flags: { ...siteFlags, ...requestFlags },
     examples: [

@@ -22,7 +22,7 @@ export async function readSite(session: Session): Promise<RecoveryResource> {
   if (plan !== null && !(plan.level >= 3))
     throw refused(
       'this needs muster 0.3.0 on every node',
-      '`muster get conditions` (AllUpgraded) lists the older ones. docs/recovery.md has the steps for such a cluster.',
+      '`muster get conditions` (AllUpgraded) lists the older ones. docs/guides/recovery.md has the steps for such a cluster.',
     )
   const site = await session.call('GET /v1/recovery')
   requireOperator(site)

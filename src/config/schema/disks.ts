@@ -40,4 +40,6 @@ export const dataDisksSchema: z.ZodType = z
   )
   .max(64)
   .optional()
-  .describe('Disks for data, each with `name`, `mount`, `disk` and `optional`. See [disks](disks.md).')
+  .describe(
+    'Disks for data, each with `name`, `mount`, `disk` and `optional`. See [disks](../guides/disks.md).',
+  )

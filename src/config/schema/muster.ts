@@ -310,7 +310,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           .optional()
           .meta({
             description:
-              'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs). `public`: also through the public libp2p DHT, which needs no address, but shows strangers the public addresses of the site (docs/security.md).',
+              'Discover nodes through a private DHT, starting from known addresses (`peers`, or peers remembered from earlier runs). `public`: also through the public libp2p DHT, which needs no address, but shows strangers the public addresses of the site (docs/reference/security.md).',
             default: true,
           }),
         dht_bootstrap: texts(

@@ -61,7 +61,7 @@ export type Extension =
 
 /**
  * Tries to extend a chain by certified headers in order. `newest` is the whole plan of the last one, or null if more
- * headers follow. A chain only ever moves to a descendant of its newest plan, header by header (docs/protocol.md).
+ * headers follow. A chain only ever moves to a descendant of its newest plan, header by header (docs/internals/protocol.md).
  */
 export function extendChain(
   chain: Chain,

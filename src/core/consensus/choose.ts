@@ -25,7 +25,7 @@ export type Choice =
  * Normal Paxos: with a quorum of promises, the plan of the highest accepted ballot must be proposed again.
  * `auto` has no fixed quorum: *all* nodes of the list must promise. If every member of an earlier list then reports
  * that it accepted the same plan in the same ballot, that plan is the charter. Otherwise it was never chosen and never
- * will be, because the promises rule out any further accept in that ballot (docs/protocol.md).
+ * will be, because the promises rule out any further accept in that ballot (docs/internals/protocol.md).
  *
  * That holds only while all of them answer. Once a ballot goes on without some (or was held under another setting), one
  * of those may have the certificate, and repeating the plan in a later ballot replaces the traces of the earlier one. So

@@ -11,7 +11,7 @@ export function autoMinimum(controlPlane: number): number {
 
 /**
  * Votes needed under a setting. Two disjoint decisions are impossible iff 2q > M + w, where M identities can
- * ever vote and w votes are repeated by clones or rolled-back disks (docs/protocol.md).
+ * ever vote and w votes are repeated by clones or rolled-back disks (docs/internals/protocol.md).
  */
 export function charterQuorum(setting: BootstrapSetting, listed: number): number {
   switch (setting.mode) {

@@ -4,7 +4,7 @@ import type { Register } from './register.ts'
 
 /**
  * A restarted voter votes only after others have said that they know no higher stamp of it: half as many as there are
- * voters, rounded down. This finds most disks that were rolled back to an old copy, not all (docs/protocol.md).
+ * voters, rounded down. This finds most disks that were rolled back to an old copy, not all (docs/internals/protocol.md).
  */
 export class VoteCheck {
   readonly #self: NodeId

@@ -2,7 +2,7 @@ import { majorityOf } from '../model/majority.ts'
 import type { BirthRecord } from './birth.ts'
 import { compareBirth, partTexts } from './birth.ts'
 
-// Whether this machine may keep the key on its disk (docs/protocol.md).
+// Whether this machine may keep the key on its disk (docs/internals/protocol.md).
 //
 //                    birth agrees
 //   start ──────────────────────────────────────────▶ keep

@@ -1,4 +1,4 @@
-// Every condition that a node can report, with all its reasons. docs/conditions.md is generated from this file, and
+// Every condition that a node can report, with all its reasons. docs/reference/conditions.md is generated from this file, and
 // `draft` accepts only the types and reasons that are listed here. Texts are Markdown.
 
 /** One row of a condition's table: reasons that share a cause and a remedy. */
@@ -17,7 +17,7 @@ export type ReasonOf<Type extends ConditionType> =
   (typeof conditionCatalogue)[Type]['cases'][number]['reasons'][number]
 
 const podsUnknown: string =
-  'k3s is not ready, an earlier check fails, or [the check does not apply](availability.md#what-ready-means).'
+  'k3s is not ready, an earlier check fails, or [the check does not apply](../guides/availability.md#what-ready-means).'
 
 /** In the order of `muster get conditions`. */
 export const conditionCatalogue = {
@@ -729,14 +729,14 @@ export const conditionCatalogue = {
         reasons: ['TwoClusters'],
         cause: 'Two groups of nodes bootstrapped separately, for example with `auto` on a split network.',
         action:
-          'Choose the side to keep, and run `muster heal` there: see [Recovery](recovery.md#the-site-runs-as-two-clusters).',
+          'Choose the side to keep, and run `muster heal` there: see [Recovery](../guides/recovery.md#the-site-runs-as-two-clusters).',
       },
       {
         status: 'false',
         reasons: ['TwoEpochs'],
         cause: 'Nodes that `muster recover` declared lost were only cut off, and kept serving.',
         action:
-          'Choose the side to keep, and run `muster heal` there: see [Recovery](recovery.md#the-site-runs-as-two-clusters).',
+          'Choose the side to keep, and run `muster heal` there: see [Recovery](../guides/recovery.md#the-site-runs-as-two-clusters).',
       },
     ],
   },
@@ -797,7 +797,7 @@ export const conditionCatalogue = {
         cause:
           'Too many voters are unreachable or banned. k3s keeps running, but muster cannot add, remove or replace nodes.',
         action:
-          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](recovery.md).',
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](../guides/recovery.md).',
       },
       { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
       {
@@ -923,7 +923,7 @@ export const conditionCatalogue = {
         reasons: ['NoQuorum'],
         cause: 'A majority of the servers is unreachable.',
         action:
-          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](recovery.md).',
+          'Restore power or the network, and do not remove or reset any node. If the majority is permanently lost, run `muster recover`: see [Recovery](../guides/recovery.md).',
       },
       { status: 'unknown', reasons: ['NotActive'], cause: 'The k3s cluster has not been created yet.' },
       {
@@ -1308,7 +1308,7 @@ export const conditionCatalogue = {
   },
   BackedUp: {
     meaning:
-      'Whether the cluster has a recent [backup](backups.md) on enough nodes. Persistent volumes are not in it. Shown once the cluster is active; it never affects readiness.',
+      'Whether the cluster has a recent [backup](../guides/backups.md) on enough nodes. Persistent volumes are not in it. Shown once the cluster is active; it never affects readiness.',
     cases: [
       {
         status: 'true',
@@ -1352,7 +1352,7 @@ export const conditionCatalogue = {
   },
   DiskEncrypted: {
     meaning:
-      "Whether this machine's disk is [encrypted](secure-boot.md), unlocks unattended, and has its recovery key on other nodes. The message also has the state of Secure Boot and the TPM. Shown only on the muster OS; it never affects readiness.",
+      "Whether this machine's disk is [encrypted](../guides/secure-boot.md), unlocks unattended, and has its recovery key on other nodes. The message also has the state of Secure Boot and the TPM. Shown only on the muster OS; it never affects readiness.",
     cases: [
       {
         status: 'true',
@@ -1363,7 +1363,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['NotEncrypted'],
         cause: 'The configuration asks for encryption, but this machine was installed without it.',
-        action: '[Reinstall the machine](secure-boot.md#encrypt-an-existing-site).',
+        action: '[Reinstall the machine](../guides/secure-boot.md#encrypt-an-existing-site).',
       },
       {
         status: 'false',
@@ -1387,7 +1387,7 @@ export const conditionCatalogue = {
   },
   VolumesAvailable: {
     meaning:
-      'Whether every [local volume](first-application.md#stranded-volumes) has its node and its data. Shown only if there are any; it never affects readiness.',
+      'Whether every [local volume](../getting-started/first-application.md#stranded-volumes) has its node and its data. Shown only if there are any; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Available'], cause: 'This node knows of no volume that is stranded.' },
       {
@@ -1413,7 +1413,7 @@ export const conditionCatalogue = {
   },
   ManifestsCurrent: {
     meaning:
-      'Whether this server lets k3s apply all its [manifests](first-application.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',
+      'Whether this server lets k3s apply all its [manifests](../getting-started/first-application.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Current'], cause: 'No manifest is withheld.' },
       {

@@ -4,7 +4,7 @@ import type { CertifiedHeader, ClusterPlan, PlanHeader } from './plan.ts'
 import type { EpochStatement, HealStatement, SignedStatement } from './statement.ts'
 
 // A restore, a recovery from a lost majority, and new keys are one mechanism: a signed request begins a new epoch
-// (docs/protocol.md).
+// (docs/internals/protocol.md).
 
 /** Digits of `PlanHeader.clusterId`, and of `PlanHeader.origin`. */
 export const clusterIdDigits = 32

@@ -1,5 +1,5 @@
 /**
- * Every bound of the protocol, with its reason. Printed in docs/limits.md.
+ * Every bound of the protocol, with its reason. Printed in docs/reference/limits.md.
  */
 
 /** Node identities in one network. Further ones are refused. muster is designed for 1000 nodes. The default pod network has room for 256. */

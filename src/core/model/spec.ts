@@ -3,7 +3,7 @@ import { shortId } from './ids.ts'
 
 /**
  * How the first plan, the charter, is decided. Machines of one network must agree on it before they vote
- * (docs/protocol.md). `single: true` in a configuration is `expect` with 1.
+ * (docs/internals/protocol.md). `single: true` in a configuration is `expect` with 1.
  */
 export type BootstrapSetting =
   | { readonly mode: 'expect'; readonly expect: number }

@@ -103,7 +103,7 @@ export interface WithoutStatement {
   readonly without: readonly NodeId[]
 }
 
-/** A node's key is on other hardware, and it asks whether the original machine is online (docs/protocol.md). */
+/** A node's key is on other hardware, and it asks whether the original machine is online (docs/internals/protocol.md). */
 export interface MovedStatement extends StatementBase {
   readonly kind: 'moved'
   /** Boot nonce of the start that asks. */

@@ -60,7 +60,7 @@ interface PendingPeer {
 
 /**
  * Knows who belongs to the cluster, and what a pending node may do: show its record, and ask for the plan. With `admission:
- * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a join ticket (docs/protocol.md).
+ * open` everybody with the token belongs to it. Otherwise it takes a place in the plan, or a join ticket (docs/internals/protocol.md).
  *
  * ```
  *   connected ─▶ a place in the plan, or a valid ticket ─▶ member: all messages count

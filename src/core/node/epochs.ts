@@ -45,7 +45,7 @@ export interface EpochParts {
 type Refusal = Pick<LocalAnswer, 'reason' | 'message'>
 
 /**
- * This node's part in disasters (docs/protocol.md): it certifies a recovery if it is the arbiter, stays out of an epoch
+ * This node's part in disasters (docs/internals/protocol.md): it certifies a recovery if it is the arbiter, stays out of an epoch
  * that would discard what it has served, and moves to another history when that one has taken it in.
  */
 export class Epochs {

@@ -49,7 +49,7 @@ export type Offered = Extension | ({ readonly kind: 'refused'; readonly chain: C
 /**
  * Decides when a node without a plan follows one. Join beats init, but an old machine may bring the plan of a cluster
  * that is gone. So a node follows a plan only after fresh answers from a majority of its newest voters, and until then
- * waits and names them (docs/protocol.md). A node that the charter names as a voter, or whose own vote certified it,
+ * waits and names them (docs/internals/protocol.md). A node that the charter names as a voter, or whose own vote certified it,
  * need not ask: its key and its votes are on one disk, so the cluster is its own, and the others may wait for it. Where
  * the operator lets machines in, only the word of such a machine counts.
  */

@@ -8,7 +8,7 @@ import type { SignedStatement } from '../model/statement.ts'
 export type IdentityVerdict = Extract<IdentityDecision, { kind: 'keep' | 're-key' }>
 
 /**
- * The state of a node whose hardware is not the one on which its key was made (docs/protocol.md). Such a node follows
+ * The state of a node whose hardware is not the one on which its key was made (docs/internals/protocol.md). Such a node follows
  * plans, but does not vote, start k3s or take an overlay address. It keeps its key if a majority of the voters attests
  * that no other machine uses it, or if the operator says so. If the original is heard, it makes a new key.
  */

@@ -8,7 +8,7 @@ const seenCodec: Codec<{ readonly ids: readonly string[] }> = ownState({ ids: li
 
 /**
  * Every identity that this node ever heard of, by any means. The set is durable and never shrinks. With `expect`, a
- * node refuses a bootstrap if the set is too large; with `auto`, the set is the view of the node (docs/protocol.md).
+ * node refuses a bootstrap if the set is too large; with `auto`, the set is the view of the node (docs/internals/protocol.md).
  */
 export class SeenIdentities {
   readonly #ids: Set<NodeId>

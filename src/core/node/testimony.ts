@@ -6,7 +6,7 @@ import type { DeadStatement, SilentStatement, StalledStatement } from '../model/
 import type { Silence } from '../planner/deaths.ts'
 import { deathsToAttest, hearsMajority } from '../planner/deaths.ts'
 
-/** Revocations double the initialiser's time, up to an hour (docs/protocol.md). */
+/** Revocations double the initialiser's time, up to an hour (docs/internals/protocol.md). */
 const initTimeoutMaxMs = 3_600_000
 
 const testifiedKeys = ['nodeId', 'left', 'incarnation', 'bootNonce'] as const

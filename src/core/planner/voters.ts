@@ -8,7 +8,7 @@ import { compareCandidates, largestOdd, pickSpread } from './fitness.ts'
 /**
  * The voters of the charter: the largest odd number of those who promised, at most seven, spread over zones. Machines
  * that can run a server come first, because the initialiser must be a voter, and if it fails, another one takes its
- * turn. Two machines have one voter: with two, the cluster could lose neither (docs/decisions/0017).
+ * turn. Two machines have one voter: with two, the cluster could lose neither (docs/internals/decisions/0017).
  */
 export function charterVoters(
   promisers: readonly Candidate[],

@@ -274,7 +274,7 @@ function chartered(input: StatusInput): ConditionDraft {
     : draft('Chartered', 'false', 'Waiting', 'The nodes have not bootstrapped a cluster yet.')
 }
 
-/** 2 × `expect` machines could bootstrap two clusters, so this node does not vote (docs/protocol.md). */
+/** 2 × `expect` machines could bootstrap two clusters, so this node does not vote (docs/internals/protocol.md). */
 function tooMany(input: StatusInput): ConditionDraft | undefined {
   const { bootstrap, identitiesSeen } = input
   if (bootstrap.mode !== 'expect' || identitiesSeen < 2 * bootstrap.expect) return undefined
@@ -452,7 +452,7 @@ export function k3sHalt({ k3s, k3sCondition }: StatusInput): StatusInput['k3sCon
 }
 
 const onlyServerHint =
-  "This is the only server. Run `muster recover --key FILE` to restore a worker's backup, or `muster restore` with a backup file (docs/recovery.md)."
+  "This is the only server. Run `muster recover --key FILE` to restore a worker's backup, or `muster restore` with a backup file (docs/guides/recovery.md)."
 
 function k3sReady(input: StatusInput): ConditionDraft {
   const { k3s, k3sFailure, plan, self } = input

@@ -36,7 +36,7 @@ export function lostMajorityHint(input: StatusInput): string {
 
 /** What to do if a majority never comes back. */
 export const recoveryHint: string =
-  'If a majority is permanently lost, run `muster recover --key FILE` on a surviving node (docs/recovery.md).'
+  'If a majority is permanently lost, run `muster recover --key FILE` on a surviving node (docs/guides/recovery.md).'
 
 const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`
 

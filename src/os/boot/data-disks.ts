@@ -100,7 +100,7 @@ export class DataDisks {
         fault(
           choice.rule,
           `cannot be mounted: ${causeOf(error)}`,
-          'Repair or replace the disk: see docs/disks.md.',
+          'Repair or replace the disk: see docs/guides/disks.md.',
         ),
       )
       if (failure !== undefined) faults.push({ message: failure.message, hint: failure.hint })
@@ -120,7 +120,11 @@ export class DataDisks {
         'Give an optional disk a path that nodes without it do not use.',
       )
     if (hidden !== undefined)
-      return fault(rule, `would hide the files in ${hidden}`, 'Move them away, as docs/disks.md describes.')
+      return fault(
+        rule,
+        `would hide the files in ${hidden}`,
+        'Move them away, as docs/guides/disks.md describes.',
+      )
     if (choice.kind === 'absent') {
       if (isEarly) say(`data disk "${rule.name}": this machine has none, so ${rule.mount} is read-only`)
       return undefined

@@ -179,7 +179,7 @@ async function installOn(
     const hasRemains = encryption !== undefined && (await wasUsed(disk))
     if (hasRemains)
       say(
-        `warning: what ${path} held before is not overwritten, and may stay readable: see docs/secure-boot.md`,
+        `warning: what ${path} held before is not overwritten, and may stay readable: see docs/guides/secure-boot.md`,
       )
     return await installImage(
       { disk, image, fileSystems: installer.fileSystems },

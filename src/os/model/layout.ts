@@ -1,7 +1,7 @@
 import { joinsAgainMark, machineMarks } from '../../system/machine-marks.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 
-// Names that the image builder, the initrd, the installer and the running system share. docs/image.md explains them.
+// Names that the image builder, the initrd, the installer and the running system share. docs/internals/image.md explains them.
 
 /** Partitions of an installed disk, by their GPT names, in the order on the disk. */
 export const partitionNames = {

@@ -35,7 +35,7 @@ export type Event =
 
 const caOf = (grant: number): string => grant.toString(16).padStart(64, 'c')
 
-/** Five machines, one plan, one etcd for each grant. Throws where an invariant of docs/protocol.md is broken. */
+/** Five machines, one plan, one etcd for each grant. Throws where an invariant of docs/internals/protocol.md is broken. */
 export class World {
   plan: ClusterPlan = planOf({ grant: { number: 1, team: ['n1', 'n2', 'n3'] } })
   readonly machines = new Map<NodeId, Machine>(

@@ -1,4 +1,4 @@
-// Proves the promises of docs/security.md on the smallest site that survives a failure: three production nodes on a virtual
+// Proves the promises of docs/reference/security.md on the smallest site that survives a failure: three production nodes on a virtual
 // clock, no spare, one request after another.
 import { describe, expect, it } from 'vitest'
 import { presentAccess } from '../../../src/agent/api/present-access.ts'

@@ -39,7 +39,7 @@ it('the two servers that etcd is left with raise an alarm', () => {
 
 it('a majority that was banned is not looked for on the network', () => {
   const told = tell(afterBan(node(2), node(3)))
-  expect(told).toMatch(/banned and cannot return.*docs\/recovery\.md/)
+  expect(told).toMatch(/banned and cannot return.*docs\/guides\/recovery\.md/)
   expect(told).not.toMatch(/cable|token/)
 })
 

@@ -44,13 +44,13 @@ it('after a cut, neither side is told to remove or reset machines that live, and
 it('the last of three servers is pointed to recovery, also when the removal of the others is requested', () => {
   const site = running(3)
   for (const id of [node(2), node(3)]) site.set(id, { liveness: 'dead' })
-  expect(tell(inputOf(site, { connected: [] }))).toContain('docs/recovery.md')
+  expect(tell(inputOf(site, { connected: [] }))).toContain('docs/guides/recovery.md')
 
   const larger = running(4)
   const [self = '', ...lost] = larger.servers()
   for (const id of lost) larger.set(id, { liveness: 'dead' })
   const told = tell(inputOf(larger, { self, ordered: lost }))
-  expect(told).toContain('docs/recovery.md')
+  expect(told).toContain('docs/guides/recovery.md')
   expect(told).not.toMatch(/removal/i)
 })
 

@@ -113,7 +113,7 @@ async function applyConfig(site: Site): Promise<string> {
   site.applied = `log_level: ${level}`
   const change = (file: string): string => file.replace(/log_level: \w+/, `log_level: ${level}`)
   site.file = change(site.file)
-  // As docs/changing.md says: this file may have a token that was rotated since.
+  // As docs/guides/changing.md says: this file may have a token that was rotated since.
   const { stdout } = await succeed(site, pick(site, site.members.keys()), ['config', 'site'])
   writeFileSync(path, change(stdout), { mode: 0o600 })
   await sign(site, 'config', 'apply', '--site', path, '--no-wait')

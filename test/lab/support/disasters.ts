@@ -27,7 +27,7 @@ export function muster(lab: Lab, host: string, words: readonly string[]): Promis
   return lab.exec(host, ['env', '-C', directory, 'muster', ...words], '', { timeoutMs: 600_000 * timeFactor })
 }
 
-/** The commands of a section of docs/recovery.md, with other words in place of its examples. */
+/** The commands of a section of docs/guides/recovery.md, with other words in place of its examples. */
 export function commandsOf(
   heading: string,
   words: Readonly<Record<string, string>> = {},
@@ -37,7 +37,7 @@ export function commandsOf(
       .split(',')
       .map((part) => words[part] ?? part)
       .join(',')
-  return commandsOfPage('docs/recovery.md', heading).map((command) => command.map(replaced))
+  return commandsOfPage('docs/guides/recovery.md', heading).map((command) => command.map(replaced))
 }
 
 /** Runs a command that has to succeed, and confirms if it asks. Prints how long the API was down for. */

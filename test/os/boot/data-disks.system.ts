@@ -216,7 +216,7 @@ describe('the configuration of disks', () => {
   })
 
   it("takes the manual's example, and reboots nodes for it", () => {
-    const [, example] = readFileSync(new URL('../../../docs/disks.md', import.meta.url), 'utf8').split(
+    const [, example] = readFileSync(new URL('../../../docs/guides/disks.md', import.meta.url), 'utf8').split(
       /```(?:yaml\ninstall:)?/,
     )
     expect(isSameForMember(read('{}').config!, read(example!).config!, 'machine')).toBe(false)

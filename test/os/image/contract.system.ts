@@ -82,7 +82,7 @@ describe.skipIf(process.arch !== 'x64')('with a program of this machine', () => 
 })
 
 it('the manual lists every requirement in one row with its packages', () => {
-  const page = readFileSync(new URL('../../../docs/root-contract.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/reference/root-contract.md', import.meta.url), 'utf8')
   for (const [names, debian, fedora = debian] of [
     ...requiredPrograms,
     ...requiredFiles('x86_64'),

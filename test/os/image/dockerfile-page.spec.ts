@@ -5,8 +5,8 @@ import { expect, it } from 'vitest'
 import { stepsOfPage } from '../../vm/support/containers.ts'
 
 it('every code block is a step with its own name, in valid shell', () => {
-  const page = readFileSync(new URL('../../../docs/dockerfile.md', import.meta.url), 'utf8')
-  const steps = stepsOfPage('dockerfile.md')
+  const page = readFileSync(new URL('../../../docs/guides/dockerfile.md', import.meta.url), 'utf8')
+  const steps = stepsOfPage('guides/dockerfile.md')
   expect(steps.size).toBe(page.match(/^```sh$/gm)?.length)
   const { status, stderr } = spawnSync('sh', ['-n'], {
     input: [...steps.values()].join(''),

@@ -19,7 +19,7 @@ export function diskEncrypted({ protection, isWanted, copies, keepFault }: Encry
   const facts = protectionText(protection)
   if (!protection.isEncrypted && !isWanted) return draft(type, 'unknown', 'NotRequested', `${facts}.`)
   if (!protection.isEncrypted) {
-    const hint = 'Only an installation encrypts a disk: reinstall this machine (docs/secure-boot.md).'
+    const hint = 'Only an installation encrypts a disk: reinstall this machine (docs/guides/secure-boot.md).'
     return draft(type, 'false', 'NotEncrypted', `${facts}, although \`install.encrypt\` is set.`, hint)
   }
   if (protection.sealFault !== '') {

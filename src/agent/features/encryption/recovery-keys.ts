@@ -13,7 +13,7 @@ import type { Uses } from '../../runtime/feature.ts'
 import type { RecordStore } from './record-store.ts'
 import { isGenuine, signRecord } from './record-store.ts'
 
-// `/muster/recovery-keys/1`, as CBOR (docs/protocol.md). A request hands over records, and may ask for one. The response says
+// `/muster/recovery-keys/1`, as CBOR (docs/internals/protocol.md). A request hands over records, and may ask for one. The response says
 // which of the records are now on the peer's disk. A site without encrypted disks sends nothing.
 
 const nodeId = text(64)

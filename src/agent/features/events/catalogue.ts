@@ -1,4 +1,4 @@
-// Every event that a node can record. docs/events.md is generated from this file. Texts are Markdown.
+// Every event that a node can record. docs/reference/events.md is generated from this file. Texts are Markdown.
 
 /**
  * How the records of several nodes become one event.

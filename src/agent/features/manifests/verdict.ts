@@ -1,4 +1,4 @@
-// Whether a server may let k3s apply a manifest (docs/decisions/0041).
+// Whether a server may let k3s apply a manifest (docs/internals/decisions/0041).
 
 /** How this node's configuration compares with the one in the plan. */
 export type ConfigState =

@@ -16,7 +16,7 @@ import { siteNodeIds } from '../site/present-site.ts'
 import { nodeNames, pathsOf } from '../site/report.ts'
 import type { OverlayTotals } from './overlay-totals.ts'
 
-// Every metric. docs/metrics.md is generated from this file. No label has a sentence or names another node, so the number of
+// Every metric. docs/reference/metrics.md is generated from this file. No label has a sentence or names another node, so the number of
 // series does not grow with the site.
 
 /** What the metrics of one scrape are read from. */

@@ -28,7 +28,7 @@ import {
   wordLengthMax,
 } from './limits.ts'
 
-// The requests and responses of `/muster/site/1`, as CBOR (docs/protocol.md). A response names no node as its author: it
+// The requests and responses of `/muster/site/1`, as CBOR (docs/internals/protocol.md). A response names no node as its author: it
 // counts for the node that was asked.
 
 /** The most events that a node hands out: half of what a list shows by default, so that no node can fill it. */

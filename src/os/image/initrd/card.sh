@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # init.sh includes this file, and sets the variables.
-# Boards that boot with U-Boot, and the first boot of a card image. docs/arm64.md describes both.
+# Boards that boot with U-Boot, and the first boot of a card image. docs/guides/arm64.md describes both.
 
 # Whether the firmware is U-Boot, and the loader has not counted this boot.
 is_uncounted() {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The first program of every muster machine. It finds the image that the kernel's command line names by hash, lets the
-# kernel verify each of its blocks, and hands over to it. docs/image.md describes the disk.
+# kernel verify each of its blocks, and hands over to it. docs/internals/image.md describes the disk.
 #
 #   live       medium by image-id, or netboot.sh -> loop -> dm-verity -> overlay in memory
 #   installed  disk that the firmware booted from -> the slot that verifies -> overlay; /config, /persist and /efi of that disk

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Opens an encrypted disk, as a part of init.sh. docs/secure-boot.md describes it for users.
+# Opens an encrypted disk, as a part of init.sh. docs/guides/secure-boot.md describes it for users.
 #
 # Anyone who has the disk can rewrite its LUKS2 header. So only the volume's key is taken from there, by the TPM or by the
 # recovery key, and cipher and offset are fixed here. The TPM releases the key under the policy in
@@ -163,7 +163,7 @@ forget_handovers() {
 instructions() {
   printf '\nThe disk of this machine is locked: %s.\n\n' "$why"
   if [ "$culprit" = tampering ]; then
-    echo "It does not take its recovery key in this state. See docs/secure-boot.md."
+    echo "It does not take its recovery key in this state. See docs/guides/secure-boot.md."
     return
   fi
   node=$(items 'node:[a-z0-9.-]+' | head -n 1 | cut -d: -f2)

@@ -7,7 +7,7 @@ import { readContent } from './content.ts'
 import type { Root } from './root.ts'
 import { type Architecture, architectures } from '../../../system/architectures.ts'
 
-// What muster needs of a root. docs/root-contract.md says the same, and a spec compares the two.
+// What muster needs of a root. docs/reference/root-contract.md says the same, and a spec compares the two.
 
 /** A package by its names in Debian and Ubuntu, and in Fedora if that differs. */
 type Package = readonly [debian: string, fedora?: string]
