@@ -63,7 +63,7 @@ There are three deliberate differences:
 
 * \`p2p.auto.ha.master_nodes\` counts the servers *in addition to* the first, while \`muster.control_plane\` counts all of them.
 * By default, a cluster with three or more nodes has three servers. Kairos defaults to one.
-* muster has no relays. Machines behind different NATs, which edgevpn can connect, need a VPN to reach each other.
+* muster uses no public relays. Machines behind different NATs need [one reachable node or your own relay](../guides/networks.md).
 
 If servers and workers use separate files, \`kubevip.eip\` and the flags under \`k3s:\` and \`k3s-agent:\` must be identical in
 both, or the nodes will not bootstrap a cluster together. Put per-node labels and taints in a file that k3s reads when the

@@ -10,7 +10,7 @@ export interface Flag {
   /** Name of the value in the help, for example `N`; strings only. */
   readonly value?: string
   readonly short?: string
-  /** Clearer names, which the help shows first. The code reads the flag by its key, which every release accepts. */
+  /** Clearer names; the help shows the first. The code reads the flag by its key, which every release accepts. */
   readonly aliases?: readonly string[]
   readonly choices?: readonly string[]
   readonly default?: string

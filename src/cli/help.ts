@@ -134,7 +134,7 @@ function placeholder(positional: Positional): string {
 /** A flag as it is written, with the name of its value. */
 export function spell(name: string, flag: Flag): string {
   const short = flag.short === undefined ? '    ' : `-${flag.short}, `
-  return `${short}--${[...(flag.aliases ?? []), name].join(', --')}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
+  return `${short}--${[...(flag.aliases?.slice(0, 1) ?? []), name].join(', --')}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
 }
 
 /** What a flag does, its choices and its default. */

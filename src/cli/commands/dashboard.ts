@@ -14,8 +14,8 @@ export const dashboardCommand: Command = {
   description: `Shows every node, what the site is waiting for, and its events and plans. Keys: 1 to 4 switch pages, the arrows scroll,
 q quits. Repeat --host to see a fleet, with one line for each site.
 
-With --web, this computer serves a page on 127.0.0.1 and prints a link that works once. With --operator-key, the page can admit
-machines, and pause or resume a rollout. You confirm a ban, a removal or an abort in this terminal.`,
+With --web, this computer serves a page on 127.0.0.1 and prints a link that works once. With --operator-key, the
+page can admit machines, and pause or resume a rollout. You confirm a ban, a removal or an abort in this terminal.`,
   flags: {
     web: { type: 'boolean', summary: 'serve a page for the browser' },
     ...portFlag,

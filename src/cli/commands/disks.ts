@@ -118,7 +118,7 @@ server is down and etcd would lose quorum.`,
       key: {
         ...keyFlag.key,
         aliases: ['verify-key', 'operator-key'],
-        summary: 'public key to verify the image with; with --site, the operator key',
+        summary: 'public key to verify the image with; with --site, the --operator-key',
       },
       ...passphraseFlag,
       ...agentFlags,

@@ -38,10 +38,10 @@ data stays. The servers delete its Kubernetes Node object. The command waits unt
     subject: 'agent',
     summary: 'Remove a dead node from the cluster',
     description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for
-\`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live node,
-run \`muster node leave\` on it instead. A node that comes back before it is removed stays, and the request is dropped; one
-that comes back later rejoins. If the node is still listed much later, run the command again. Needs the operator key.
-The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
+\`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live
+node, run \`muster node leave\` on it instead. A node that comes back before it is removed stays, and the request is
+dropped; one that comes back later rejoins. If the node is still listed much later, run the command again. Needs the
+operator key. The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
     positionals: [{ name: 'NODE' }],
     flags: { ...signingFlags, ...agentFlags },
     examples: ['muster node remove edge-3 --operator-key muster-operator.key'],

@@ -21,7 +21,7 @@ const partition = z
 const image = z
   .strictObject({
     size: size('Size in MiB.'),
-    source: text('Image source: `dir:…` or `file:…`.'),
+    source: text('Image source: `dir:…`, `file:…` or `oci:…`.'),
     uri: text('Alias of `source`.'),
     fs: text('File system.'),
     label: text('Label.'),
