@@ -4,6 +4,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { RolloutItem, RolloutResource } from '../../src/api/resources.ts'
+import { tokenOf } from '../../src/client/admission.ts'
+import { newSecret, tokenPrimitives } from '../../src/components/keys.ts'
+import { rotated } from '../../src/core/token/key-schedule.ts'
+import { formatToken } from '../../src/core/token/text.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import { networkOf } from '../../src/site-config/later-token.ts'
 import { digestOf } from '../../src/site-config/site-config.ts'
@@ -121,15 +125,12 @@ describe('after the rollout of an image has ended', () => {
   })
 })
 
-it('warns of a token that was rotated, in the file that it prints and in one that it applies', async () => {
-  const warnings = async () =>
-    [await site.agent.run('config', 'site'), await apply(before, '--dry-run')].filter(({ stderr }) =>
-      stderr.includes('was rotated'),
-    )
+it('prints the file with the current token, and warns of a rotated one in a file that it applies', async () => {
   site.token = token
-  expect(await warnings()).toEqual([])
-  site.token = newNetwork({ name: 'site' }).token
-  expect(await warnings()).toHaveLength(2)
+  expect((await apply(before, '--dry-run')).stderr).not.toContain('was rotated')
+  site.token = formatToken(rotated(tokenOf(token), newSecret(), tokenPrimitives), tokenPrimitives)
+  expect((await apply(before, '--dry-run')).stderr).toContain('was rotated')
+  expect((await site.agent.run('config', 'site')).stdout).toBe(before.replace(token, site.token))
 })
 
 it('does not order an image again that has failed', async () => {

@@ -50,7 +50,8 @@ describe('a worker', () => {
     const token = formatToken(rotated(tokenOf(first), newSecret(), tokenPrimitives), tokenPrimitives)
     const path = `/config/${configPaths.cloudConfig}/20_medium.yaml`
     machine.file(path, `#cloud-config\nmuster: { token: ${first} }\n`)
-    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true'), '/v1/token': { token } })
+    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
+    machine.file('/config/state/token.json', JSON.stringify({ from: first, to: token }))
     expect(await agent.run(...words('--level', 'factory'))).toMatchObject({ code: 0 })
     expect(readFileSync(join(machine.root, path), 'utf8')).toBe(
       `#cloud-config\nmuster: { token: ${token} }\n`,

@@ -69,7 +69,7 @@ async function untilBootstrapped(session: Session, path: string, options: WaitOp
     plan === null ? waiting.find((wait) => wait.for === 'machines') : undefined
   let status = await read()
   for (let lack = lackIn(status); lack !== undefined; lack = lackIn(status)) {
-    const { have = 0, need } = lack
+    const { have, need } = lack
     const hasGrown = (now: StatusResource): boolean => (lackIn(now)?.have ?? Infinity) > have
     session.emit({
       type: 'recovering',
@@ -233,6 +233,7 @@ async function begin(
     site,
     { kind: 'epoch', first: first.nodeId, lost, source, newKeys },
     revocations,
+    [],
   )
 }
 

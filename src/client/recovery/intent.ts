@@ -25,7 +25,7 @@ export async function submitIntent(
   shown: RecoveryResource,
   wish: Wish,
   revocations: Revocations,
-  tickets: readonly SignedRequestBody[] = [],
+  tickets: readonly SignedRequestBody[],
 ): Promise<Submitted> {
   const submitted = await (shown.level >= 4 ? submitAsOne : submitInSteps)(
     session,
@@ -38,7 +38,7 @@ export async function submitIntent(
   return submitted
 }
 
-const submitAsOne: typeof submitIntent = async (session, shown, wish, revocations, tickets = []) => {
+const submitAsOne: typeof submitIntent = async (session, shown, wish, revocations, tickets) => {
   const key = await session.key()
   const current = await accessAfter(session, wish)
   const { keys, secrets, rotatesToken } = revocations
@@ -68,7 +68,7 @@ const submitAsOne: typeof submitIntent = async (session, shown, wish, revocation
 }
 
 /** Before level 4, each part is a request of its own. Those that need a majority come after the new epoch, which has one. */
-const submitInSteps: typeof submitIntent = async (session, shown, wish, revocations, tickets = []) => {
+const submitInSteps: typeof submitIntent = async (session, shown, wish, revocations, tickets) => {
   const removeKeys = async (): Promise<void> => {
     for (const key of revocations.keys)
       if (shown.operators.includes(key)) await removeOperatorKey(session, key)

@@ -1,7 +1,7 @@
 import type { WrittenCause } from '../../../core/model/cause.ts'
 import type { NodeId } from '../../../core/model/ids.ts'
 import { levelOf } from '../../../core/model/level.ts'
-import type { ClusterPlan } from '../../../core/model/plan.ts'
+import type { ClusterPlan, PlanHeader } from '../../../core/model/plan.ts'
 import { assignmentOf, changeOf } from '../../../core/model/plan.ts'
 import { rolloutOf } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
@@ -29,11 +29,15 @@ interface Step {
 }
 
 /** How a plan differs from an earlier one, as at least one event. Pure: every node gets the same events. */
-export function planEvents(before: ClusterPlan | undefined, after: ClusterPlan): readonly EventDraft[] {
+export function planEvents(
+  before: ClusterPlan | undefined,
+  after: ClusterPlan,
+  skipped: readonly PlanHeader[] = [],
+): readonly EventDraft[] {
   const name = plannedNames(before, after)
   const step = { before, after, name, names: (ids: readonly NodeId[]) => listed(ids.map(name).toSorted(), 8) }
   const drafts = [
-    ...headerRequest(after),
+    ...[...skipped, after.header].flatMap((header) => headerRequest({ ...after, header })),
     ...(before === undefined ? [] : requestsApplied(before, after)),
     ...admissions(after),
     ...bootstrap(step),
@@ -56,11 +60,7 @@ function bootstrap({ before, after, name, names }: Step): readonly EventDraft[] 
     drafts.push({ code: 'InitialPlanAgreed', text, fields: { clusterId } })
   }
   const [first, ...others] = grant?.team ?? []
-  if (
-    first !== undefined &&
-    grant?.number !== before?.header.grant?.number &&
-    after.header.request === undefined
-  ) {
+  if (first !== undefined && grant?.number !== before?.header.grant?.number && epoch === 0) {
     const stalled = before?.header.grant?.team[0]
     const cause = stalled === undefined || stalled === first ? '' : `${name(stalled)} made no progress, so `
     const team = others.length === 0 ? '' : `; ${names(others)} will join it`

@@ -71,7 +71,12 @@ export class Recorder {
     const view = this.#init.view()
     const [base, { generation }] = [before?.header.generation ?? -1, plan.header]
     const key = chain.hash.slice(0, 16)
-    for (const signed of [...plan.body.evidence, ...(plan.header.request ? [plan.header.request] : [])])
+    // A sole voter begins an epoch and applies what that carries in one turn.
+    const skipped = before === undefined ? [] : chain.headers.slice(base + 1, -1).map(({ header }) => header)
+    for (const signed of [
+      ...plan.body.evidence,
+      ...[...skipped, plan.header].flatMap(({ request }) => request ?? []),
+    ])
       this.request(signed)
     // A node that joins a cluster has not seen it bootstrap.
     const isNewcomer =
@@ -79,7 +84,7 @@ export class Recorder {
     const isRelated =
       before === undefined || (before.header.clusterId === plan.header.clusterId && base < generation)
     if (!isNewcomer && isRelated)
-      for (const draft of planEvents(before, plan)) this.record({ ...draft, key, base })
+      for (const draft of planEvents(before, plan, skipped)) this.record({ ...draft, key, base })
     if (before === undefined || generation === base + 1) return
     const fields = { from: String(base), to: String(generation) }
     this.record({ code: 'PlanCaughtUp', text: `caught up from plan ${base} to plan ${generation}.`, fields })
