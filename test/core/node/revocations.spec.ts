@@ -1,5 +1,6 @@
 // Proves that a revocation is never undone, and that a request for an epoch takes effect whole or not at all.
 import { expect, it } from 'vitest'
+import { planEvents } from '../../../src/agent/features/events/plan-events.ts'
 import { accessOf } from '../../../src/core/model/access.ts'
 import { revokedSecretsMax } from '../../../src/core/model/limits.ts'
 import { isTokenDelivered, trustOf } from '../../../src/core/model/trust.ts'
@@ -85,6 +86,16 @@ it.each([2, 3])('bans a running node of %i and keeps the new token from it, with
   cluster.run(60_000)
   expect(trustOn(cluster)).toMatchObject({ banned: [stolen], secret: digestOf(1) })
   expect(JSON.stringify([...cluster.hosts.at(-1)!.disk])).not.toContain(secretOf(1))
+})
+
+it('tells of the epoch, also on a node that never rested on its first plan', () => {
+  const cluster = formed(2)
+  const before = planOf(cluster)!
+  rekey(cluster)
+  cluster.run(10_000)
+  const skipped = cluster.view(0).chain.headers.slice(before.header.generation + 1, -1)
+  const headers = skipped.map(({ header }) => header)
+  expect(planEvents(before, planOf(cluster)!, headers).map(({ code }) => code)).toContain('EpochBegan')
 })
 
 it('finishes that request without the node that took it', () => {
