@@ -89,7 +89,7 @@ export const cases: readonly Sequence[] = [
     run: 'backup files are lost',
     choices: { reboots: false },
   }),
-  fixed('no-copy-after-a-full-disk', { nodes: 2 }, 'backup', { run: 'restore', full: 'every node' }),
+  fixed('no-copy-after-a-full-disk', { nodes: 2 }, { run: 'backup', full: 'workers' }),
   fixed(
     'remove-succeeds-without-a-quorum',
     { nodes: 2 },

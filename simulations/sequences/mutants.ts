@@ -36,11 +36,16 @@ export const mutants: readonly Mutant[] = [
     'false',
   ]),
   mutant('interrupted-token-rotation', 'way in', ['client/admission', 'session.onToken?.(', 'void (']),
-  mutant('lost-site-trusts-the-removed-key', 'keys', [
-    'client/recovery/site-file',
-    'token.operatorKey !== publicKey',
-    'false',
-  ]),
+  mutant(
+    'lost-site-trusts-the-removed-key',
+    'keys',
+    [
+      'agent/features/backups/index',
+      'token.siteConfig()',
+      'context.ownConfig.site.own().then((file) => file?.text)',
+    ],
+    ['client/recovery/site-file', 'token.operatorKey !== publicKey', 'false'],
+  ),
   mutant('old-backup-needs-the-stolen-key', 'succeeds', [
     'client/backups',
     'session.key(keyPath)',
@@ -90,9 +95,10 @@ export const mutants: readonly Mutant[] = [
     'channelWait(input, input.view, found)',
     'undefined',
   ]),
-  mutant('heal-brings-a-removed-key-back', 'keys', [
-    'client/recovery/revocations',
-    '!own.keys.includes(key)',
-    'false',
-  ]),
+  mutant(
+    'heal-brings-a-removed-key-back',
+    'keys',
+    ['core/node/epochs', 'revoked.keys.find((key) => keys.includes(key))', 'revoked.keys.find(() => false)'],
+    ['client/recovery/revocations', '!own.keys.includes(key)', 'false'],
+  ),
 ]

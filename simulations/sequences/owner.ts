@@ -193,7 +193,8 @@ export class Owner {
 
   async #fillDisk(full: NonNullable<Mishaps['full']>, on: Machine): Promise<void> {
     const { running } = this.site
-    const machines = { 'every node': running, 'one node': [this.pick(running)], state: [on] }[full]
+    const workers = running.filter(({ isServer }) => !isServer)
+    const machines = { 'every node': running, 'one node': [this.pick(running)], workers, state: [on] }[full]
     for (const machine of machines)
       fullPaths.add(machine.path(full === 'state' ? '/var/lib/muster' : '/var/lib/rancher'))
     this.site.tell(`no space is left in ${[...fullPaths].join(', ')}`)

@@ -14,7 +14,7 @@ export interface Mishaps {
   /** The owner runs it again immediately. */
   readonly isRepeated?: boolean
   /** Whose data partition is full meanwhile, or the state partition of the node that takes the command. */
-  readonly full?: 'every node' | 'one node' | 'state'
+  readonly full?: 'every node' | 'one node' | 'workers' | 'state'
 }
 
 export interface Step extends Mishaps {
