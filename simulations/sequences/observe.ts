@@ -17,7 +17,7 @@ export async function observeNode({ site, keyFiles }: Owner, node: Machine): Pro
   const { token } = await node.get('GET /v1/token')
   const isApplied = access.pending === undefined && rollout.pending === undefined
   demand(isApplied, 'finishes', `${node.name} still has a pending request`)
-  const etcd = node.etcd ?? site.running.find((other) => other.etcd)?.etcd
+  const etcd = node.etcd ?? site.trusted.find((other) => other.etcd)?.etcd
   return {
     keys: plus(access.operators.map((key) => keyFiles.get(key) ?? key)),
     token: secretsIn(token)[0]!,
@@ -52,9 +52,7 @@ export async function observeSite(owner: Owner, contact: Machine): Promise<Belie
     'finishes',
     'the servers are still changing',
   )
-  const nodes = site.running.filter(
-    ({ id }) => items.some(({ nodeId }) => nodeId === id) && !contact.components.network.gater.isBanned(id),
-  )
+  const nodes = site.trusted.filter(({ id }) => items.some(({ nodeId }) => nodeId === id))
   for (const { index, name, isOnTrial } of nodes)
     demand(site.k3s.observe(index).ready && !isOnTrial, 'finishes', `${name} is not ready`)
   const found = await observeNode(owner, contact)

@@ -45,9 +45,17 @@ export class Site {
     return this.machines.filter(({ isOn }) => isOn)
   }
 
+  /** The running machines that no other has banned. A stolen server may go on serving its thief. */
+  get trusted(): readonly Machine[] {
+    const { running } = this
+    return running.filter(
+      ({ id }) => !running.some(({ components }) => components.network.gater.isBanned(id)),
+    )
+  }
+
   /** How many clusters are serving. */
   get clusterCount(): number {
-    return new Set(this.running.flatMap(({ etcd }) => etcd ?? [])).size
+    return new Set(this.trusted.flatMap(({ etcd }) => etcd ?? [])).size
   }
 
   /** Installs a new machine from an ISO with this file. */
