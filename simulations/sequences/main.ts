@@ -46,7 +46,7 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
 /** Returns the number of failures. */
 async function run(sequences: readonly Sequence[], workers: number): Promise<number> {
   const queue = sequences.values()
-  const sum = { commands: 0, interrupted: 0, failures: 0, cpuSeconds: 0 }
+  const sum = { sequences: 0, commands: 0, interrupted: 0, failures: 0, cpuSeconds: 0 }
   const work = async (): Promise<void> => {
     await using player = new Player()
     for (const sequence of queue) {
@@ -58,12 +58,13 @@ async function run(sequences: readonly Sequence[], workers: number): Promise<num
       sum.interrupted += story.filter((line) => line === 'the laptop closes').length
       sum.failures += Number(violation !== undefined)
       sum.cpuSeconds += cpuSeconds
+      if (++sum.sequences % 100 === 0 || sum.sequences === sequences.length)
+        console.log(
+          `${sum.sequences} of ${sequences.length} sequences, ${sum.commands} commands (${sum.interrupted} interrupted), ${sum.failures} failures, ${sum.cpuSeconds.toFixed(1)} CPU-seconds`,
+        )
     }
   }
   await Promise.all(Array.from({ length: workers }, work))
-  console.log(
-    `${sequences.length} sequences, ${sum.commands} commands (${sum.interrupted} interrupted), ${sum.failures} failures, ${sum.cpuSeconds.toFixed(1)} CPU-seconds`,
-  )
   return sum.failures
 }
 

@@ -46,12 +46,10 @@ export async function observeSite(owner: Owner, contact: Machine): Promise<Belie
   const { site } = owner
   demand(site.clusterCount === 1, 'one cluster', `${site.clusterCount} clusters are serving`)
   const { summary, openChange, items } = await contact.get('GET /v1/plan')
-  // A removal stays open while no worker can make the number of servers odd.
-  demand(
-    summary.phase === 'active' && openChange?.kind !== 'add',
-    'finishes',
-    'the servers are still changing',
-  )
+  // A change stays open while no worker can make the number of servers odd.
+  const isJoining =
+    openChange?.kind === 'add' && !site.running.some(({ id, etcd }) => id === openChange.node && etcd)
+  demand(summary.phase === 'active' && !isJoining, 'finishes', 'the servers are still changing')
   const nodes = site.trusted.filter(({ id }) => items.some(({ nodeId }) => nodeId === id))
   for (const { index, name, isOnTrial } of nodes)
     demand(site.k3s.observe(index).ready && !isOnTrial, 'finishes', `${name} is not ready`)

@@ -47,6 +47,7 @@ export class Owner {
   /** The file with which the cluster was bootstrapped, and the same with the owner's edits. */
   firstFile = ''
   file = ''
+  firstNodes: readonly string[] = []
   hasRekeyed = false
   step: Omit<Step, 'run'> = {}
   readonly #past: Beliefs[] = []

@@ -1,6 +1,7 @@
 import type { Admission } from '../../../src/core/model/access.ts'
+import { hex } from '../../../src/core/token/primitives.ts'
+import { tokenIn } from '../../../src/site-config/later-token.ts'
 import { demand, fresh, minus, plus } from '../beliefs.ts'
-import { secretsIn } from '../observe.ts'
 import type { Command, Owner } from '../owner.ts'
 import { sleep } from '../sandbox/time.ts'
 import type { Mishaps } from '../sequence.ts'
@@ -114,11 +115,18 @@ export const access = {
 
   async 'first ISO boots'(owner: Owner) {
     const { firstFile, beliefs } = owner
-    const { admission, token, keys } = beliefs
-    const hasToken = secretsIn(firstFile).includes(token)
-    const isAllowed =
-      hasToken && (admission === 'open' || (admission === 'voucher' && firstFile.includes('voucher:')))
-    // A machine need not trust a site that has removed the key in its token.
-    await knock(owner, firstFile, isAllowed && (keys.includes('first.key') || 'perhaps'))
+    const { admission } = beliefs
+    const token = tokenIn(firstFile)!
+    const isValid = hex(token.secret) === beliefs.token
+    const hasVoucher = firstFile.includes('voucher:')
+    const trustsSite = beliefs.keys.includes(owner.keyFiles.get(token.operatorKey)!)
+    const hasFirstNode = owner.nodes.some(({ id }) => owner.firstNodes.includes(id))
+    // Known limits, which the manual lists: such a machine cannot recognise the site, and may bootstrap beside it.
+    const isBlind = isValid
+      ? hasVoucher && (!trustsSite || (admission === 'open' && !hasFirstNode))
+      : !hasFirstNode
+    if (isBlind) return owner.site.tell('the first ISO would not recognise the site, and is not booted')
+    const isAllowed = isValid && (admission === 'open' || (admission === 'voucher' && hasVoucher))
+    await knock(owner, firstFile, isAllowed && (trustsSite || 'perhaps'))
   },
 }

@@ -35,9 +35,11 @@ export async function bootstrap(owner: Owner, { nodes, hasVoucher = false }: Seq
   ])
 }
 
-export function installAll(owner: Owner, file: string, count: number): Promise<Machine[]> {
+export async function installAll(owner: Owner, file: string, count: number): Promise<Machine[]> {
   owner.firstFile = owner.file = file
-  return Promise.all(Array.from({ length: count }, () => owner.site.install(file)))
+  const machines = await Promise.all(Array.from({ length: count }, () => owner.site.install(file)))
+  owner.firstNodes = idsOf(machines)
+  return machines
 }
 
 export function idsOf(machines: readonly Machine[]): readonly string[] {
