@@ -13,6 +13,9 @@ const usage = `Usage: npm run sequences -- [--workers N] WHAT
   --mutants [--only NAME]             takes fixes out, and expects failures
   --seed S | --tour N | --case NAME   one sequence, with all output and logs`
 
+/** A player grows by some megabytes with each sequence. A new one needs seconds to warm up. */
+const sequencesPerPlayer = 200
+
 function refuse(): never {
   console.error(usage)
   process.exit(2)
@@ -45,12 +48,12 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
 
 /** Returns the number of failures. */
 async function run(sequences: readonly Sequence[], workers: number): Promise<number> {
-  const queue = sequences.values()
+  const queue = [...sequences]
   const sum = { sequences: 0, commands: 0, interrupted: 0, failures: 0, cpuSeconds: 0 }
-  const work = async (): Promise<void> => {
+  const playSome = async (): Promise<void> => {
     await using player = new Player()
-    for (const sequence of queue) {
-      const result = await player.play(sequence)
+    for (let count = 0; count < sequencesPerPlayer && queue.length > 0; count++) {
+      const result = await player.play(queue.shift()!)
       const { story, violation, cpuSeconds } = result
       if (sequences.length === 1) console.log(`${story.join('\n')}\n`)
       if (violation !== undefined) console.log(report(result))
@@ -63,6 +66,9 @@ async function run(sequences: readonly Sequence[], workers: number): Promise<num
           `${sum.sequences} of ${sequences.length} sequences, ${sum.commands} commands (${sum.interrupted} interrupted), ${sum.failures} failures, ${sum.cpuSeconds.toFixed(1)} CPU-seconds`,
         )
     }
+  }
+  const work = async (): Promise<void> => {
+    while (queue.length > 0) await playSome()
   }
   await Promise.all(Array.from({ length: workers }, work))
   return sum.failures
