@@ -174,7 +174,7 @@ export async function removeOperatorKey(session: Session, wanted: string): Promi
   if (wasTokenKey) {
     session.warn(
       'token-key-removed',
-      'new nodes need a token that names a remaining key. `muster token show` prints one.',
+      'new nodes need a token that names a remaining key. `muster token show` prints one. Old install media still trusts the removed key: run `muster token rotate`.',
     )
   }
   return { ...result, operators }

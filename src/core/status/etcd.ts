@@ -38,8 +38,8 @@ export function votingServers(
 }
 
 /**
- * Whether etcd has applied the open change. A removal stays open until a replacement joins. Only the leader's planner
- * reports that; the other nodes see it in the servers' member lists.
+ * Whether etcd has applied the open change. One that leaves an even number of servers stays open until another joins.
+ * Only the leader's planner reports that; the other nodes see it in the servers' member lists.
  */
 export function isChangeMade(
   { view, planning }: Pick<StatusInput, 'view' | 'planning'>,
@@ -47,10 +47,13 @@ export function isChangeMade(
 ): boolean {
   if (planning.some(({ code }) => code === 'even-servers')) return true
   const change = changeOf(header)
-  if (change?.kind !== 'remove') return false
+  if (change === null) return false
   const members = membersById(view)
-  return serversOf(body.assignments).some(({ nodeId }) => {
+  const servers = serversOf(body.assignments)
+  return servers.some(({ nodeId }) => {
     const { etcd = [] } = members.get(nodeId)?.record ?? {}
+    if (change.kind !== 'remove')
+      return servers.length % 2 === 0 && servers.every((one) => voterOf(etcd, one) !== undefined)
     return etcd.length > 0 && etcd.every(({ id }) => id !== change.etcdMemberId)
   })
 }

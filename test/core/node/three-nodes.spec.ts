@@ -92,6 +92,10 @@ describe('a ban', () => {
     for (const host of [0, 2]) {
       const { membership: view, planning, chain, now } = cluster.view(host)
       expect(isChangeMade({ view, planning }, planOf(cluster)!)).toBe(true)
+      // Nor if an addition had led to these two.
+      const { header, body } = planOf(cluster)!
+      const openChange = { kind: 'add', node: virtualId(2) } as const
+      expect(isChangeMade({ view, planning: [] }, { header: { ...header, openChange }, body })).toBe(true)
       expect(rolloutSummary({ view, planning, plan: chain.newest, now, clock: 0 }).machines).toHaveLength(2)
     }
     cluster.start(3)
