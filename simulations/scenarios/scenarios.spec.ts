@@ -288,15 +288,20 @@ describe('the guide', () => {
   /** Moments of virtual time differ with every change of the core. */
   const timeless = (text: string): string => text.replaceAll(/\d+\.\ds/g, '…s')
 
-  it.each(sample(examples, examples.length))('shows %s, and what comes of it', async (name) => {
+  const passing = examples.filter((name) => name !== failing)
+
+  it.each(sample(passing, passing.length))('points to %s, which passes', async (name) => {
+    expect((await runScenario(`${folder}${name}`)).passed).toBe(true)
+  })
+
+  it.each([failing])('shows %s, and what comes of it', async (name) => {
     const [, ...yaml] = readFileSync(`${folder}${name}`, 'utf8').split('\n')
     expect(guide).toContain(`\`\`\`yaml\n${yaml.join('\n')}\`\`\`\n`)
     const report = await runScenario(`${folder}${name}`)
     expect(timeless(guide)).toContain(timeless(`\`\`\`\n${formatReport(report)}`))
     const seeds = report.claims.flatMap(({ failures }) => failures.map(({ seed }) => seed))
-    expect(report.passed).toBe(name !== failing)
-    if (!report.passed)
-      expect(guide).toContain(`--replay simulations/failures/${name.replace('.yaml', '')}-${seeds[0]}.json`)
+    expect(report.passed).toBe(false)
+    expect(guide).toContain(`--replay simulations/failures/${name.replace('.yaml', '')}-${seeds[0]}.json`)
   })
 })
 

@@ -8,7 +8,7 @@ const calls = commandsOfPage('docs/guides/changing.md')
 
 it('has the commands of a change, from the present file to the order', () => {
   expect(calls.map((words) => words.slice(0, 2))).toContainEqual(['config', 'site'])
-  expect(calls.filter((words) => words.includes('apply'))).toHaveLength(3)
+  expect(calls.filter((words) => words.includes('apply'))).toHaveLength(2)
 })
 
 it.each(calls.map((words) => [words.join(' '), words] as const))('%s', (_, words) => {

@@ -27,7 +27,7 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(directory, { recursive: true }))
 
-it.each(['docs/getting-started/first-application.md', 'docs/guides/machine.md', 'docs/guides/operating.md'])(
+it.each(['docs/getting-started/first-application.md', 'docs/guides/machine.md', 'docs/guides/kubectl.md'])(
   '%s',
   async (page) => {
     const examples = examplesOf(page)
@@ -40,5 +40,5 @@ it.each(['docs/getting-started/first-application.md', 'docs/guides/machine.md', 
 it('README.md, with a real token', async () => {
   const [token = ''] = /muster\d-\S+/.exec(readFileSync(site, 'utf8')) ?? []
   const [yaml = ''] = examplesOf('README.md')
-  expect(await validate(yaml.replace('muster1-…', token))).toMatchObject({ code: 0, stdout: '' })
+  expect(await validate(yaml.replace('muster2-…', token))).toMatchObject({ code: 0, stdout: '' })
 })

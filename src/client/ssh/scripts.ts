@@ -2,7 +2,7 @@ import { embeddedText } from '../../system/embedded-text.ts'
 import { shellWord } from './shell-word.ts'
 
 // The scripts that run on a remote machine. They are sent with each command, so they work with every version of muster and
-// leave nothing behind. muster may be installed, or be a checkout in /opt/muster (docs/guides/operating.md).
+// leave nothing behind. muster may be installed, or be a checkout in /opt/muster.
 
 /** Exit codes of the scripts beside this file, which no other program there has by chance. */
 export const remoteExitCodes = { noMuster: 96, noRights: 97 } as const
