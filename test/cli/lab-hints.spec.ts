@@ -31,7 +31,7 @@ it('says how to upgrade hosts that run an image, to one that is newer', () => {
   const { upgrade } = Object.fromEntries(hints.map(([what, command]) => [what.split(' ')[0], command]))
   expect(upgrade).toContain(`lab image ${directory}/1.0.0.1; `)
   expect(upgrade).toContain(`muster rollout start --image ${directory}/1.0.0.1 --operator-key FILE`)
-  expect(commandsOf()).not.toContain('upgrade')
+  expect(commandsOf()).not.toContain('rollout start')
 })
 
 it('names kubectl where there is a real k3s, once it runs', () => {
