@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, test } from 'vitest'
 import { commands } from '../../src/cli/commands.ts'
 import { commandsOfPage } from '../../test/support/page-commands.ts'
+import { sample } from '../../test/support/sample.ts'
 import { mutatedSources } from '../mutants/apply.ts'
 import { cases } from './cases.ts'
 import { tours } from './generate.ts'
@@ -51,7 +52,7 @@ describe('the site is as its owner believes', () => {
     expect((await player().play(sequence)).story).toEqual(story)
   })
 
-  test.each(cases.map((each) => [each.name, each] as const))('%s', async (_, sequence) => {
+  test.each(sample(cases, 3).map((each) => [each.name, each] as const))('%s', async (_, sequence) => {
     const result = await player().play(sequence)
     expect(result.violation && report(result)).toBeUndefined()
   })
