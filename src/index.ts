@@ -8,7 +8,7 @@
  *
  * @packageDocumentation
  */
-export type { AgentOptions } from './agent/main.ts'
+export type { AgentOptions } from './agent/options.ts'
 export { runAgent } from './agent/main.ts'
 export { AgentError } from './api/call.ts'
 export type * from './api/netboot-resources.ts'

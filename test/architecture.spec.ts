@@ -99,6 +99,10 @@ describe('the rules', () => {
     { rule: 'layers', path: 'src/agent/a.ts', text: "import { MusterClient } from '../client/client.ts'\n" },
     { rule: 'timer-loop', path: 'src/agent/features/a/index.ts', text: 'setInterval(tick, 1_000)\n' },
     { rule: 'timer-loop', path: 'src/components/a.ts', text: 'for (;;) await time.sleep(1_000)\n' },
+    { rule: 'http-client', path: 'src/adapters/a.ts', text: "import { Agent, request } from 'node:https'\n" },
+    { rule: 'http-client', path: 'src/client/a.ts', text: "await import('node:http')\n" },
+    { rule: 'http-client', path: 'src/cli/a.ts', text: 'await fetch(url)\n' },
+    { rule: 'layers', path: 'src/agent/a.ts', text: "import { b } from '../os/site-config/b.ts'\n" },
     { rule: 'zod-at-edges', path: 'src/adapters/a.ts', text: "import { z } from 'zod'\n" },
     { rule: 'file-name', path: 'src/config/agentConfig.ts', text: 'export {}\n' },
     { rule: 'import-extension', path: 'src/config/a.ts', text: "import { b } from './b'\n" },
@@ -123,6 +127,14 @@ describe('the rules', () => {
     const found = findViolations(new Map([[path, text]]))
     expect(found.map((violation) => violation.rule)).toContain(rule)
     expect(found.every(({ file }) => file === path)).toBe(true)
+  })
+
+  it('report a cycle, even one that a type closes', () => {
+    const tree = new Map([
+      ['src/config/a.ts', "import { b } from './b.ts'\n"],
+      ['src/config/b.ts', "import type { A } from './a.ts'\n"],
+    ])
+    expect(findViolations(tree)).toMatchObject([{ rule: 'import-cycle', file: 'src/config/a.ts' }])
   })
 
   it('leave a clean tree alone', () => {

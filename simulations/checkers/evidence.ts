@@ -1,7 +1,7 @@
 import type { Crypto } from '../../src/core/model/crypto.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
+import type { EtcdMember } from '../../src/core/model/member.ts'
 import type { ClusterPlan, NodeAssignment } from '../../src/core/model/plan.ts'
-import type { EtcdMember } from '../../src/core/model/statement.ts'
 import type { Finding } from './violations.ts'
 
 // What the evidence of a plan proves to whoever holds its parent. Written from docs/internals/protocol.md and without the

@@ -1,5 +1,5 @@
+import type { EtcdMember } from '../../src/core/model/member.ts'
 import type { CertifiedPlan } from '../../src/core/model/plan.ts'
-import type { EtcdMember } from '../../src/core/model/statement.ts'
 import type { Machine } from '../world/machine.ts'
 import type { Watcher } from '../world/watcher.ts'
 import type { World } from '../world/world.ts'

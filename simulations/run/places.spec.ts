@@ -1,6 +1,7 @@
 // Proves where servers and voters are chosen in sites with NAT, and what a node says of paths that are missing or relayed.
 import { describe, expect, it } from 'vitest'
-import { nodeStatus, unreachedIn } from '../../src/agent/status.ts'
+import { nodeStatus } from '../../src/agent/status.ts'
+import { unreachedIn } from '../../src/agent/unreached.ts'
 import type { Condition } from '../../src/core/model/condition.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import { explainPlace } from '../../src/core/planner/explain.ts'

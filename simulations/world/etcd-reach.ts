@@ -1,4 +1,4 @@
-import type { EtcdMember } from '../../src/core/model/statement.ts'
+import type { EtcdMember } from '../../src/core/model/member.ts'
 import type { Etcd, K3sSurroundings, Member } from './k3s-parts.ts'
 
 /** Which members of etcd run, and who reaches enough of them. */

@@ -1,3 +1,4 @@
+import type { Components, Logger } from '../components/index.ts'
 import type { Effect, LocalAnswer } from '../core/effect.ts'
 import type { Input, LocalRequest } from '../core/input.ts'
 import { withUnreached } from '../core/model/paths.ts'
@@ -8,15 +9,16 @@ import { errorText, MusterError } from '../errors/index.ts'
 import { type K3sSteps, LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
 import type { Controller } from './runtime/controller.ts'
-import type { Uses } from './runtime/feature.ts'
-import { unreachedIn } from './status.ts'
+import { unreachedIn } from './unreached.ts'
 
 /** A smaller difference is clock drift, not a step. */
 const clockStepSeconds = 10
 
-export interface AgentComponents extends Uses<
-  'time' | 'identity' | 'network' | 'subnetwork' | 'overlay' | 'logger'
+export interface AgentComponents extends Pick<
+  Components,
+  'time' | 'identity' | 'network' | 'subnetwork' | 'overlay'
 > {
+  readonly logger: Logger
   readonly node: ClusterNode
   readonly store: Pick<Store, 'persist'>
 }

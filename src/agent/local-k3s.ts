@@ -1,11 +1,11 @@
+import type { Logger } from '../components/index.ts'
 import type { K3sObservation, K3sStep, K3sUnseen } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
 import { errorText } from '../errors/index.ts'
-import { within } from '../system/time.ts'
+import { type Time, within } from '../system/time.ts'
 import type { EventLoop } from './event-loop.ts'
 import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
 import type { Controller, NextPass } from './runtime/controller.ts'
-import type { Uses } from './runtime/feature.ts'
 
 /** Timeout for polling k3s, generous enough for a slow machine. A disk that dropped out may never respond. */
 const pollTimeoutMs = 60_000
@@ -17,7 +17,9 @@ const timedOut: K3sUnseen = {
 /** The part of k3s that the core drives. */
 export type K3sSteps = Pick<Distribution, 'run' | 'observe'>
 
-interface LocalK3sInit extends Uses<'time' | 'logger'> {
+interface LocalK3sInit {
+  readonly time: Time
+  readonly logger: Logger
   readonly distribution: K3sSteps
   readonly eventLoop: EventLoop
   /** Called after an input is queued on the event loop. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
-import type { Components, ComponentsInit, LogFormat, Logger } from '../components/index.ts'
+import type { Components, ComponentsInit, Logger } from '../components/index.ts'
 import { createComponents, createLogger, tokenPrimitives } from '../components/index.ts'
 import { exitOnUncaught } from '../components/uncaught.ts'
 import { ConditionLog } from '../core/status/condition-log.ts'
@@ -15,21 +15,13 @@ import { createFeatures, type Features } from './features.ts'
 import { LogTap } from './features/events/log-tap.ts'
 import { FailedStarts } from './failed-starts.ts'
 import type { K3sSteps } from './local-k3s.ts'
-import type { ConfigPlaces, OwnConfig } from './own-config.ts'
+import type { AgentOptions } from './options.ts'
+import type { OwnConfig } from './own-config.ts'
 import { configOf, hostnameOf, openOwnConfig } from './own-config.ts'
 import type { Context } from './runtime/feature.ts'
 import { Runtime } from './runtime/runtime.ts'
 import { agentStatus } from './status.ts'
 import { contradictions, loadToken } from './token-config.ts'
-
-/** Options of `muster agent`. */
-export interface AgentOptions extends ConfigPlaces {
-  /** Path of the k3s binary; undefined: as configured. */
-  readonly k3sPath: string | undefined
-  /** What runs k3s: systemd, or the agent itself with plain processes. */
-  readonly services: 'systemd' | 'process'
-  readonly logFormat: LogFormat
-}
 
 /** What an agent runs on, if not on this machine. */
 export interface AgentHost {

@@ -1,7 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { SiteConfig } from '../site-config/site-config.ts'
-import { siteConfigOfAgent, siteConfigOfMachine } from '../site-config/site-config.ts'
+import { type SiteConfig, siteConfigOfAgent, siteConfigOfMachine } from '../components/site-config.ts'
 import type { AgentConfig, ConfigSource } from '../config/index.ts'
 import {
   formatDiagnostic,

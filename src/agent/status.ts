@@ -3,8 +3,6 @@ import { splitRelays } from '../core/model/relay.ts'
 import type { ConditionDraft, ConditionLog } from '../core/status/condition-log.ts'
 import { draft, waitFor } from '../core/status/condition-log.ts'
 import { buildStatus } from '../core/status/build-status.ts'
-import type { NodeId } from '../core/model/ids.ts'
-import { unreachedPeers } from '../core/status/paths.ts'
 import { correctNumber } from '../core/status/phrases.ts'
 import type { NodeStatus, StatusInput } from '../core/status/types.ts'
 import { otherEpochOf } from '../core/status/other-epoch.ts'
@@ -70,11 +68,6 @@ export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log
   const message = `Waiting for the state directory to become writable: ${storeFailure}`
   const disk = { ...waitFor('disk', message), since: own[0]?.since ?? view.now }
   return { ...status, ready: false, waiting: [disk, ...status.waiting], conditions }
-}
-
-/** The live peers to which this node gets no link. */
-export function unreachedIn({ now, membership, spec, missingLinks, refusals }: NodeView): readonly NodeId[] {
-  return unreachedPeers({ now, view: membership, spec, missingLinks, refused: refusals })
 }
 
 /** Why this node's identity or its memory of votes is in doubt; undefined if neither is. */

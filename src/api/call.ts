@@ -1,7 +1,8 @@
 import { pipe } from 'it-pipe'
-import { type IncomingMessage, request, type RequestOptions } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
 import { type ExitCode, MusterError } from '../errors/index.ts'
+import { type Outgoing, readBody, sendRequest } from '../system/http.ts'
 import type { BackupUpload, ChunkUpload, ErrorResource } from './resources.ts'
 import type { CallRoute, RequestOf, ResponseOf, Route, StreamRoute } from './routes.ts'
 
@@ -97,41 +98,20 @@ export async function callAgent<T>(
   body?: object,
   options: CallOptions = {},
 ): Promise<T> {
-  const timeoutMs = options.timeoutMs ?? 10_000
-  const target = await connectionOptions(socket, options.signal)
-  const answer = await new Promise<{ status: number; text: string }>((resolve, reject) => {
-    const call = request(
-      {
-        ...target,
-        method,
-        path,
-        headers: { 'content-type': 'application/json', connection: 'close' },
-        ...(options.signal === undefined ? {} : { signal: options.signal }),
-        timeout: timeoutMs,
-      },
-      (response) => {
-        let text = ''
-        response.setEncoding('utf8')
-        response.on('data', (part: string) => {
-          text += part
-          if (text.length > responseBytesMax) call.destroy(new Error('the response is too long'))
-        })
-        response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
-        response.on('error', reject)
-      },
-    )
-    // The `timeout` option does not apply to a connection that is already open.
-    call.setTimeout(timeoutMs, () => call.destroy(new Error('the request timed out')))
-    call.on('error', reject)
-    if (body instanceof Readable) body.on('error', (error) => call.destroy(error)).pipe(call)
-    else call.end(contentOf(body))
-  }).catch((error: unknown) => {
-    throw unreachable(socket, error)
+  const { signal, timeoutMs = 10_000 } = options
+  const response = await send(socket, {
+    method,
+    path,
+    signal,
+    headers: { 'content-type': 'application/json', connection: 'close' },
+    silence: { ms: timeoutMs, message: 'the request timed out' },
+    body: contentOf(body),
   })
-  return readResponse<T>(socket, answer.status, answer.text)
+  return readResponse<T>(socket, response)
 }
 
-function contentOf(body: object | undefined): string | Uint8Array | undefined {
+function contentOf(body: object | undefined): Outgoing['body'] {
+  if (body instanceof Readable) return (call) => body.on('error', (error) => call.destroy(error)).pipe(call)
   return body === undefined || body instanceof Uint8Array ? body : JSON.stringify(body)
 }
 
@@ -142,20 +122,9 @@ async function* streamAgent<T>(
   body: object | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<T> {
-  const target = await connectionOptions(socket, signal)
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const call = request({ ...target, method, path, signal }, resolve)
-    call.on('error', reject)
-    call.end(contentOf(body))
-  }).catch((error: unknown) => {
-    throw unreachable(socket, error)
-  })
+  const response = await send(socket, { method, path, signal, body: contentOf(body) })
+  if (response.statusCode !== 200) await readResponse(socket, response)
   response.setEncoding('utf8')
-  if (response.statusCode !== 200) {
-    let text = ''
-    for await (const part of response) text += String(part)
-    readResponse(socket, response.statusCode ?? 0, text)
-  }
   try {
     yield* pipe(response as AsyncIterable<string>, toLines, (lines) => toValues<T>(lines))
   } catch (error) {
@@ -185,10 +154,13 @@ function parsed(text: string): unknown {
   )
 }
 
-function readResponse<T>(socket: AgentSocket, status: number, text: string): T {
+async function readResponse<T>(socket: AgentSocket, response: IncomingMessage): Promise<T> {
+  const status = response.statusCode ?? 0
   let body: unknown
   try {
-    body = parsed(text)
+    const bytes = await readBody(response, responseBytesMax)
+    if (bytes === undefined) throw new Error('the response is too long')
+    body = parsed(bytes.toString())
   } catch (error) {
     throw unreachable(socket, error)
   }
@@ -205,10 +177,14 @@ function exitCodeOf(value: unknown): ExitCode {
   return value === 2 || value === 3 || value === 4 ? value : 1
 }
 
-async function connectionOptions(
-  socket: AgentSocket,
-  signal: AbortSignal | undefined,
-): Promise<RequestOptions> {
+async function send(socket: AgentSocket, request: Outgoing): Promise<IncomingMessage> {
+  const target = await connectionOptions(socket, request.signal)
+  return sendRequest({ ...target, ...request }).catch((error: unknown) => {
+    throw unreachable(socket, error)
+  })
+}
+
+async function connectionOptions(socket: AgentSocket, signal: AbortSignal | undefined): Promise<Outgoing> {
   if (typeof socket === 'string') return { socketPath: socket }
   try {
     const connection = await socket.connect(signal)

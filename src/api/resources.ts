@@ -1,4 +1,4 @@
-import type { AccessSettings, Admission } from '../core/model/access.ts'
+import type { AccessSettings, Admission, Revoked } from '../core/model/access.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant, NodeId } from '../core/model/ids.ts'
 import type { Liveness, MemberPhase } from '../core/model/member.ts'
@@ -9,7 +9,6 @@ import type { TicketFault } from '../core/planner/notes.ts'
 import type { DiscoveredVia } from '../core/ports.ts'
 import type { OwnRollout, RolloutProgress } from '../core/status/rollout-machine.ts'
 import type { RolloutSummary } from '../core/status/rollout.ts'
-import type { Revoked } from '../core/model/trust.ts'
 
 // The JSON resources of the agent's API. They are a versioned contract: within `muster/v1`, fields are only added.
 // `now` is the time of the response on the agent's monotonic clock. All other instants use the same clock, so `now - since`

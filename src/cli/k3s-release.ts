@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { chmodSync, createWriteStream, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { chmodSync, createWriteStream, existsSync, mkdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { Readable, Transform } from 'node:stream'
@@ -8,6 +8,8 @@ import type { ReadableStream } from 'node:stream/web'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { architectureNamed, architectures } from '../system/architectures.ts'
+import { replaceFile } from '../system/files.ts'
+import { downloadFault, openUrl } from '../system/http.ts'
 
 /** The release that hints name. */
 export const k3sVersion = 'v1.36.3'
@@ -50,7 +52,6 @@ export async function k3sFile(
   const path = join(directory, name)
   if (existsSync(path)) return path
   const from = `${environment['MUSTER_K3S_RELEASES'] ?? releases}/${encodeURIComponent(tag)}`
-  const part = `${path}.part`
   try {
     const sums = await (await open(`${from}/sha256sum-${architecture}.txt`, signal)).text()
     const sum = sums
@@ -60,23 +61,21 @@ export async function k3sFile(
     if (sum === undefined) throw new Error(`the release has no checksum for ${name}`)
     stderr.write(`downloading ${name} from release ${tag}\n`)
     mkdirSync(directory, { recursive: true })
-    const found = await download(await open(`${from}/${name}`, signal), part, signal, (line) =>
-      stderr.write(`${name}: ${line}\n`),
-    )
-    if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
-    if (file === 'program') chmodSync(part, 0o755)
-    // Only a complete file gets the final name.
-    renameSync(part, path)
+    await replaceFile(path, async (part) => {
+      const found = await download(await open(`${from}/${name}`, signal), part, signal, (line) =>
+        stderr.write(`${name}: ${line}\n`),
+      )
+      if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
+      if (file === 'program') chmodSync(part, 0o755)
+    })
     return path
   } catch (error) {
-    rmSync(part, { force: true })
-    const detail = error instanceof Error ? reasonOf(error) : String(error)
-    throw new MusterError('ERR_K3S_RELEASE', { version: tag, detail }, { cause: error })
+    throw new MusterError('ERR_K3S_RELEASE', { version: tag, detail: downloadFault(error) }, { cause: error })
   }
 }
 
 async function open(url: string, signal: AbortSignal): Promise<Response> {
-  const response = await fetch(url, { signal })
+  const response = await openUrl(url, signal)
   if (!response.ok) throw new Error(`${url} returned HTTP ${response.status}`)
   return response
 }
@@ -106,9 +105,4 @@ async function download(
   const body = Readable.fromWeb(response.body as ReadableStream)
   await pipeline(body, count, createWriteStream(path, { mode: 0o600 }), { signal })
   return hash.digest('hex')
-}
-
-/** `fetch` says only that it failed; its cause says why. */
-function reasonOf({ message, cause }: Error): string {
-  return cause instanceof Error && cause.message !== '' ? cause.message : message
 }

@@ -1,4 +1,5 @@
-import type { LogLevel } from './schema/muster.ts'
+/** From the most to the least detailed. */
+export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 /** Default settings of a machine. Those of the cluster are in `defaultSpec`. */
 export const defaults: {

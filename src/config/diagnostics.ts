@@ -8,6 +8,20 @@ export interface Position {
   readonly column: number
 }
 
+/** What a `Rule` finds wrong with a configuration. */
+export interface RuleViolation {
+  /** Dotted key, or its parts if one of them can contain a dot; empty: the whole configuration. */
+  readonly path: string | readonly string[]
+  /** Undefined: an error. */
+  readonly severity?: 'warning'
+  /** What is wrong, worded so that it can follow the key. */
+  readonly message: string
+  /** What to write instead, or what to do. */
+  readonly suggestion?: string | undefined
+  /** If the value is the text of a file: the line of that text, from 1. */
+  readonly line?: number | undefined
+}
+
 /** An error or a warning about a configuration, with its position. */
 export interface Diagnostic extends Position {
   readonly severity: 'error' | 'warning'

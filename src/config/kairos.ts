@@ -1,6 +1,6 @@
 import type { NodeRole } from '../core/model/plan.ts'
 import type { ApiAddressKeys } from './api-address.ts'
-import type { LogLevel } from './schema/muster.ts'
+import type { LogLevel } from './defaults.ts'
 import type { KairosK3sBlock, KubeVipBlock, P2pBlock } from './schema/p2p.ts'
 import type { RootBlock } from './schema/root.ts'
 import type { Stated, Statements } from './statements.ts'

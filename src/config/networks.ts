@@ -2,7 +2,7 @@ import { parseAddress } from '../core/addresses/ip.ts'
 import { contains, formatPrefix, isExact, parsePrefix, prefixesOverlap } from '../core/addresses/prefix.ts'
 import type { Prefix } from '../core/addresses/prefix.ts'
 import type { ClusterSpec, K3sSpec } from '../core/model/spec.ts'
-import type { RuleViolation } from './read.ts'
+import type { RuleViolation } from './diagnostics.ts'
 import type { Statements } from './statements.ts'
 
 /** The keys that set the networks of a spec; undefined: the default applies. */

@@ -3,7 +3,7 @@ import { assemble } from './assemble.ts'
 import { withoutBundleSettings } from './bundles.ts'
 import { fromCloudInit } from './cloud-init.ts'
 import { createReport } from './diagnostics.ts'
-import type { Diagnostic, Position, Report } from './diagnostics.ts'
+import type { Diagnostic, Position, Report, RuleViolation } from './diagnostics.ts'
 import { warnOfExposure } from './exposure.ts'
 import { reportIssues, withoutRefused, withWrittenTexts } from './issues.ts'
 import { writtenFlags } from './k3s-args.ts'
@@ -27,20 +27,6 @@ export interface ConfigReading {
   readonly diagnostics: readonly Diagnostic[]
   /** The dotted key of every value in the files, and the position that it comes from. */
   readonly origins: ReadonlyMap<string, Position>
-}
-
-/** What a `Rule` finds wrong with a configuration. */
-export interface RuleViolation {
-  /** Dotted key, or its parts if one of them can contain a dot; empty: the whole configuration. */
-  readonly path: string | readonly string[]
-  /** Undefined: an error. */
-  readonly severity?: 'warning'
-  /** What is wrong, worded so that it can follow the key. */
-  readonly message: string
-  /** What to write instead, or what to do. */
-  readonly suggestion?: string | undefined
-  /** If the value is the text of a file: the line of that text, from 1. */
-  readonly line?: number | undefined
 }
 
 /** An extra check by whatever applies a configuration, such as the installer. It only sees the well-formed part. */

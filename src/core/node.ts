@@ -20,7 +20,7 @@ import { PeerGate } from './node/peer-gate.ts'
 import { Epochs } from './node/epochs.ts'
 import { Execution } from './node/execution.ts'
 import { History } from './node/history.ts'
-import type { ForkReport, NodeGlance, NodeInit, NodeView } from './node/node-view.ts'
+import type { NodeGlance, NodeInit, NodeView } from './node/node-view.ts'
 import { Keyring } from './node/keyring.ts'
 import { Links } from './node/links.ts'
 import { Moment } from './node/moment.ts'
@@ -35,7 +35,7 @@ import { Requests } from './node/requests.ts'
 import { vetPlan } from './node/vet.ts'
 import { Statements } from './node/statements.ts'
 
-export type { ForkReport, NodeGlance, NodeInit, NodeView }
+export type { NodeGlance, NodeInit, NodeView }
 
 /** Most rounds of one settling. In each, every part sees what the others concluded; two or three are usual. */
 const settleRoundsMax = 16

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type NewEntry, tarBytes, tarEnd } from '../os/image/tar.ts'
+import { type NewEntry, tarBytes, tarEnd } from '../system/tar.ts'
 import { mustRun, run } from './run.ts'
 import { pathOfTool } from './tools.ts'
 

@@ -11,6 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { MusterError } from '../errors/index.ts'
+import { replaceFileSync } from '../system/files.ts'
 import { isAlive, type ProcessReference, referenceTo } from './processes.ts'
 
 /** Fields that the state of every kind of lab has. */
@@ -160,8 +161,7 @@ export class StateHome<State extends NamedState> {
   /** Replaces the state on disk atomically, so that a reader never sees half of it. */
   save(state: State): void {
     const path = join(state.directory, this.#file)
-    const temporary = `${path}.${process.pid}`
-    writeFileSync(temporary, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o600 })
-    renameSync(temporary, path)
+    const text = `${JSON.stringify(state, undefined, 2)}\n`
+    replaceFileSync(path, (part) => writeFileSync(part, text, { mode: 0o600 }), `${path}.${process.pid}`)
   }
 }

@@ -3,7 +3,7 @@
 
 import type { MachineProtection } from '../core/model/protection.ts'
 import type { RunProgram } from '../core/ports.ts'
-import type { DiskFacts } from './model/disk-choice.ts'
+import type { DiskFacts } from './model/disk-facts.ts'
 import type { LoaderChoice, LoaderSettings } from './model/loader-settings.ts'
 import type { BootedLoader } from './model/loader-upgrade.ts'
 import type { VerifySignature } from './model/manifest.ts'

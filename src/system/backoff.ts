@@ -8,3 +8,8 @@ export interface Backoff {
 export function backoffMs({ firstMs, maxMs }: Backoff, earlier: number): number {
   return Math.min(maxMs, firstMs * 2 ** Math.min(earlier, 32))
 }
+
+/** The same, for a caller that keeps the last delay instead of a count. */
+export function nextBackoffMs(lastMs: number, maxMs: number): number {
+  return backoffMs({ firstMs: lastMs, maxMs }, 1)
+}

@@ -1,4 +1,4 @@
-import { readFile, realpathSync, statSync } from 'node:fs'
+import { existsSync, readFile, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
 import { chmod, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -47,18 +47,41 @@ export async function syncPath(path: string): Promise<void> {
   await file.sync()
 }
 
-/** Writes a file so that after a crash it is either complete or unchanged. Creates its directory. */
-export async function writeDurably(path: string, content: string | Uint8Array, mode: number): Promise<void> {
-  await makeDirectory(dirname(path))
-  const temporary = `${path}.muster-new`
+/** Lets `write` make a temporary file, which takes the place of `path` only if that succeeds. It syncs nothing. */
+export async function replaceFile<T>(
+  path: string,
+  write: (temporary: string) => Promise<T>,
+  temporary = `${path}.part`,
+): Promise<T> {
   try {
-    await writeSynced(temporary, content, mode)
+    const result = await write(temporary)
     await rename(temporary, path)
+    return result
   } catch (error) {
     // A leftover temporary file could hold a secret.
     await rm(temporary, { force: true }).catch(() => undefined)
     throw error
   }
+}
+
+export function replaceFileSync(
+  path: string,
+  write: (temporary: string) => void,
+  temporary = `${path}.part`,
+): void {
+  try {
+    write(temporary)
+    renameSync(temporary, path)
+  } catch (error) {
+    if (existsSync(temporary)) rmSync(temporary)
+    throw error
+  }
+}
+
+/** Writes a file so that after a crash it is either complete or unchanged. Creates its directory. */
+export async function writeDurably(path: string, content: string | Uint8Array, mode: number): Promise<void> {
+  await makeDirectory(dirname(path))
+  await replaceFile(path, (temporary) => writeSynced(temporary, content, mode), `${path}.muster-new`)
   await syncPath(dirname(path))
 }
 

@@ -1,5 +1,4 @@
 // Byte streams over WebSocket and TLS, which pass firewalls and proxies that allow only HTTPS. Import this file lazily.
-import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
 import { connect, isIP, isIPv6 } from 'node:net'
@@ -7,6 +6,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect as connectTls } from 'node:tls'
 import { WebSocket, WebSocketServer } from 'ws'
+import { sendRequest } from './http.ts'
 import type { Environment } from './proxy.ts'
 import { proxyOf } from './proxy.ts'
 
@@ -109,13 +109,12 @@ async function tunnel(proxy: string, authority: string, signal: AbortSignal): Pr
   return step(socket, name, signal, (resolve, reject) => {
     const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`)).toString('base64')
     const headers = { host: authority, ...(url.username ? { 'proxy-authorization': `Basic ${login}` } : {}) }
-    request({ method: 'CONNECT', path: authority, headers, createConnection: () => socket })
-      .on('error', reject)
-      .on('connect', ({ statusCode, statusMessage }) => {
+    sendRequest({ method: 'CONNECT', path: authority, headers, createConnection: () => socket })
+      .then(({ statusCode, statusMessage }) => {
         if (statusCode === 200) resolve(socket)
         else reject(new Error(`it responded to CONNECT ${authority} with ${statusCode} ${statusMessage}`))
       })
-      .end()
+      .catch(reject)
   })
 }
 

@@ -20,6 +20,8 @@ export type RuleName =
   | 'import-extension'
   | 'text-read'
   | 'timer-loop'
+  | 'http-client'
+  | 'import-cycle'
   | 'routes-in-client'
   | 'client-without-terminal'
 
@@ -45,8 +47,8 @@ const coreVocabulary = new Set(['ports', 'input', 'effect'])
 /** Parts that import at most one another; every layer above the core may use them. */
 const leaves = new Set(['errors', 'system', 'terminal', 'version'])
 
-/** Parts that may import adapters. `site-config` opens the files of the configuration, and parses its token. */
-const compositionRoots = new Set(['components', 'os/wiring', 'site-config'])
+/** Parts that may import adapters. `os/site-config` opens the files of the configuration, and parses its token. */
+const compositionRoots = new Set(['components', 'os/wiring', 'os/site-config'])
 
 /** What each part of `src` may import of the others. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
@@ -73,10 +75,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/boot',
     'os/netboot',
     'os/wiring',
-    'site-config',
+    'os/site-config',
     'components',
   ],
-  agent: ['core', 'config', 'api', 'site-config', 'components', 'agent'],
+  agent: ['core', 'config', 'api', 'components', 'agent'],
   lab: ['core', 'config', 'components', 'api', 'client', 'os/model', 'os/boot', 'os/image', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
@@ -84,7 +86,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'os/disk': ['core', 'os/model', 'os/ports', 'os/secure', 'os/disk'],
   'os/registry': ['core', 'os/model', 'os/ports', 'os/releases', 'os/registry'],
   'os/releases': ['core', 'os/model', 'os/ports', 'os/releases'],
-  'site-config': [
+  'os/site-config': [
     'core',
     'config',
     'adapters',
@@ -92,13 +94,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/ports',
     'os/disk',
     'os/releases',
-    'site-config',
+    'os/site-config',
   ],
   'os/wiring': ['core', 'adapters', 'os/ports', 'os/disk'],
   'os/install': [
     'core',
     'config',
-    'site-config',
+    'os/site-config',
     'os/model',
     'os/ports',
     'os/releases',
@@ -111,7 +113,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'core',
     'config',
     'api',
-    'site-config',
+    'os/site-config',
     'site-view',
     'os/model',
     'os/ports',
@@ -135,7 +137,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'core',
     'config',
     'api',
-    'site-config',
+    'os/site-config',
     'components',
     'os/model',
     'os/ports',
@@ -180,13 +182,54 @@ const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config'
 
 const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/(agent\/)?api\//, /^src\/cli\//]
 
-/** Every broken rule of a tree, in the order of files. */
+/** Every broken rule of a tree. */
 export function findViolations(tree: SourceTree): readonly Violation[] {
-  return [...tree].flatMap(([path, text]) => [
-    ...checkFile(parseSource(path, text)),
-    ...checkTimers(path, text),
-    ...checkClientBoundary(path, text),
-  ])
+  const files = [...tree].map(([path, text]) => parseSource(path, text))
+  return [
+    ...files.flatMap(checkFile),
+    ...[...tree].flatMap(([path, text]) => [
+      ...checkTimers(path, text),
+      ...checkHttp(path, text),
+      ...checkClientBoundary(path, text),
+    ]),
+    ...findCycles(files.filter(({ path }) => path.startsWith('src/'))),
+  ]
+}
+
+/** Imports of types count too: a reader has to follow them. */
+function findCycles(files: readonly SourceFile[]): Violation[] {
+  const unvisited = new Map(files.map(({ path, imports }) => [path, imports]))
+  const visit = (file: string, trail: readonly string[]): Violation[] => {
+    if (trail.includes(file))
+      return [
+        { rule: 'import-cycle', file, detail: [...trail.slice(trail.indexOf(file)), file].join(' -> ') },
+      ]
+    const imports = unvisited.get(file) ?? []
+    unvisited.delete(file)
+    return imports.flatMap(({ target }) => (target === undefined ? [] : visit(target, [...trail, file])))
+  }
+  return files.flatMap(({ path }) => visit(path, []))
+}
+
+/** The files that may send HTTP themselves, and why. */
+const httpClients: Readonly<Record<string, string>> = {
+  'src/system/http.ts': 'the shared client',
+  'src/adapters/k3s/etcd-leader.ts': 'gRPC',
+  'src/client/ssh/remote-agent.ts': 'HTTP/2 only carries many connections over one ssh',
+  'src/dashboard/page/connection.ts': 'it runs in the browser',
+}
+
+function checkHttp(file: string, text: string): Violation[] {
+  if (!file.startsWith('src/') || file in httpClients) return []
+  // Types, servers and pools of connections send nothing.
+  const rest = text.replaceAll(
+    /^import (type [^']*|\{(\s*(type \w+|createServer|Agent( as \w+)?),?)+\s*\} from )'.*'$/gm,
+    '',
+  )
+  // Chunks are fetched too, by functions that the file declares or is given.
+  const callsFetch = /(?<![\w.#])fetch\((?!\w+:)/.test(text) && !/[{,] fetch(,| \})|\bfetch(:| =)/.test(text)
+  if (!callsFetch && !/'node:http[s2]?'|from '(http[s2]?|undici)'|globalThis\.fetch/.test(rest)) return []
+  return [{ rule: 'http-client', file, detail: 'sends HTTP itself: use `system/http.ts`' }]
 }
 
 /** The waits outside the runtime, by file below `src/agent`. Each ends with the request or the step that began it. */

@@ -5,7 +5,7 @@ import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { forNewSite } from '../../src/client/recovery/site-file.ts'
 import { tokenPrimitives } from '../../src/components/keys.ts'
 import { formatToken } from '../../src/core/token/text.ts'
-import { tokenIn, withValue } from '../../src/site-config/later-token.ts'
+import { tokenIn, withValue } from '../../src/os/site-config/later-token.ts'
 
 const [own, other] = [newOperatorKey(), newOperatorKey()]
 const network = newNetwork({ name: 'site', bootstrap: { mode: 'expect', expect: 3 } })

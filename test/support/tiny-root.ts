@@ -12,7 +12,7 @@ import {
 } from '../../src/os/image/root/contract.ts'
 import { Root } from '../../src/os/image/root/root.ts'
 import { applets } from '../../src/os/image/stages/initrd.ts'
-import { type NewEntry, tarBytes, tarEnd } from '../../src/os/image/tar.ts'
+import { type NewEntry, tarBytes, tarEnd } from '../../src/system/tar.ts'
 
 type Entry = Parameters<typeof tarBytes>[0]
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { accessKeyOf, fingerprintOf } from '../../src/core/k3s/files.ts'
 import type { K3sObservation, K3sRole, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
-import type { EtcdMember } from '../../src/core/model/statement.ts'
+import type { EtcdMember } from '../../src/core/model/member.ts'
 
 /** k3s is ready this long after its start. */
 const startMs = 3_000

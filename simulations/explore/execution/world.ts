@@ -1,8 +1,9 @@
 import type { K3sRecord } from '../../../src/core/k3s/record.ts'
 import type { K3sObservation, K3sRole, K3sSecrets } from '../../../src/core/k3s/types.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
+import type { EtcdMember } from '../../../src/core/model/member.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
-import type { EtcdMember, InitialisedStatement, SignedStatement } from '../../../src/core/model/statement.ts'
+import type { InitialisedStatement, SignedStatement } from '../../../src/core/model/statement.ts'
 import { caOf } from '../site.ts'
 
 // Machines with a small model of k3s and etcd. The etcd of each grant has one committed member list, which can be read

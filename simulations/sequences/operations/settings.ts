@@ -1,4 +1,4 @@
-import { digestOf } from '../../../src/site-config/site-config.ts'
+import { digestOf } from '../../../src/os/site-config/site-config.ts'
 import { type Change, demand, plus, unknown } from '../beliefs.ts'
 import type { Command, Owner } from '../owner.ts'
 import { runs } from '../promises.ts'

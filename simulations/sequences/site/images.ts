@@ -5,7 +5,7 @@ import type { Release } from '../../../src/core/model/rollout.ts'
 import type { Installations } from '../../../src/core/ports.ts'
 import { ConfigPart } from '../../../src/os/install/config-part.ts'
 import { type ReleasePart, releasesOfMachine } from '../../../src/os/install/release-parts.ts'
-import { digestOf } from '../../../src/site-config/site-config.ts'
+import { digestOf } from '../../../src/os/site-config/site-config.ts'
 import type { Machine } from './machine.ts'
 
 /** An image is one chunk: the text of its version. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { accessSync, constants } from 'node:fs'
-import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import type {
@@ -11,6 +11,7 @@ import type {
   ServiceManager,
 } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
+import { replaceFile } from '../../system/files.ts'
 import { findOtherDevice } from './conflict.ts'
 import { deviceFor, placeOf } from './device.ts'
 import { cidrOf, keepalivedConfig, vrrpIdOf } from './keepalived-config.ts'
@@ -219,10 +220,8 @@ class Keepalived implements ApiAddress {
 
   /** keepalived may hold the address until the machine has been up for this many seconds. */
   async #allowUntil(seconds: number): Promise<void> {
-    const path = this.#path('until')
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })
-    await writeFile(`${path}.new`, `${Math.max(0, Math.ceil(seconds))}\n`)
-    await rename(`${path}.new`, path)
+    await replaceFile(this.#path('until'), (part) => writeFile(part, `${Math.max(0, Math.ceil(seconds))}\n`))
   }
 }
 

@@ -1,9 +1,9 @@
 import { createHash, createHmac } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
-import { request as httpRequest } from 'node:http'
-import { request as httpsRequest } from 'node:https'
+import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { sendRequest } from '../../system/http.ts'
 import { borrowedParts } from './file-check.ts'
 
 /** A bucket, and a key that needs only `s3:PutObject`. */
@@ -33,18 +33,15 @@ export async function putObject(target: S3Target, { path, bytes, name, signal }:
   const segments = [target.bucket, ...target.prefix.split('/'), name].filter((segment) => segment !== '')
   const url = new URL(`/${segments.map(encodeSegment).join('/')}`, target.endpoint)
   const headers = { ...signedHeaders(target, url, hash.digest('hex')), 'content-length': bytes }
-  const send = url.protocol === 'https:' ? httpsRequest : httpRequest
-  const call = send(url, { method: 'PUT', headers, agent: false, timeout: silenceMs, signal })
+  const silence = { ms: silenceMs, message: `${url.host} is not responding` }
+  const body = (request: Writable): Promise<void> => pipeline(createReadStream(path), request)
+  const response = await sendRequest({ url, method: 'PUT', headers, agent: false, silence, signal, body })
+  const { socket } = response
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      call.on('response', resolve).on('error', reject)
-      call.on('timeout', () => call.destroy(new Error(`${url.host} is not responding`)))
-      pipeline(createReadStream(path), call).catch(reject)
-    })
     if (response.statusCode !== 200)
       throw new Error(`${url.host} responded with ${response.statusCode} ${await errorCodeOf(response)}`)
   } finally {
-    call.destroy()
+    socket.destroy()
   }
 }
 

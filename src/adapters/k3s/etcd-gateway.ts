@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { EtcdAlarm } from '../../core/k3s/types.ts'
-import type { EtcdMember } from '../../core/model/statement.ts'
+import type { EtcdMember } from '../../core/model/member.ts'
 import type { EtcdSnapshot } from '../../core/ports.ts'
 import { readIfThere } from '../../system/files.ts'
 import type { LeaderMove } from './etcd-leader.ts'

@@ -1,9 +1,8 @@
-import type { IncomingMessage } from 'node:http'
-import { request } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { sendRequest } from '../../system/http.ts'
 
 /** etcd sends a part every few milliseconds, even from a slow disk. */
-const silenceMs = 60_000
+const silence = { ms: 60_000, message: 'etcd stopped sending its snapshot' }
 
 /** etcd's parts have 32 KiB. */
 const lineLengthMax: number = 8 * 1_024 * 1_024
@@ -30,12 +29,8 @@ interface GatewayLine {
 }
 
 /** Streams a snapshot from etcd's JSON gateway, which sends one line for each part. It ends with its own SHA-256. */
-export async function* streamSnapshot({ url, ...options }: SnapshotRequest): AsyncGenerator<Uint8Array> {
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const call = request(url, { ...options, method: 'POST', agent: false, timeout: silenceMs }, resolve)
-    call.on('timeout', () => call.destroy(new Error('etcd stopped sending its snapshot')))
-    call.on('error', reject).end('{}')
-  })
+export async function* streamSnapshot(options: SnapshotRequest): AsyncGenerator<Uint8Array> {
+  const response = await sendRequest({ ...options, method: 'POST', agent: false, silence, body: '{}' })
   try {
     if (response.statusCode !== 200)
       throw new Error(`etcd refused a snapshot with status ${response.statusCode}`)

@@ -1,8 +1,8 @@
-import { request as httpRequest } from 'node:http'
-import { Agent, request as httpsRequest } from 'node:https'
-import type { RequestOptions } from 'node:https'
+import type { ClientRequest } from 'node:http'
+import { Agent } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import { type Outgoing, readBody, sendRequest } from '../../system/http.ts'
 
 /** What a local endpoint answered. */
 export interface HttpsResponse {
@@ -40,10 +40,18 @@ const bytesMax = 16 * 1_024 * 1_024
  * questions where a false answer does no harm.
  */
 export async function askLocal(query: HttpsRequest): Promise<HttpsResponse | undefined> {
+  let sent: ClientRequest | undefined
   try {
-    return await ask(query)
-  } catch {
-    return undefined
+    const response = await sendRequest({
+      ...optionsOf(query),
+      body: (request) => (sent = request.end(query.body)),
+    })
+    const body = await readBody(response, bytesMax).catch(() => undefined)
+    return body && { status: response.statusCode ?? 0, body: body.toString() }
+  } catch (error) {
+    // The server may have closed the connection just as it was used again.
+    const wasStale = sent?.reusedSocket === true && (error as Error).name !== 'AbortError'
+    return wasStale ? askLocal({ ...query, isPoll: false }) : undefined
   }
 }
 
@@ -79,10 +87,11 @@ function clientOf(query: HttpsRequest): TlsClient {
 }
 
 /** @throws where the certificates cannot be used */
-function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
+function optionsOf(query: HttpsRequest): Outgoing {
   const { url, method = 'GET', body, contentType = 'application/json', ca, authorization } = query
   const client = url.startsWith('https:') ? clientOf(query) : undefined
-  const options: RequestOptions = {
+  return {
+    url,
     method,
     agent: (query.isPoll && client) ?? false,
     signal: AbortSignal.timeout(answerTimeoutMs),
@@ -97,27 +106,4 @@ function ask(query: HttpsRequest): Promise<HttpsResponse | undefined> {
       ...(authorization === undefined ? {} : { authorization }),
     },
   }
-  return new Promise((resolve) => {
-    const send = client ? httpsRequest : httpRequest
-    const sent = send(url, options, (response) => {
-      const chunks: Buffer[] = []
-      let size = 0
-      response.on('data', (chunk: Buffer) => {
-        size += chunk.length
-        if (size > bytesMax) response.destroy()
-        else chunks.push(chunk)
-      })
-      response.on('error', () => resolve(undefined))
-      response.on('end', () => {
-        resolve({ status: response.statusCode ?? 0, body: Buffer.concat(chunks).toString('utf8') })
-      })
-      response.on('close', () => resolve(undefined))
-    })
-    sent.on('error', ({ name }) => {
-      // The server may have closed the connection just as it was used again.
-      const wasStale = sent.reusedSocket && name !== 'AbortError'
-      resolve(wasStale ? askLocal({ ...query, isPoll: false }) : undefined)
-    })
-    sent.end(body)
-  })
 }

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import type { Stream } from '@libp2p/interface'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
 import type { Answer } from './chunk-frames.ts'
@@ -7,41 +7,31 @@ import { ChunkFrames, chunksProtocol } from './chunk-frames.ts'
 import { ChunkRateLimit } from './chunk-rate-limit.ts'
 import type { ReadChunk } from './chunk-server.ts'
 import { ChunkServer } from './chunk-server.ts'
-import type { ConnectionGater } from './connection-gater.ts'
+import { type MemberGater, MemberProtocol } from './member-protocol.ts'
 import type { ChunkLimits } from './settings.ts'
 
 /** What `Libp2pChunks` needs. */
 export interface ChunkExchangeInit {
   readonly limits: ChunkLimits
-  readonly gater: Pick<ConnectionGater, 'isMember' | 'refusal'>
+  readonly gater: MemberGater
 }
 
 /** Port `ChunkExchange` on the connections that the network keeps. */
-export class Libp2pChunks implements ChunkExchange {
+export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
   readonly #init: ChunkExchangeInit
   readonly #rateLimit: ChunkRateLimit
   readonly #server: ChunkServer
   readonly #streams = new Map<NodeId, Promise<ChunkStream>>()
-  #libp2p: Libp2p | undefined
 
   constructor(init: ChunkExchangeInit) {
+    super(init.gater, chunksProtocol, { maxInboundStreams: 2 })
     this.#init = init
     this.#rateLimit = new ChunkRateLimit(init.limits.bytesPerSecond)
     this.#server = new ChunkServer(init.limits, this.#rateLimit)
   }
 
-  async start(libp2p: Libp2p): Promise<void> {
-    this.#libp2p = libp2p
-    const { gater } = this.#init
-    await libp2p.handle(
-      chunksProtocol,
-      (stream, { remotePeer, encryption }) => {
-        const peer = remotePeer.toString()
-        const isAllowed = (): boolean => gater.isMember(peer) && gater.refusal(peer, encryption) === undefined
-        return this.#server.answer(stream, peer, isAllowed)
-      },
-      { maxInboundStreams: 2 },
-    )
+  protected answer(stream: Stream, peer: NodeId, isAllowed: () => boolean): Promise<void> {
+    return this.#server.answer(stream, peer, isAllowed)
   }
 
   serve(read: ReadChunk): void {
@@ -66,7 +56,7 @@ export class Libp2pChunks implements ChunkExchange {
       return await stream.request(chunk)
     } catch (error) {
       // One of two duplicate connections is closed soon after it opens; the other may still work.
-      if (this.#connectionTo(from) === undefined) throw error
+      if (this.connectionTo(from) === undefined) throw error
       return (await this.#streamTo(from)).request(chunk)
     }
   }
@@ -75,26 +65,13 @@ export class Libp2pChunks implements ChunkExchange {
     const known = this.#streams.get(peer)
     if (known !== undefined) return known
     const onEnd = (): void => void this.#streams.delete(peer)
-    const opening = this.#open(peer, onEnd)
+    const { responseTimeoutMs } = this.#init.limits
+    const opening = this.open(peer, AbortSignal.timeout(responseTimeoutMs)).then(
+      (stream) => new ChunkStream({ stream, responseTimeoutMs, onEnd }),
+    )
     this.#streams.set(peer, opening)
     opening.catch(onEnd)
     return opening
-  }
-
-  async #open(peer: NodeId, onEnd: () => void): Promise<ChunkStream> {
-    const connection = this.#connectionTo(peer)
-    if (connection === undefined) throw new Error(`${peer} is not connected`)
-    const { responseTimeoutMs } = this.#init.limits
-    const stream = await connection.newStream(chunksProtocol, {
-      signal: AbortSignal.timeout(responseTimeoutMs),
-    })
-    return new ChunkStream({ stream, responseTimeoutMs, onEnd })
-  }
-
-  #connectionTo(peer: NodeId): Connection | undefined {
-    return this.#libp2p
-      ?.getConnections()
-      .findLast((one) => one.remotePeer.toString() === peer && one.status === 'open')
   }
 }
 

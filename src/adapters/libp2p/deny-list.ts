@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/model/ids.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import type { RefusalCode } from '../../core/ports.ts'
+import { nextBackoffMs } from '../../system/backoff.ts'
 
 /**
  * How long after a connection that did not become a link only muster itself may dial that peer. libp2p redials the DHT's
@@ -34,7 +35,7 @@ export class DenyList {
   bar(peer: NodeId, code: RefusalCode, detail: string, nowMs: number): number {
     const last = this.#bars.get(peer)
     const again = last !== undefined && nowMs < last.untilMs + 4 * last.lastsMs
-    const lastsMs = again ? Math.min(this.#maxMs, last.lastsMs * 2) : this.#minMs
+    const lastsMs = again ? nextBackoffMs(last.lastsMs, this.#maxMs) : this.#minMs
     this.#evictOldest(this.#bars)
     this.#bars.set(peer, { code, detail, untilMs: nowMs + lastsMs, lastsMs })
     return lastsMs

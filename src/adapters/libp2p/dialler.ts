@@ -12,7 +12,7 @@ import type { OwnLinks } from './interfaces.ts'
 import type { PeerBook, PeerRecord } from './peer-book.ts'
 import { directLink, isUnverified } from './peer-book.ts'
 import { describe } from './peer-link.ts'
-import { backoffMs, Reconnector } from './reconnect.ts'
+import { redialMs, Reconnector } from './reconnect.ts'
 import type { Relays } from './relays.ts'
 import type { NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 
@@ -164,7 +164,7 @@ export class Dialler {
    */
   #flapBackoffMs(peer: NodeId): number {
     const shortLivedLinks = this.#init.book.get(peer)?.shortLivedLinks ?? 0
-    return shortLivedLinks < 2 ? 0 : backoffMs(shortLivedLinks - 2, this.#init.limits, Math.random())
+    return shortLivedLinks < 2 ? 0 : redialMs(shortLivedLinks - 2, this.#init.limits, Math.random())
   }
 
   #isWanted(key: string): boolean {

@@ -1,5 +1,6 @@
 import { membersMax } from '../../core/model/limits.ts'
 import { TokenBucket } from '../../core/model/token-bucket.ts'
+import { nextBackoffMs } from '../../system/backoff.ts'
 import type { BeaconCall } from './beacon.ts'
 
 /**
@@ -35,7 +36,7 @@ export class OldTokenNotifier {
     if (this.#notified.size >= membersMax) this.#notified.clear()
     this.#notified.set(key, {
       atMs: nowMs,
-      waitMs: Math.min(waitMaxMs, last === undefined ? waitMinMs : 2 * last.waitMs),
+      waitMs: last === undefined ? waitMinMs : nextBackoffMs(last.waitMs, waitMaxMs),
     })
     await this.#dial(`${endpoint}/p2p/${peer}`).catch(() => undefined)
   }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { PublicDhtState } from '../../core/model/peer.ts'
 import { type RelayAddress, splitRelays } from '../../core/model/relay.ts'
+import { nextBackoffMs } from '../../system/backoff.ts'
 import { endpointName, tcpEndpoint } from './endpoints.ts'
 import { describe } from './peer-link.ts'
 import type { PublicDhtHost } from './public-dht-host.ts'
@@ -112,7 +113,7 @@ export class PublicDht {
       } else if (performance.now() >= notBeforeMs) {
         await this.#round(signal)
         notBeforeMs = performance.now() + pauseMs * (0.85 + Math.random() * 0.3)
-        pauseMs = Math.min(2 * pauseMs, pauseMaxMs)
+        pauseMs = nextBackoffMs(pauseMs, pauseMaxMs)
       }
       await sleep(checkMs, undefined, { signal }).catch(() => undefined)
     }

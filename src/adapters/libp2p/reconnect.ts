@@ -1,16 +1,16 @@
+import { backoffMs } from '../../system/backoff.ts'
 import type { NetworkLimits } from './settings.ts'
 
 /**
  * Wait before the next try, in ms: the minimum, doubled `attempts` times, up to the maximum. The wait is spread over
  * its upper half, so that machines that lost each other together do not all dial at once. `unit` is random in [0, 1).
  */
-export function backoffMs(
+export function redialMs(
   attempts: number,
   limits: Pick<NetworkLimits, 'backoffMinMs' | 'backoffMaxMs'>,
   unit: number,
 ): number {
-  const whole = Math.min(limits.backoffMaxMs, limits.backoffMinMs * 2 ** Math.min(attempts, 16))
-  return whole * (0.5 + unit / 2)
+  return backoffMs({ firstMs: limits.backoffMinMs, maxMs: limits.backoffMaxMs }, attempts) * (0.5 + unit / 2)
 }
 
 interface Target {
@@ -102,7 +102,7 @@ export class Reconnector {
     const tried = await this.#init.attempt(key)
     target.trying = false
     if (this.#stopped || this.#targets.get(key) !== target) return
-    this.#setTimer(key, backoffMs(target.attempts, this.#init.limits, Math.random()), target)
+    this.#setTimer(key, redialMs(target.attempts, this.#init.limits, Math.random()), target)
     if (tried) target.attempts++
   }
 }

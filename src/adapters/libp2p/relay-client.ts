@@ -18,7 +18,7 @@ import { connectionOf } from './duplex.ts'
 import type { Frames } from './peer-link.ts'
 import { describe } from './peer-link.ts'
 import type { Observer } from './public-addresses.ts'
-import { backoffMs } from './reconnect.ts'
+import { redialMs } from './reconnect.ts'
 import type { ClientRole, RelayLinkKeys } from './relay-protocol.ts'
 import {
   controlKind,
@@ -103,7 +103,7 @@ export class RelayClient {
       this.carrier = this.observer = this.#rttMs = undefined
       this.present.clear()
       this.#init.changed()
-      await sleep(backoffMs(failures, backoff, Math.random()), undefined, { signal }).catch(() => undefined)
+      await sleep(redialMs(failures, backoff, Math.random()), undefined, { signal }).catch(() => undefined)
     }
     await host.libp2p.stop()
   }

@@ -2,6 +2,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { createHash } from 'node:crypto'
 import type { NodeId } from '../../core/model/ids.ts'
+import { nextBackoffMs } from '../../system/backoff.ts'
 import { hostKey } from './host-key.ts'
 import { describe } from './peer-link.ts'
 import type { NetworkLogger } from './settings.ts'
@@ -70,7 +71,7 @@ export class Rendezvous {
     }
     this.#round = this.#lookUp().finally(() => {
       this.#wait(Math.min(this.#waitMs, this.#longestWaitMs))
-      this.#waitMs = Math.min(2 * this.#waitMs, this.#longestWaitMs)
+      this.#waitMs = nextBackoffMs(this.#waitMs, this.#longestWaitMs)
     })
   }
 

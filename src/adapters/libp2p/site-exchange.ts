@@ -1,10 +1,9 @@
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
+import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { SiteExchange, SiteResponder } from '../../core/model/site-ports.ts'
 import { siteRequestBytesMax, siteResponseBytesMax } from '../../core/model/site-ports.ts'
-import type { ConnectionGater } from './connection-gater.ts'
+import { ended, type MemberGater, MemberProtocol } from './member-protocol.ts'
 
 // One stream for each request. Request and response are a length of four bytes and the content. A peer that is not a member
 // gets an empty response.
@@ -27,31 +26,23 @@ const streamTimeoutMs = 10_000
 /** Per connection. A node has at most 8 requests of its own under way, and passes on those of others. */
 const streamsMax = 16
 
-type Gater = Pick<ConnectionGater, 'isMember' | 'refusal'>
 type Bytes = ReturnType<typeof byteStream<Stream>>
 
 /** Port `SiteExchange` on the connections that the network keeps, relayed ones included. */
-export class Libp2pSite implements SiteExchange {
-  readonly #gater: Gater
+export class Libp2pSite extends MemberProtocol implements SiteExchange {
   readonly #protocol: ExchangeProtocol
-  #libp2p: Libp2p | undefined
   #respond: SiteResponder | undefined
 
   constructor(
-    gater: Gater,
+    gater: MemberGater,
     protocol: ExchangeProtocol = { id: siteProtocol, requestBytesMax: siteRequestBytesMax },
   ) {
-    this.#protocol = protocol
-    this.#gater = gater
-  }
-
-  async start(libp2p: Libp2p): Promise<void> {
-    this.#libp2p = libp2p
-    await libp2p.handle(this.#protocol.id, (stream, connection) => this.#answer(stream, connection), {
+    super(gater, protocol.id, {
       maxInboundStreams: streamsMax,
       maxOutboundStreams: streamsMax,
       runOnLimitedConnection: true,
     })
+    this.#protocol = protocol
   }
 
   serve(respond: SiteResponder): void {
@@ -59,29 +50,15 @@ export class Libp2pSite implements SiteExchange {
   }
 
   async request(peer: NodeId, request: Uint8Array, signal: AbortSignal): ReturnType<SiteExchange['request']> {
-    let stream: Stream | undefined
-    try {
-      const connection = this.#libp2p
-        ?.getConnections(peerIdFromString(peer))
-        .findLast(({ status }) => status === 'open')
-      if (connection === undefined) return 'silent'
-      stream = await connection.newStream(this.#protocol.id, { signal, runOnLimitedConnection: true })
+    return this.ask(peer, signal, async (stream) => {
       const bytes = byteStream(stream, { maxBufferSize: 2 * siteResponseBytesMax })
       await bytes.write(framed(request), { signal })
       const response = await readFrame(bytes, siteResponseBytesMax, signal)
       return response.byteLength === 0 ? 'refused' : response
-    } catch (error) {
-      return error instanceof Error && error.name === 'UnsupportedProtocolError' ? 'unsupported' : 'silent'
-    } finally {
-      // Not a graceful close, which would leave it to the peer how long the stream stays.
-      stream?.abort(ended)
-    }
+    })
   }
 
-  async #answer(stream: Stream, { remotePeer, encryption }: Connection): Promise<void> {
-    const peer = remotePeer.toString()
-    const isAllowed = (): boolean =>
-      this.#gater.isMember(peer) && this.#gater.refusal(peer, encryption) === undefined
+  protected async answer(stream: Stream, peer: NodeId, isAllowed: () => boolean): Promise<void> {
     const timeout = new AbortController()
     const timer = setTimeout(() => {
       timeout.abort()
@@ -102,8 +79,6 @@ export class Libp2pSite implements SiteExchange {
     }
   }
 }
-
-const ended = new Error('the request has ended')
 
 function framed(content: Uint8Array): Uint8Array {
   const head = Buffer.alloc(4)

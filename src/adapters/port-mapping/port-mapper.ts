@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { backoffMs } from '../../system/backoff.ts'
 import { findGateway, type Gateway } from './gateway.ts'
 import { externalAddressOf, isUnreachable, searchRouter } from './probe.ts'
 import type { Lease, LocalPort, MappingProtocol, Router } from './router.ts'
@@ -73,7 +74,7 @@ export class PortMapper {
       } catch (error) {
         if (signal.aborted) return
         this.#report({ failure: messageOf(error) })
-        waitMs = Math.min(Math.min(renewMs, searchMs.min) * 2 ** failures++, searchMs.max)
+        waitMs = backoffMs({ firstMs: Math.min(renewMs, searchMs.min), maxMs: searchMs.max }, failures++)
       }
       await sleep(waitMs, undefined, { signal }).catch(() => undefined)
     }

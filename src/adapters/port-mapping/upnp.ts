@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import { type IncomingMessage, request } from 'node:http'
+import { readBody, sendRequest } from '../../system/http.ts'
 import { askGateway, type Gateway } from './gateway.ts'
 import type { Lease, Router } from './router.ts'
 
@@ -128,22 +127,18 @@ async function exchange(
   signal: AbortSignal,
   post?: { body: string; action: string },
 ): Promise<string> {
-  const sent = request(url, {
+  const response = await sendRequest({
+    url,
     agent: false,
     signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
     ...(post && {
       method: 'POST',
+      body: post.body,
       headers: { 'Content-Type': 'text/xml; charset="utf-8"', SOAPAction: post.action },
     }),
   })
-  // After the response has begun, its stream reports the error.
-  sent.on('error', () => undefined).end(post?.body)
-  const [response] = (await once(sent, 'response')) as [IncomingMessage]
-  let text = ''
-  for await (const part of response.setEncoding('latin1')) {
-    text += part as string
-    if (text.length > bodyBytesMax) throw new Error('the response is too long')
-  }
+  const text = (await readBody(response, bodyBytesMax))?.toString('latin1')
+  if (text === undefined) throw new Error('the response is too long')
   if (response.statusCode === 200) return text
   const code = /^\d+$/.exec(element(text, 'errorCode'))?.[0]
   throw new Error(`refused: ${code === undefined ? `HTTP status ${response.statusCode}` : `error ${code}`}`, {

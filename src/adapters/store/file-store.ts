@@ -9,8 +9,9 @@ import { encodeRecords } from './chain-log.ts'
 import { chainNames, copyNames, putInPlace, setAside, temporary } from './copies.ts'
 import type { StateDocument } from './document.ts'
 import { encodeCopy } from './document.ts'
-import type { FileSystem, Lock } from './file-system.ts'
+import type { FileSystem } from './file-system.ts'
 import { stateError } from './file-system.ts'
+import type { Lock } from './lock.ts'
 
 const anything: Codec<unknown> = { read: (value) => value }
 

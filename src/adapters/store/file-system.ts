@@ -3,12 +3,7 @@ import { dirname, resolve } from 'node:path'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isCode, syncPath } from '../../system/files.ts'
-import { acquireLock } from './lock.ts'
-
-/** An exclusive lock on a file. It ends with the process, however that ends. */
-export interface Lock {
-  release(): Promise<void>
-}
+import { acquireLock, type Lock } from './lock.ts'
 
 /**
  * The few file system calls that the store makes, so that a test can stop the machine at every one of them.

@@ -1,6 +1,5 @@
 import { open } from 'node:fs/promises'
 import koffi from 'koffi'
-import type { Lock } from './file-system.ts'
 
 // flock(2) from the C library that Node itself is linked with. The kernel releases the lock when the process ends, so
 // no kill -9 or power loss leaves a stale one. It also works across network namespaces.
@@ -12,6 +11,11 @@ interface Flock {
 }
 
 let flock: Flock | undefined
+
+/** An exclusive lock on a file. It ends with the process, however that ends. */
+export interface Lock {
+  release(): Promise<void>
+}
 
 /** Takes an exclusive lock on a file (made if need be), or yields the process id that its holder wrote there. */
 export async function acquireLock(path: string): Promise<Lock | { readonly heldBy: number }> {

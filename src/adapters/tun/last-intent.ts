@@ -1,5 +1,6 @@
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { OverlayIntent } from '../../core/overlay/intent.ts'
+import { replaceFileSync } from '../../system/files.ts'
 import { version } from '../../version.ts'
 
 /**
@@ -32,8 +33,7 @@ export class LastIntent {
     const text = JSON.stringify({ version, intent })
     if (text === this.#text) return
     try {
-      writeFileSync(`${this.#path}.new`, text, { mode: 0o600 })
-      renameSync(`${this.#path}.new`, this.#path)
+      replaceFileSync(this.#path, (part) => writeFileSync(part, text, { mode: 0o600 }))
       this.#text = text
     } catch {
       rmSync(this.#path, { force: true })

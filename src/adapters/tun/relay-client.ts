@@ -4,6 +4,7 @@ import type { Instant } from '../../core/model/ids.ts'
 import type { RelayState } from '../../core/overlay/intent.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import { isSameEndpoint } from '../../core/overlay/path.ts'
+import { backoffMs, nextBackoffMs } from '../../system/backoff.ts'
 import type { Carrier, Channel, FrameSocket } from './channel.ts'
 import { sendCopy, sendOn } from './channel.ts'
 import { envelopeBytes, relayKinds, writeEnvelope } from './envelope.ts'
@@ -201,7 +202,9 @@ export class RelayClient implements Carrier {
       return askedAt + (this.#isUsed ? renewBusyMs : renewIdleMs)
     }
     const maxMs = this.ticket === 0 ? requestPauseMaxMs : udpAgainMs
-    return askedAt + Math.min(repeatMs * 2 ** Math.max(unanswered + refused - lostAfterRequests, 0), maxMs)
+    return (
+      askedAt + backoffMs({ firstMs: repeatMs, maxMs }, Math.max(unanswered + refused - lostAfterRequests, 0))
+    )
   }
 
   #ask(attempt: Attempt, now: Instant): void {
@@ -241,7 +244,7 @@ export class RelayClient implements Carrier {
     const components = this.#components
     const retryLater = (): void => {
       this.#streamAt = components.clock.now() + this.#streamPauseMs
-      this.#streamPauseMs = Math.min(2 * this.#streamPauseMs, streamPauseMaxMs)
+      this.#streamPauseMs = nextBackoffMs(this.#streamPauseMs, streamPauseMaxMs)
     }
     this.#streamAt = Infinity
     try {

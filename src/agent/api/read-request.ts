@@ -10,6 +10,7 @@ import { charterListMax, chunkBytesMax, textBytesMax } from '../../core/model/li
 import type { SignedStatement } from '../../core/model/statement.ts'
 import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { MusterError } from '../../errors/index.ts'
+import { readBody } from '../../system/http.ts'
 import { damagedChunk } from '../features/releases/intake.ts'
 
 /** The largest JSON request has a join ticket for each node of the largest site. */
@@ -156,16 +157,4 @@ async function readJson(incoming: IncomingMessage): Promise<unknown> {
   } catch {
     return undefined
   }
-}
-
-/** Undefined if the body is longer than `bytesMax`. */
-async function readBody(incoming: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
-  const parts: Buffer[] = []
-  let bytes = 0
-  for await (const part of incoming as AsyncIterable<Buffer>) {
-    bytes += part.length
-    if (bytes > bytesMax) return undefined
-    parts.push(part)
-  }
-  return Buffer.concat(parts)
 }

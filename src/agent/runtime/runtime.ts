@@ -1,10 +1,10 @@
 import type { ControllerItem } from '../../api/site-resources.ts'
+import type { Logger } from '../../components/index.ts'
 import { type ConditionDraft, draft } from '../../core/status/condition-log.ts'
 import { errorText } from '../../errors/index.ts'
 import { backoffMs } from '../../system/backoff.ts'
-import { within } from '../../system/time.ts'
+import { type Time, within } from '../../system/time.ts'
 import { type Controller, type NextPass, Wakeup } from './controller.ts'
-import type { Uses } from './feature.ts'
 
 // Both are far more than a slow machine needs, and than any time-out of a request.
 const hangsAfterMsDefault = 600_000
@@ -15,12 +15,18 @@ const retries = { firstMs: 1_000, maxMs: 60_000 }
 /** How long a stop waits for the passes that are under way. */
 const stopMs = 1_000
 
+interface RuntimeInit {
+  readonly time: Time
+  readonly logger: Logger
+  readonly signal: AbortSignal
+}
+
 /** Runs controllers until the signal aborts. One that throws or hangs affects no other. */
 export class Runtime {
-  readonly #init: Uses<'time' | 'logger' | 'signal'>
+  readonly #init: RuntimeInit
   readonly #loops: { readonly ended: Promise<void>; readonly item: () => ControllerItem }[] = []
 
-  constructor(init: Uses<'time' | 'logger' | 'signal'>) {
+  constructor(init: RuntimeInit) {
     this.#init = init
   }
 

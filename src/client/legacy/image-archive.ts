@@ -1,5 +1,5 @@
 import { MusterError } from '../../errors/index.ts'
-import { headOf, paddingOf, tarBytes, tarEnd } from '../../os/image/tar.ts'
+import { headOf, paddingOf, tarBytes, tarEnd } from '../../system/tar.ts'
 import { imageFiles } from '../../os/model/layout.ts'
 import type { ImageManifest } from '../../os/model/manifest.ts'
 import { manifestBytesMax, manifestFiles, parseManifest, signatureBytes } from '../../os/model/manifest.ts'

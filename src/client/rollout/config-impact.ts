@@ -1,6 +1,6 @@
-import { configBytesMax } from '../../site-config/config-release.ts'
+import { configBytesMax } from '../../os/site-config/config-release.ts'
 import { tokenPrimitives } from '../../components/keys.ts'
-import { networkOf, tokenIn } from '../../site-config/later-token.ts'
+import { networkOf, tokenIn } from '../../os/site-config/later-token.ts'
 import type { AgentConfig, SiteChange } from '../../config/index.ts'
 import {
   isSameForMember,

@@ -3,7 +3,7 @@ import type { Admission } from '../../core/model/access.ts'
 import * as limits from '../../core/model/limits.ts'
 import { defaultSpec, defaultTimers } from '../../core/model/spec.ts'
 import type { SpecTimers } from '../../core/model/spec.ts'
-import { defaults } from '../defaults.ts'
+import { defaults, type LogLevel } from '../defaults.ts'
 import type { BackupBlock } from './backup.ts'
 import { backupSchema } from './backup.ts'
 import { duration, flag, oneOf, path, text, texts, whole } from './fields.ts'
@@ -114,9 +114,6 @@ export interface MusterBlock {
   socket?: string | undefined
   log_level?: LogLevel | undefined
 }
-
-/** From the most to the least detailed. */
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
   .strictObject({

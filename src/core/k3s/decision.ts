@@ -1,11 +1,10 @@
 import type { Condition } from '../model/condition.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
-import type { MemberPhase } from '../model/member.ts'
+import type { EtcdMember, MemberPhase } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type {
   CannotJoinStatement,
   EpochStatement,
-  EtcdMember,
   InitialisedStatement,
   LostStatement,
   MembersStatement,

@@ -1,6 +1,6 @@
 import { invariant } from '../model/invariant.ts'
+import type { EtcdMember } from '../model/member.ts'
 import { assignmentOf } from '../model/plan.ts'
-import type { EtcdMember } from '../model/statement.ts'
 import type { K3sDecision, K3sStatements } from './decision.ts'
 import { halt, areStartedVoters, progress, unitAlive, wait } from './decision.ts'
 import type { K3sRecord } from './record.ts'

@@ -1,5 +1,6 @@
 import type { Hash } from '../model/ids.ts'
-import type { EtcdMember, EtcdSource } from '../model/statement.ts'
+import type { EtcdMember } from '../model/member.ts'
+import type { EtcdSource } from '../model/statement.ts'
 
 /** A file that must have exactly this mode and content. */
 export interface FileIntent {

@@ -1,6 +1,6 @@
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
-import type { MemberRecord, MemberView } from '../model/member.ts'
+import type { LivenessClaim, MemberRecord, MemberView } from '../model/member.ts'
 import type { MembershipMessage } from '../model/message.ts'
 import type { Random } from '../model/random.ts'
 import type { SpecTimers } from '../model/spec.ts'
@@ -41,3 +41,21 @@ export type MembershipOutput =
       readonly incarnation: number
       readonly detail: string
     }
+
+/** What the detector needs from its owner. */
+export interface DetectorHost {
+  send(to: NodeId, message: MembershipMessage): void
+  /** Claims to piggyback. A claim against the receiver comes first, so that it can answer. */
+  claimsFor(target: NodeId): readonly LivenessClaim[]
+  /** Living members that this node probes, sorted, without itself. */
+  candidates(): readonly NodeId[]
+  /** Whether a member still counts as living. */
+  isLiving(id: NodeId): boolean
+  /** Whether it is still among the candidates. */
+  isWatched(id: NodeId): boolean
+  /** Connected peers that may be asked for help, sorted. */
+  connected(): readonly NodeId[]
+  timers(): SpecTimers
+  /** The probe of a member failed. */
+  failed(id: NodeId): void
+}

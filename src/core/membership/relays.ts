@@ -1,5 +1,5 @@
 import type { Instant, NodeId } from '../model/ids.ts'
-import type { DetectorHost } from './failure-detector.ts'
+import type { DetectorHost } from './contract.ts'
 
 /** Probes for others that run at one time. Further requests are ignored: the asker has other helpers. */
 const relaysMax = 256

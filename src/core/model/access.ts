@@ -50,6 +50,12 @@ export function accessSettingsOf({
   return { admission, operators, secret, ...(unblocked.length === 0 ? {} : { unblocked }) }
 }
 
+/** Operator keys that were removed, and the digests of network secrets that were rotated away. */
+export interface Revoked {
+  readonly keys: readonly string[]
+  readonly secrets: readonly Hash[]
+}
+
 /** Who may join, as a plan says it. */
 export interface Access extends AccessSettings {
   /** Serial of the last request about these settings. */

@@ -1,6 +1,5 @@
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { BootstrapSetting } from './spec.ts'
-import type { EtcdMember } from './statement.ts'
 
 /** What a machine says about itself. The planner uses it. */
 export interface NodeFacts {
@@ -35,6 +34,17 @@ export type MemberPhase =
   /** Ready, with flags of an older spec or certificates that expire soon: it waits for its turn to restart. */
   | 'k3s-outdated'
   | 'stopped'
+
+/** One member of etcd as a linearizable read listed it. */
+export interface EtcdMember {
+  /** Hexadecimal member id, never reused by etcd. */
+  readonly id: string
+  /** etcd's member name; empty until the member has started. */
+  readonly name: string
+  /** Address of the peer URL, without scheme and port. */
+  readonly address: string
+  readonly learner: boolean
+}
 
 /** A node's statement about itself. Only its owner writes it; the higher (incarnation, sequence) wins. */
 export interface MemberRecord {

@@ -1,20 +1,9 @@
-import type { AccessSettings } from './access.ts'
+import type { AccessSettings, Revoked } from './access.ts'
 import type { SignedRelease } from './channel.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
+import type { EtcdMember } from './member.ts'
 import type { RolloutSettings } from './rollout.ts'
 import type { ClusterSpec } from './spec.ts'
-import type { Revoked } from './trust.ts'
-
-/** One member of etcd as a linearizable read listed it. */
-export interface EtcdMember {
-  /** Hexadecimal member id, never reused by etcd. */
-  readonly id: string
-  /** etcd's member name; empty until the member has started. */
-  readonly name: string
-  /** Address of the peer URL, without scheme and port. */
-  readonly address: string
-  readonly learner: boolean
-}
 
 interface StatementBase {
   readonly networkId: Hash

@@ -1,15 +1,9 @@
-import { accessOf } from './access.ts'
+import { accessOf, type Revoked } from './access.ts'
 import type { Hash, NodeId } from './ids.ts'
 import { sortedIds } from './ids.ts'
 import { revokedSecretsMax } from './limits.ts'
 import type { PlanBody } from './plan.ts'
 import type { AccessStatement } from './statement.ts'
-
-/** Operator keys that were removed, and the digests of network secrets that were rotated away. */
-export interface Revoked {
-  readonly keys: readonly string[]
-  readonly secrets: readonly Hash[]
-}
 
 /**
  * Whom a site trusts, and whom it never trusts again. It follows from the signed requests that a plan carries, so every

@@ -22,7 +22,7 @@ import type { Cause } from './cause.ts'
 import { nodeIdPattern } from './ids.ts'
 import { levelMax } from './level.ts'
 import * as limits from './limits.ts'
-import type { LivenessClaim, MemberRecord, NodeFacts, SignedRecord } from './member.ts'
+import type { EtcdMember, LivenessClaim, MemberRecord, NodeFacts, SignedRecord } from './member.ts'
 import type { AcceptedValue, Message } from './message.ts'
 import type {
   Ballot,
@@ -40,14 +40,7 @@ import type {
 import type { RolloutStrategy, Release, Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec, SpecTimers } from './spec.ts'
 import { shortestTimers } from './spec.ts'
-import type {
-  AccessStatement,
-  BanStatement,
-  EtcdMember,
-  EtcdSource,
-  SignedStatement,
-  Statement,
-} from './statement.ts'
+import type { AccessStatement, BanStatement, EtcdSource, SignedStatement, Statement } from './statement.ts'
 
 // Codecs for everything that is sent to other nodes or read back from a disk. Larger ones use smaller ones.
 

@@ -12,7 +12,7 @@ import type { Chain } from '../consensus/chain.ts'
 import { decodeTree } from '../model/codec.ts'
 import { rekeyedGrantOf, restoreRequestOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
-import type { MemberRecord, MembershipView } from '../model/member.ts'
+import type { EtcdMember, MemberRecord, MembershipView } from '../model/member.ts'
 import type { CertifiedHeader, ClusterPlan } from '../model/plan.ts'
 import type {
   Message,
@@ -22,7 +22,7 @@ import type {
   TeamCheckReplyMessage,
 } from '../model/message.ts'
 import { sameData } from '../model/same-data.ts'
-import type { EtcdMember, InitialisedStatement } from '../model/statement.ts'
+import type { InitialisedStatement } from '../model/statement.ts'
 import { Memo } from '../model/memo.ts'
 import type { Write } from '../ports.ts'
 import { Newcomer } from './newcomer.ts'

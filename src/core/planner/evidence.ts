@@ -4,9 +4,10 @@ import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
 import { evidenceMax, votersMax } from '../model/limits.ts'
 import { majorityOf } from '../model/majority.ts'
+import type { EtcdMember } from '../model/member.ts'
 import type { Change, ClusterPlan, NodeAssignment, PlanBody, PlanHeader } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
-import type { EtcdMember, SignedStatement, Statement } from '../model/statement.ts'
+import type { SignedStatement, Statement } from '../model/statement.ts'
 import { isOfEpoch } from '../model/statement.ts'
 
 // Reads signed statements. The planner and the judge use the same functions, so that they cannot disagree about what

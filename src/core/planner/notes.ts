@@ -1,8 +1,8 @@
 import type { Admission } from '../model/access.ts'
 import type { Cause, ServerEnd } from '../model/cause.ts'
 import type { NodeId } from '../model/ids.ts'
+import type { EtcdMember } from '../model/member.ts'
 import type { Change } from '../model/plan.ts'
-import type { EtcdMember } from '../model/statement.ts'
 
 /** Why a machine with the token cannot join. */
 export type TicketFault = 'no-pass' | 'used-before' | 'voucher-full' | 'voucher-over'

@@ -3,8 +3,7 @@ import { defaultSpec } from '../model/spec.ts'
 import { base64, decodeBase } from './base-n.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { utf8 } from './primitives.ts'
-import type { TokenResult } from './text.ts'
-import { secretBytes } from './token.ts'
+import { secretBytes, type TokenResult } from './token.ts'
 
 // A token of edgevpn, as Kairos uses it: base64 of a YAML document of this one shape
 // (edgevpn pkg/node/options.go, `YAMLConnectionConfig`):

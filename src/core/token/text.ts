@@ -6,7 +6,13 @@ import { parseEdgevpnToken } from './edgevpn.ts'
 import { kindOf, pastedOwnWord, pastedWord, strangerIn } from './pasted.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { concat, equal, utf8 } from './primitives.ts'
-import type { NetworkToken } from './token.ts'
+import {
+  type NetworkToken,
+  type OwnFormat,
+  ownFormats,
+  type TokenFailure,
+  type TokenResult,
+} from './token.ts'
 
 // muster1-<head: 8 characters><body>, and muster2- in the same way
 //   head  = length of the document (16 bits) | check of the length (24 bits)      = 5 bytes
@@ -14,29 +20,10 @@ import type { NetworkToken } from './token.ts'
 // The head is exactly 8 base32 characters. So the length is known and checked before the rest is read, and a cut token
 // gets another error than one with a typo.
 
-/** Its name and a hyphen begin the text. */
-const ownFormats = ['muster1', 'muster2'] as const
-type OwnFormat = (typeof ownFormats)[number]
-
 const headBytes = 5
 const headCharacters = encodedLength(base32, headBytes)
 const checkBytes = 5
 const documentBytesMax = 0xff_ff
-
-/** Why a text is not a token. The codes are of the catalogue in `errors.ts`. */
-export interface TokenFailure {
-  readonly ok: false
-  readonly code: 'ERR_TOKEN_TRUNCATED' | 'ERR_TOKEN_CHECKSUM' | 'ERR_TOKEN_UNKNOWN'
-  readonly detail: string
-}
-
-/** In which form a token was written. */
-export type TokenFormat = OwnFormat | 'edgevpn'
-
-/** A token that was read. */
-export type TokenResult =
-  | { readonly ok: true; readonly token: NetworkToken; readonly format: TokenFormat }
-  | TokenFailure
 
 /**
  * The token as one line of text: `muster1`, which every release reads, unless only `muster2` can hold it. Throws

@@ -68,3 +68,23 @@ export function redact(text: string): string {
     .replaceAll(/(muster(?:[12]|-voucher1)-)[\w-]+/gi, '$1[redacted]')
     .replaceAll(/b3RwO[A-Za-z0-9+/=]{40,}/g, 'b3RwO[redacted]')
 }
+
+/** Its name and a hyphen begin the text. */
+export const ownFormats = ['muster1', 'muster2'] as const
+
+export type OwnFormat = (typeof ownFormats)[number]
+
+/** In which form a token was written. */
+export type TokenFormat = OwnFormat | 'edgevpn'
+
+/** Why a text is not a token. The codes are of the catalogue in `errors.ts`. */
+export interface TokenFailure {
+  readonly ok: false
+  readonly code: 'ERR_TOKEN_TRUNCATED' | 'ERR_TOKEN_CHECKSUM' | 'ERR_TOKEN_UNKNOWN'
+  readonly detail: string
+}
+
+/** A token that was read. */
+export type TokenResult =
+  | { readonly ok: true; readonly token: NetworkToken; readonly format: TokenFormat }
+  | TokenFailure

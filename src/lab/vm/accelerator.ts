@@ -1,8 +1,7 @@
 import { spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { acceleratorArguments } from './qemu.ts'
-
-export type Accelerator = 'kvm' | 'tcg'
+import type { Accelerator } from './state.ts'
 
 /** How long to wait for the first output of a kernel. With a working KVM, it takes less than a second. */
 const firstWordMs = 6_000

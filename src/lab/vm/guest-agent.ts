@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
+import { nextBackoffMs } from '../../system/backoff.ts'
 import type { Finished } from '../run.ts'
 import { JsonSocket } from './json-socket.ts'
 
@@ -50,7 +51,7 @@ export async function guestExec(
       'capture-output': true,
       ...(options.input === undefined ? {} : { 'input-data': Buffer.from(options.input).toString('base64') }),
     })
-    for (let pauseMs = 20; ; pauseMs = Math.min(pauseMs * 2, 500)) {
+    for (let pauseMs = 20; ; pauseMs = nextBackoffMs(pauseMs, 500)) {
       const status = await ask<ExecStatus>(path, silenceMs, 'guest-exec-status', { pid })
       if (status.exited) return finished(status)
       if (performance.now() > giveUpAt) throw new Error(`'${command.join(' ')}' timed out`)

@@ -1,7 +1,6 @@
 import { MusterError } from '../../errors/index.ts'
 import { isAlive, type ProcessReference } from '../processes.ts'
 import { StateHome } from '../state-home.ts'
-import type { Accelerator } from './accelerator.ts'
 import type { VmNetworkMode } from './addresses.ts'
 import type { LinkFault } from './switch.ts'
 import type { Architecture } from '../../system/architectures.ts'
@@ -22,6 +21,8 @@ export interface VirtualMachine {
   /** QEMU; undefined if the machine is switched off. */
   readonly process: ProcessReference | undefined
 }
+
+export type Accelerator = 'kvm' | 'tcg'
 
 /** Settings that all machines of a lab share. */
 export interface MachineSettings {

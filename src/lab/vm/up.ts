@@ -18,12 +18,19 @@ import { MusterError } from '../../errors/index.ts'
 import { readAt } from '../../system/read-at.ts'
 import { isAlive } from '../processes.ts'
 import { thisProgram } from '../../system/this-program.ts'
-import { findAccelerator, type Accelerator } from './accelerator.ts'
+import { findAccelerator } from './accelerator.ts'
 import { machinesMax, type VmNetworkMode } from './addresses.ts'
 import { clearVms } from './down.ts'
 import { makeMachine, switchOn } from './machines.ts'
 import { machinePaths, type StartOptions } from './qemu.ts'
-import { type MachineSettings, runningVmState, updateVmState, vmHome, type VmState } from './state.ts'
+import {
+  type Accelerator,
+  type MachineSettings,
+  runningVmState,
+  updateVmState,
+  vmHome,
+  type VmState,
+} from './state.ts'
 import { openPort, startSwitchProcess } from './switch-service.ts'
 import { provideFirmware } from './tools.ts'
 import { type Architecture, architectureNamed } from '../../system/architectures.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { siteConfigOfMachine } from '../../site-config/site-config.ts'
+import { siteConfigOfMachine } from '../site-config/site-config.ts'
 import type { HealthVerdict } from '../model/health.ts'
 import { baselineOf, bestOf, forConfig, judgeHealth } from '../model/health.ts'
 import type { HealthBaseline } from '../model/records.ts'

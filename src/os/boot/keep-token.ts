@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { configPaths, systemPaths } from '../model/layout.ts'
-import { type TokenChange, tokenChangeFile } from '../../site-config/later-token.ts'
-import { siteConfigOfMachine } from '../../site-config/site-config.ts'
+import { type TokenChange, tokenChangeFile } from '../site-config/later-token.ts'
+import { siteConfigOfMachine } from '../site-config/site-config.ts'
 import { JsonCache } from '../../system/json-cache.ts'
 
 /** How the token has changed since this machine was configured. It needs no running agent. */

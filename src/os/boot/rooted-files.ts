@@ -9,14 +9,13 @@ import {
   openSync,
   readFileSync,
   readdirSync,
-  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { posix } from 'node:path'
-import { isCode, isMissing } from '../../system/files.ts'
+import { isCode, isMissing, replaceFileSync } from '../../system/files.ts'
 import { savedText } from '../../system/saved-text.ts'
 import type { SavedText } from '../../system/saved-text.ts'
 
@@ -83,29 +82,28 @@ export function writeWhole(
   options: WriteOptions,
 ): void {
   const file = under(root, path)
-  mkdirSync(dirname(file), { recursive: true })
-  const temporary = `${file}.muster-new`
-  rmSync(temporary, { force: true })
-  const handle = openSync(temporary, 'wx', options.mode)
-  try {
-    writeFileSync(handle, content)
-    own(handle, options)
-    if (options.durable === true) fsyncSync(handle)
-  } finally {
-    closeSync(handle)
-  }
-  renameSync(temporary, file)
+  replace(file, (temporary) => {
+    const handle = openSync(temporary, 'wx', options.mode)
+    try {
+      writeFileSync(handle, content)
+      own(handle, options)
+      if (options.durable === true) fsyncSync(handle)
+    } finally {
+      closeSync(handle)
+    }
+  })
   if (options.durable === true) syncDirectory(dirname(file))
 }
 
 /** Puts a symbolic link in place of what is there. */
 export function writeLink(root: string, path: string, target: string): void {
-  const file = under(root, path)
+  replace(under(root, path), (temporary) => symlinkSync(target, temporary))
+}
+
+function replace(file: string, create: (temporary: string) => void): void {
   mkdirSync(dirname(file), { recursive: true })
-  const temporary = `${file}.muster-new`
-  rmSync(temporary, { force: true })
-  symlinkSync(target, temporary)
-  renameSync(temporary, file)
+  rmSync(`${file}.muster-new`, { force: true })
+  replaceFileSync(file, create, `${file}.muster-new`)
 }
 
 /** Creates a directory with its mode and owner, and missing ones above it with the defaults. Throws if it is a link. */

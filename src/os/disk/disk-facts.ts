@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { DiskFacts } from '../model/disk-choice.ts'
 import { systemPaths } from '../model/layout.ts'
 import type { RunProgram } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import type { DiskFacts } from '../model/disk-facts.ts'
 
 /** The fields of a device that are used here, as `lsblk --json` prints them. */
 interface LsblkDevice {

@@ -1,14 +1,12 @@
 import { createReadStream } from 'node:fs'
-import { open, readFile, stat } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { imageFiles } from '../model/layout.ts'
 import type { DiskRegion, ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { indexTar } from '../../system/tar-index.ts'
 
 const readBytes = 1_024 * 1_024
-const recordBytes = 512
-/** An extended header has a few lines with names and numbers. */
-const extendedBytesMax = 64 * 1_024
 
 /**
  * Opens `dir:PATH` (an image's files, or install media with them below `muster/`) or `file:PATH` (a tar of them).
@@ -43,12 +41,6 @@ async function openDirectory(reference: string, path: string): Promise<ImageSour
   }
 }
 
-/** Where a file is in an archive. */
-interface TarEntry {
-  readonly offset: number
-  readonly bytes: number
-}
-
 async function openTar(reference: string, path: string): Promise<ImageSource> {
   const entries = await readTar(path).catch((error: unknown) => {
     throw unreadable(reference, (error as Error).message, error)
@@ -75,48 +67,12 @@ async function openTar(reference: string, path: string): Promise<ImageSource> {
 }
 
 /** Regular files of a tar archive (POSIX and GNU) by base name, so that it may have a directory at the top or not. */
-async function readTar(path: string): Promise<ReadonlyMap<string, TarEntry>> {
-  await using file = await open(path, 'r')
-  const { size } = await file.stat()
-  const entries = new Map<string, TarEntry>()
-  const header = Buffer.alloc(recordBytes)
-  let statedBytes: number | undefined
-  for (let at = 0; at + recordBytes <= size;) {
-    await file.read(header, 0, recordBytes, at)
-    if (header.every((byte) => byte === 0)) break
-    if (!hasChecksum(header)) throw new Error(`invalid tar header at byte ${at}`)
-    const bytes = statedBytes ?? tarNumber(header.subarray(124, 136))
-    statedBytes = undefined
-    const kind = String.fromCharCode(header[156]!)
-    const name = header.subarray(0, 100).toString().replace(/\0.*$/s, '')
-    const offset = at + recordBytes
-    if (offset + bytes > size) throw new Error(`it is truncated in ${name}`)
-    if (kind === 'x') {
-      const said = Buffer.alloc(Math.min(bytes, extendedBytesMax))
-      await file.read(said, 0, said.length, offset)
-      statedBytes = sizeIn(said)
-    }
-    if (kind === '0' || kind === '\0') entries.set(name.split('/').at(-1)!, { offset, bytes })
-    at = offset + Math.ceil(bytes / recordBytes) * recordBytes
-  }
+async function readTar(file: string): Promise<ReadonlyMap<string, DiskRegion>> {
+  const entries = new Map<string, DiskRegion>()
+  // The manifest has a digest of each file, so the archive needs no end marker.
+  for (const { name, type, content } of indexTar({ file, offset: 0, size: (await stat(file)).size }, true))
+    if (type === '0') entries.set(name.split('/').at(-1)!, { offset: content.offset, bytes: content.size })
   return entries
-}
-
-/** The size of the next file in an extended header of POSIX: from 8 GiB on, its own header has no room for it. */
-function sizeIn(extended: Buffer): number | undefined {
-  const found = /(?:^|\n)\d+ size=(\d+)\n/.exec(extended.toString('latin1'))?.[1]
-  return found === undefined ? undefined : Number(found)
-}
-
-function hasChecksum(header: Buffer): boolean {
-  const sum = header.reduce((total, byte, index) => total + (index >= 148 && index < 156 ? 0x20 : byte), 0)
-  return sum === tarNumber(header.subarray(148, 156))
-}
-
-/** Reads octal digits, or the binary form that GNU uses for larger numbers. */
-function tarNumber(field: Buffer): number {
-  if ((field[0]! & 0x80) !== 0) return field.subarray(-6).readUIntBE(0, 6)
-  return Number.parseInt(field.toString().replace(/[\0 ]/g, '') || '0', 8)
 }
 
 /** Reads a file, or a part of it. */

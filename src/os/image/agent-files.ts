@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { systemPaths } from '../model/layout.ts'
@@ -7,8 +7,9 @@ import { MusterError } from '../../errors/index.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
 import { withoutSymbols } from './elf.ts'
 import { runProgram } from './run.ts'
-import type { NewEntry } from './tar.ts'
+import type { NewEntry } from '../../system/tar.ts'
 import type { Architecture } from '../../system/architectures.ts'
+import { replaceFile } from '../../system/files.ts'
 import { emulated, isForeign } from './emulator.ts'
 import { type NativePackages, nativePackages } from './native-packages.ts'
 
@@ -107,7 +108,6 @@ export async function strippedNode(cache: string, node: string, architecture: Ar
   if (existsSync(stripped)) return stripped
   mkdirSync(dirname(stripped), { recursive: true })
   const strip = isForeign(architecture) ? `${architecture}-linux-gnu-strip` : 'strip'
-  await runProgram([strip, '-o', `${stripped}.part`, node])
-  renameSync(`${stripped}.part`, stripped)
+  await replaceFile(stripped, (part) => runProgram([strip, '-o', part, node]))
   return stripped
 }

@@ -9,7 +9,7 @@ import type { Root } from './root/root.ts'
 import { k3sComponent, musterComponent, npmComponent, rootComponents } from './sbom/components.ts'
 import { encodeSbom, sbomPath } from './sbom/spdx.ts'
 import { k3sEntries, type SystemContent, systemEntries } from './system-files.ts'
-import type { NewEntry } from './tar.ts'
+import type { NewEntry } from '../../system/tar.ts'
 
 /** What a build adds to a root. */
 export interface Additions extends Omit<SystemContent, 'like'> {

@@ -1,16 +1,7 @@
-import {
-  closeSync,
-  copyFileSync,
-  constants,
-  fchmodSync,
-  fsyncSync,
-  openSync,
-  renameSync,
-  rmSync,
-  writeSync,
-} from 'node:fs'
+import { closeSync, copyFileSync, constants, fchmodSync, fsyncSync, openSync, writeSync } from 'node:fs'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
+import { replaceFileSync } from '../../system/files.ts'
 import { fileOf, openMedia, paddedConfig } from './media.ts'
 
 /**
@@ -32,14 +23,10 @@ export function injectConfig(iso: string, config: string, output: string = iso):
     writeAt(iso, bytes, place.offset)
     return
   }
-  const part = `${output}.part`
-  try {
+  replaceFileSync(output, (part) => {
     copyFileSync(iso, part, constants.COPYFILE_FICLONE)
     writeAt(part, bytes, place.offset)
-    renameSync(part, output)
-  } finally {
-    rmSync(part, { force: true })
-  }
+  })
 }
 
 function writeAt(path: string, bytes: Buffer, offset: number): void {

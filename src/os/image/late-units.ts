@@ -1,7 +1,7 @@
 import { maskedUnits } from './rootfs.ts'
 import { readContent } from './root/content.ts'
 import type { Root } from './root/root.ts'
-import type { NewEntry } from './tar.ts'
+import type { NewEntry } from '../../system/tar.ts'
 
 /** A file or a link where systemd looks for units. */
 export interface UnitEntry {

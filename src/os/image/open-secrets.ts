@@ -1,6 +1,6 @@
 import { operatorKeyPattern, secretKeysIn } from '../../config/index.ts'
 import { kernelParameters } from '../model/layout.ts'
-import type { NewEntry } from './tar.ts'
+import type { NewEntry } from '../../system/tar.ts'
 
 /** Larger files are no configuration and no key. */
 const searchedBytesMax = 1_048_576

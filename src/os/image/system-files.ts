@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { persistentPaths, systemPaths } from '../model/layout.ts'
 import { keysDirectory } from '../boot/plan-keys.ts'
 import { maskedUnits, rootfsFiles } from './rootfs.ts'
-import type { NewEntry } from './tar.ts'
+import type { NewEntry } from '../../system/tar.ts'
 
 /** What the system files of an image depend on. */
 export interface SystemContent {

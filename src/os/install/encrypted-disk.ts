@@ -9,7 +9,7 @@ import { parseRunningSystem } from '../model/running-system.ts'
 import type { InstallerComponents } from '../ports.ts'
 import type { Tokens } from '../secure/luks-header.ts'
 import { writeTokens } from '../secure/luks-header.ts'
-import { readTable, regionOf } from './inspect.ts'
+import { readTable, regionOf } from './read-table.ts'
 
 /** The encrypted disk of the running machine. Its secrets are on /config, inside the encryption. */
 export interface EncryptedDisk {

@@ -6,8 +6,8 @@ import { luksHeaderBytes, partitionTypes } from '../model/layout.ts'
 import { asGptPartitions } from '../model/partitions.ts'
 import type { DiskTarget } from '../ports.ts'
 import type { Volume } from '../secure/volume.ts'
-import { readTableState } from './inspect.ts'
 import { eraseEdges, repairTable } from './partition-table.ts'
+import { readTableState } from './read-table.ts'
 
 const mebibyte = 2 ** 20
 

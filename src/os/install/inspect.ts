@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import type { DiskGeometry, Gpt } from '../model/gpt.ts'
-import { tableRegions } from '../model/gpt.ts'
 import { configPaths, partitionNames } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { parseReceipt } from '../model/receipt.ts'
@@ -8,14 +7,13 @@ import type { ImageRecords } from '../model/records.ts'
 import { parseRecords, recordsAfterLoss } from '../model/records.ts'
 import type { BootFacts, EntryFacts, ImagePlace, SlotsState } from '../model/slots.ts'
 import { isInstalledEntry, partitionOf } from '../model/slots.ts'
-import type { FoundTable } from '../model/table-state.ts'
-import { findTable } from '../model/table-state.ts'
 import type { UkiFacts } from '../model/uki.ts'
 import { readUki, ukiHeadBytes } from '../model/uki.ts'
 import type { BootEntries, DiskRegion, DiskTarget, TextFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isEncrypted, readToken } from '../secure/luks-header.ts'
 import type { BootSecurity } from './admit-entry.ts'
+import { type ReadableDisk, readTable, readTableState, regionOf } from './read-table.ts'
 
 /** The records of a machine's images, and what replaces them if they are lost. */
 export interface KeptRecords {
@@ -82,26 +80,6 @@ export async function readRecords({
   }
 }
 
-type ReadableDisk = Pick<DiskTarget, 'read'> & DiskGeometry
-
-/** Looks for a partition table at both ends of a disk. */
-export async function readTableState(disk: ReadableDisk): Promise<FoundTable> {
-  const { primary, backup } = tableRegions(disk)
-  return findTable(
-    {
-      primary: await disk.read(primary.offset, primary.bytes),
-      backup: await disk.read(backup.offset, backup.bytes),
-    },
-    disk,
-  )
-}
-
-/** The partition table, or its copy if the first is damaged. Only for a disk that is known to be ours. */
-export async function readTable(disk: ReadableDisk): Promise<Gpt | undefined> {
-  const found = await readTableState(disk)
-  return found.kind === 'none' ? undefined : found.table
-}
-
 /** The installation on a disk, if all of our partitions exist and nothing else is where the table belongs. */
 export async function findInstallation(
   disk: ReadableDisk & Pick<DiskTarget, 'readTextFile'>,
@@ -129,17 +107,6 @@ async function hasBootPartition(disk: ReadableDisk, table: Gpt): Promise<boolean
 function hasOurPartitions(table: Gpt): boolean {
   const names = new Set(table.partitions.map(({ name }) => name))
   return Object.values(partitionNames).every((name) => names.has(name))
-}
-
-/** Offset and size of a partition in bytes. */
-export function regionOf(
-  table: Gpt,
-  name: string,
-  { sectorBytes }: Pick<DiskGeometry, 'sectorBytes'>,
-): DiskRegion | undefined {
-  const found = table.partitions.find((partition) => partition.name === name)
-  if (found === undefined) return undefined
-  return { offset: found.firstLba * sectorBytes, bytes: (found.lastLba - found.firstLba + 1) * sectorBytes }
 }
 
 function placesOf(table: Gpt, disk: DiskGeometry): InstalledMachine['places'] | undefined {

@@ -1,7 +1,7 @@
 import { tableRegions } from '../model/gpt.ts'
 import { edgeBytes } from '../model/partitions.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
-import { readTableState } from './inspect.ts'
+import { readTableState } from './read-table.ts'
 
 /**
  * Erases both copies of the partition table. Write nothing else to the disk before this resolves: an interruption

@@ -4,6 +4,7 @@ import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
+import type { ResetLevel } from '../model/reset-level.ts'
 import { eraseTables } from './partition-table.ts'
 import { requireMounted } from './mounted.ts'
 import { resetDataDisks } from './reset-data-disks.ts'
@@ -11,22 +12,6 @@ import { resetDataDisks } from './reset-data-disks.ts'
 // A reset is requested by a flag in /config, and performed at the beginning of the next boot, before anything uses
 // the data. It removes files and creates no new file systems, so that both partitions can be mounted whenever the power
 // fails. The flag is removed last.
-
-/** What a reset removes. */
-export type ResetLevel =
-  /** Nothing. The configuration is applied again, as at each boot. */
-  | 'soft'
-  /**
-   * All data of k3s with its images and volumes, and the journal. The machine keeps its key and what
-   * `install.bind_mounts` names. It joins its cluster again, even if it has left.
-   */
-  | 'data'
-  /** Also key, bind mounts, votes, machine id and SSH keys: a new machine with the same configuration. */
-  | 'factory'
-  /** The installation itself. The install media then installs the machine again. */
-  | 'reinstall'
-  /** Every byte of the disk, for a machine that is given away. The initrd does it, before anything is mounted. */
-  | 'erase'
 
 const resetLevels = ['soft', 'data', 'factory', 'reinstall', 'erase'] as const satisfies readonly ResetLevel[]
 

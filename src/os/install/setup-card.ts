@@ -9,11 +9,11 @@ import { imageFiles, systemPaths } from '../model/layout.ts'
 import { edgeBytes, type PlannedPartition } from '../model/partitions.ts'
 import type { DiskTarget, InstallerComponents } from '../ports.ts'
 import { createInstaller } from '../wiring/installer.ts'
-import { regionOf } from './inspect.ts'
 import { installImage } from './install-image.ts'
 import { readInstallOptions } from './install-options.ts'
 import { openImage } from './open-image.ts'
 import { cannotEncrypt } from './prepare-encryption.ts'
+import { regionOf } from './read-table.ts'
 import { chunkBytesDefault, readRegion } from './stages.ts'
 
 export interface CardSetup {

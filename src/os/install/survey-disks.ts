@@ -1,10 +1,10 @@
-import type { DataDiskLabel } from '../model/data-disks.ts'
 import { dataPartitionPrefix } from '../model/data-disks.ts'
-import type { DiskFacts } from '../model/disk-choice.ts'
+import type { DataDiskLabel, DiskFacts } from '../model/disk-facts.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
 import type { DiskTarget, InstallerComponents } from '../ports.ts'
 import { isEncrypted } from '../secure/luks-header.ts'
-import { findInstallation, readTableState } from './inspect.ts'
+import { findInstallation } from './inspect.ts'
+import { readTableState } from './read-table.ts'
 
 /** Facts about every disk, including what its partition table shows. A disk that cannot be read has no installation. */
 export async function surveyDisks(installer: InstallerComponents): Promise<readonly DiskFacts[]> {

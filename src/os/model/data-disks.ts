@@ -1,5 +1,5 @@
 import type { DataDiskFault } from '../../system/data-disk-state.ts'
-import type { DiskFacts } from './disk-choice.ts'
+import type { DiskFacts } from './disk-facts.ts'
 import type { DiskSelector } from './disk-selector.ts'
 import { diskText, selectorText, selects } from './disk-selector.ts'
 import { isBelow, mountRefusal, planMounts } from './wanted-mounts.ts'
@@ -27,13 +27,6 @@ export interface DataDiskRecord {
   readonly isFormatted: boolean
   /** In hex, if it is encrypted. So is the partition that holds this record. */
   readonly key?: string
-}
-
-/** What a data disk says of itself. */
-export interface DataDiskLabel {
-  readonly name: string
-  readonly uuid: string
-  readonly isEncrypted: boolean
 }
 
 /** Followed by the disk's name, the GPT name of its partition. */

@@ -1,4 +1,4 @@
-import type { DiskFacts } from './disk-choice.ts'
+import type { DiskFacts } from './disk-facts.ts'
 
 export type DiskKind = 'nvme' | 'ssd' | 'hdd' | 'usb' | 'mmc' | 'virtio'
 

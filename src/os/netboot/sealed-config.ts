@@ -1,8 +1,8 @@
-import { request } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { errorText, MusterError } from '../../errors/index.ts'
+import { sendRequest } from '../../system/http.ts'
 
 // The configuration holds the token, so it crosses the network encrypted to a key that the new machine has just made.
 
@@ -30,8 +30,11 @@ export async function fetchConfig(server: string, macs: string): Promise<string>
   decrypter.addIdentity(identity)
   for (let attempt = 1; ; attempt++) {
     try {
-      const { status, body } = await post(`${server}${configRoute}?${query.toString()}`)
-      if (status !== 200)
+      const url = `${server}${configRoute}?${query.toString()}`
+      const signal = AbortSignal.timeout(retries.timeoutMs)
+      const response = await sendRequest({ url, method: 'POST', agent: false, signal })
+      const body = await buffer(response)
+      if (response.statusCode !== 200)
         throw new MusterError('ERR_NETBOOT_REFUSED', { detail: body.toString('latin1', 0, 200) })
       return await decrypter.decrypt(body, 'text')
     } catch (error) {
@@ -41,18 +44,4 @@ export async function fetchConfig(server: string, macs: string): Promise<string>
       await sleep(retries.pauseMs)
     }
   }
-}
-
-function post(url: string): Promise<{ readonly status: number; readonly body: Buffer }> {
-  return new Promise((resolve, reject) => {
-    request(
-      url,
-      { method: 'POST', agent: false, signal: AbortSignal.timeout(retries.timeoutMs) },
-      (response) => {
-        buffer(response).then((body) => resolve({ status: response.statusCode ?? 0, body }), reject)
-      },
-    )
-      .on('error', reject)
-      .end()
-  })
 }

@@ -1,8 +1,8 @@
 import { MusterError } from '../../errors/index.ts'
+import { readBody } from '../../system/http.ts'
 import type { Credentials } from './access.ts'
 import { fieldsOf, parseJson, textOf } from './json.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
-import { readBody } from './transport.ts'
 
 /** Tokens carry certificate chains. */
 const tokenBytesMax = 256 * 1_024

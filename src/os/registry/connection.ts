@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
+import { readBody } from '../../system/http.ts'
 import type { Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { authorize } from './authorize.ts'
 import { fieldsOf, itemsOf, parseJson, textOf } from './json.ts'
 import { isLoopback, proxyOf } from '../../system/proxy.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
-import { discard, failedUrlOf, isPermanent, readBody, Transport } from './transport.ts'
+import { discard, failedUrlOf, isPermanent, Transport } from './transport.ts'
 
 /** What every operation on a registry takes. */
 export interface RegistryOptions {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
+import { readBody } from '../../system/http.ts'
 import type { DiskRegion } from '../ports.ts'
 import { collect } from '../releases/offer.ts'
 import type { Endpoint } from './access.ts'
@@ -10,7 +11,7 @@ import type { Descriptor, OciArchitecture, OciIndex, OciManifest } from './manif
 import { digestOf, mediaTypes, parseOciManifest } from './manifest.ts'
 import type { RegistryReference } from './reference.ts'
 import { canonicalHost, referenceText } from './reference.ts'
-import { discard, readBody } from './transport.ts'
+import { discard } from './transport.ts'
 
 /** The limit that the distribution specification recommends. */
 const manifestBytesMax = 4 * 1_024 * 1_024

@@ -1,9 +1,9 @@
-import http from 'node:http'
-import type { IncomingMessage } from 'node:http'
-import https from 'node:https'
+import { Agent, type IncomingMessage } from 'node:http'
+import { Agent as TlsAgent } from 'node:https'
 import { pipeline } from 'node:stream/promises'
 import type { SecureContext } from 'node:tls'
 import { createSecureContext, getCACertificates } from 'node:tls'
+import { sendRequest } from '../../system/http.ts'
 import { version } from '../../version.ts'
 import type { HostTls, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
@@ -29,7 +29,7 @@ const redirectsMax = 5
 export class Transport {
   readonly #access: RegistryAccess
   readonly #signal: AbortSignal
-  readonly #agents = new Map<string, Promise<http.Agent>>()
+  readonly #agents = new Map<string, Promise<Agent>>()
 
   constructor(access: RegistryAccess, signal: AbortSignal) {
     this.#access = access
@@ -74,39 +74,30 @@ export class Transport {
     this.#agents.set(url.origin, agent)
     const { silenceMs } = this.#access.patience ?? defaultPatience
     const length = method === 'PUT' || method === 'POST' ? { 'content-length': body?.bytes ?? 0 } : {}
-    const request = (url.protocol === 'https:' ? https : http).request(url, {
+    return sendRequest({
+      url,
       method: method ?? 'GET',
       headers: { 'user-agent': `muster/${version}`, ...length, ...headers },
       agent: await agent,
-      timeout: silenceMs,
+      silence: { ms: silenceMs, message: `it was silent for ${silenceMs / 1_000} s` },
+      body: body && ((request) => pipeline(body.open(), request)),
       signal: this.#signal,
-    })
-    return new Promise((resolve, reject) => {
-      let response: IncomingMessage | undefined
-      request.on('error', reject)
-      request.on('timeout', () =>
-        (response ?? request).destroy(new Error(`it was silent for ${silenceMs / 1_000} s`)),
-      )
-      // The reader of the body gets its errors.
-      request.on('response', (message) => resolve((response = message.on('error', () => undefined))))
-      if (body === undefined) request.end()
-      else pipeline(body.open(), request).catch(reject)
     })
   }
 
   /** A registry's authorities also count for the storage that it redirects to. */
-  async #createAgent(url: URL, registry: string): Promise<http.Agent> {
+  async #createAgent(url: URL, registry: string): Promise<Agent> {
     const proxy = proxyOf(url, this.#access.environment)
     const options = {
       keepAlive: true,
       timeout: (this.#access.patience ?? defaultPatience).silenceMs,
       proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy },
     }
-    if (url.protocol === 'http:') return new http.Agent(options)
+    if (url.protocol === 'http:') return new Agent(options)
     const { authorities, client, skipsVerification } = await this.#access.tlsOf(url.host)
     const inherited = registry === url.host ? [] : (await this.#access.tlsOf(registry)).authorities
     const secureContext = contextOf([...authorities, ...inherited], client)
-    return new https.Agent({ ...options, secureContext, rejectUnauthorized: skipsVerification !== true })
+    return new TlsAgent({ ...options, secureContext, rejectUnauthorized: skipsVerification !== true })
   }
 }
 
@@ -126,18 +117,6 @@ function contextOf(authorities: readonly string[], client: HostTls['client']): S
 export function discard(message: IncomingMessage): void {
   if (Number(message.headers['content-length']) < 65_536 || message.complete) message.resume()
   else message.destroy()
-}
-
-/** Reads a body; undefined if it is longer than `bytesMax`. */
-export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
-  const parts: Buffer[] = []
-  let bytes = 0
-  for await (const part of message as AsyncIterable<Buffer>) {
-    bytes += part.byteLength
-    if (bytes > bytesMax) return undefined
-    parts.push(part)
-  }
-  return Buffer.concat(parts)
 }
 
 const failedUrls = new WeakMap<object, URL>()

@@ -15,7 +15,7 @@ import { isExcluded, localNetworks, ownEndpoints } from '../../../src/adapters/l
 import type { InterfaceAddress, LinkScan } from '../../../src/adapters/libp2p/interfaces.ts'
 import { addressesOnly } from '../../../src/adapters/libp2p/mdns.ts'
 import { PeerBook, takeUnverified } from '../../../src/adapters/libp2p/peer-book.ts'
-import { backoffMs } from '../../../src/adapters/libp2p/reconnect.ts'
+import { redialMs } from '../../../src/adapters/libp2p/reconnect.ts'
 import { DenyList } from '../../../src/adapters/libp2p/deny-list.ts'
 import { SendQueue, sendQueueBytesMax } from '../../../src/adapters/libp2p/send-queue.ts'
 import { isStreamFault } from '../../../src/adapters/libp2p/stream-fault.ts'
@@ -149,7 +149,7 @@ describe('pace', () => {
     fc.assert(
       fc.property(fc.nat(100), fc.double({ min: 0, max: 0.999, noNaN: true }), (attempts, unit) => {
         const whole = Math.min(30_000, 500 * 2 ** attempts)
-        const wait = backoffMs(attempts, limits, unit)
+        const wait = redialMs(attempts, limits, unit)
         return wait >= whole / 2 && wait < whole
       }),
     )

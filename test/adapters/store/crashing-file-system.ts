@@ -1,4 +1,5 @@
-import type { FileSystem, Lock } from '../../../src/adapters/store/file-system.ts'
+import type { FileSystem } from '../../../src/adapters/store/file-system.ts'
+import type { Lock } from '../../../src/adapters/store/lock.ts'
 
 /** The machine stopped in the middle of a call. */
 export class CrashError extends Error {

@@ -9,7 +9,7 @@ import type { OwnConfig } from '../../../src/agent/own-config.ts'
 import { openOwnConfig } from '../../../src/agent/own-config.ts'
 import type { ConfigHealth } from '../../../src/agent/features/releases/config-only.ts'
 import { configOnlyInstallations, configTrial } from '../../../src/agent/features/releases/config-only.ts'
-import { configRelease } from '../../../src/site-config/config-release.ts'
+import { configRelease } from '../../../src/os/site-config/config-release.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
 import { onePass } from '../../support/controllers.ts'
 

@@ -4,9 +4,10 @@ import type { K3sRecord } from '../../../src/core/k3s/record.ts'
 import { freshRecord } from '../../../src/core/k3s/record.ts'
 import type { K3sObservation, K3sSecrets, K3sStep } from '../../../src/core/k3s/types.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
+import type { EtcdMember } from '../../../src/core/model/member.ts'
 import type { ClusterPlan, PlanHeader } from '../../../src/core/model/plan.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
-import type { EtcdMember, InitialisedStatement } from '../../../src/core/model/statement.ts'
+import type { InitialisedStatement } from '../../../src/core/model/statement.ts'
 
 export const nodes: readonly NodeId[] = ['n1', 'n2', 'n3', 'n4', 'n5']
 export const clusterId = 'c0ffee'

@@ -4,8 +4,9 @@ import type { K3sRecord } from '../../../src/core/k3s/record.ts'
 import type { K3sObservation, K3sRole, K3sSecrets, K3sStep } from '../../../src/core/k3s/types.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import { invariant } from '../../../src/core/model/invariant.ts'
+import type { EtcdMember } from '../../../src/core/model/member.ts'
 import type { ClusterPlan, Grant } from '../../../src/core/model/plan.ts'
-import type { EtcdMember, InitialisedStatement } from '../../../src/core/model/statement.ts'
+import type { InitialisedStatement } from '../../../src/core/model/statement.ts'
 import { addressOf, nodes, planOf, statementOf } from './support.ts'
 
 interface Disk {

@@ -3,8 +3,7 @@
 // sight.
 import { expect, it } from 'vitest'
 import type { Chain } from '../../../src/core/consensus/chain.ts'
-import type { MemberRecord, MembershipView } from '../../../src/core/model/member.ts'
-import type { EtcdMember } from '../../../src/core/model/statement.ts'
+import type { EtcdMember, MemberRecord, MembershipView } from '../../../src/core/model/member.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
 import { flagsKeyOf } from '../../../src/core/k3s/restart.ts'
 import { Execution } from '../../../src/core/node/execution.ts'

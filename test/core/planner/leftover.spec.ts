@@ -1,9 +1,9 @@
 // Proves that the removal of an etcd member that no plan added may directly follow an open change, but only if a list
 // of members shows that this change is done.
 import { expect, it } from 'vitest'
+import type { EtcdMember } from '../../../src/core/model/member.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import { changeOf } from '../../../src/core/model/plan.ts'
-import type { EtcdMember } from '../../../src/core/model/statement.ts'
 import { steps } from './judge-steps.ts'
 import type { Spoil } from './spoil.ts'
 import { aServer, aWorker, restated, roleOf, spoilt, verdictOf, without } from './spoil.ts'

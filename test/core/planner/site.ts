@@ -4,17 +4,18 @@ import { encodeCanonical } from '../../../src/core/model/codec.ts'
 import type { Crypto } from '../../../src/core/model/crypto.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type {
-  MemberPhase,
+  EtcdMember,
   Liveness,
-  MemberView,
+  MemberPhase,
   MembershipView,
+  MemberView,
   NodeFacts,
 } from '../../../src/core/model/member.ts'
 import type { CertifiedPlan, ClusterPlan, OpenChange } from '../../../src/core/model/plan.ts'
 import { planHash } from '../../../src/core/model/plan-hash.ts'
 import type { ClusterSpec } from '../../../src/core/model/spec.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
-import type { EtcdMember, SignedStatement, Statement } from '../../../src/core/model/statement.ts'
+import type { SignedStatement, Statement } from '../../../src/core/model/statement.ts'
 import { planCharter } from '../../../src/core/planner/charter.ts'
 import type { CharterResult, NextInput, Planned } from '../../../src/core/planner/context.ts'
 import { judge } from '../../../src/core/planner/judge.ts'

@@ -7,7 +7,7 @@ import { newOperatorKey, writeOperatorKey } from '../../../src/client/operator.t
 import type { Lab } from '../../../src/lab/lab.ts'
 import { diskPath } from '../../../src/lab/machine/disk.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
-import { readTable, regionOf } from '../../../src/os/install/inspect.ts'
+import { readTable, regionOf } from '../../../src/os/install/read-table.ts'
 import { keyPaths, luksCopyBytes, partitionNames, systemPaths } from '../../../src/os/model/layout.ts'
 import { readToken } from '../../../src/os/secure/luks-header.ts'
 import { newRecoveryKey } from '../../../src/os/secure/recovery-key.ts'

@@ -13,7 +13,7 @@ import {
   requiredModules,
   requiredPrograms,
 } from '../../../src/os/image/root/contract.ts'
-import type { NewEntry } from '../../../src/os/image/tar.ts'
+import type { NewEntry } from '../../../src/system/tar.ts'
 import { elfHeader, file, rootOf, symlink, tinyModules, tinyRoot } from '../../support/tiny-root.ts'
 
 const check = (without: RegExp, ...more: readonly NewEntry[]): readonly string[] =>

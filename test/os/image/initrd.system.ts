@@ -10,7 +10,7 @@ import { distrustedEntryName } from '../../../src/os/model/entry-name.ts'
 import { cpioArchive, type CpioEntry } from '../../../src/os/image/stages/cpio.ts'
 import { diskDrivers, moduleClosure, moduleName } from '../../../src/os/image/stages/modules.ts'
 import { makeInitrd } from '../../../src/os/image/stages/initrd.ts'
-import type { NewEntry } from '../../../src/os/image/tar.ts'
+import type { NewEntry } from '../../../src/system/tar.ts'
 import { file, rootOf, tinyModules, tinyRoot } from '../../support/tiny-root.ts'
 
 describe('cpioArchive', () => {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { lateUnits, unitsAmong, unitsOf } from '../../../src/os/image/late-units.ts'
-import type { NewEntry } from '../../../src/os/image/tar.ts'
+import type { NewEntry } from '../../../src/system/tar.ts'
 import { rootfsFiles } from '../../../src/os/image/rootfs.ts'
 import { rootOf } from '../../support/tiny-root.ts'
 

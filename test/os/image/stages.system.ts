@@ -33,7 +33,7 @@ import {
 } from '../../../src/os/image/stages/uki.ts'
 import { k3sVersionOf, readUki, ukiHeadBytes } from '../../../src/os/model/uki.ts'
 import { addVerity, asUuid } from '../../../src/os/image/stages/verity.ts'
-import { type NewEntry, tarBytes, tarEnd } from '../../../src/os/image/tar.ts'
+import { type NewEntry, tarBytes, tarEnd } from '../../../src/system/tar.ts'
 import { memoryNeeded } from '../../../src/lab/vm/up.ts'
 import { imageToolsLacking } from '../../support/image-tools.ts'
 

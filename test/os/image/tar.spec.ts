@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type NewEntry, tarBytes, tarEnd } from '../../../src/os/image/tar.ts'
+import { type NewEntry, tarBytes, tarEnd } from '../../../src/system/tar.ts'
 
 let directory = ''
 beforeEach(() => (directory = mkdtempSync(join(tmpdir(), 'muster-tar-'))))

@@ -2,8 +2,8 @@
 // with the image that it starts.
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { configBytesMax, configRelease } from '../../../src/site-config/config-release.ts'
-import { SiteConfig } from '../../../src/site-config/site-config.ts'
+import { configBytesMax, configRelease } from '../../../src/os/site-config/config-release.ts'
+import { SiteConfig } from '../../../src/os/site-config/site-config.ts'
 import type { Hash } from '../../../src/core/model/ids.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
 import { ConfigPart } from '../../../src/os/install/config-part.ts'

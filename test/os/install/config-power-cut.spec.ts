@@ -3,8 +3,8 @@
 // if not.
 import { expect, it } from 'vitest'
 import type { ConfigSource } from '../../../src/config/index.ts'
-import { digestOf, SiteConfig } from '../../../src/site-config/site-config.ts'
-import type { TriedConfig } from '../../../src/site-config/site-config.ts'
+import { digestOf, SiteConfig } from '../../../src/os/site-config/site-config.ts'
+import type { TriedConfig } from '../../../src/os/site-config/site-config.ts'
 import { MemoryTextFile } from '../../../src/testing/memory-boot-entries.ts'
 import { Power, PowerCut } from '../../../src/testing/power.ts'
 

@@ -1,9 +1,10 @@
 // Proves that the choice of a disk fails closed: every reason to leave a disk alone, every preference, random machines.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { DiskFacts, DiskCriteria } from '../../../src/os/model/disk-choice.ts'
+import type { DiskCriteria } from '../../../src/os/model/disk-choice.ts'
 import type { InstallReceipt } from '../../../src/os/model/receipt.ts'
 import { chooseDisk } from '../../../src/os/model/disk-choice.ts'
+import type { DiskFacts } from '../../../src/os/model/disk-facts.ts'
 
 const gibibyte = 2 ** 30
 const empty: DiskFacts = {

@@ -1,5 +1,4 @@
-import { readConfigChunk, receiveConfig } from '../../../site-config/config-release.ts'
-import type { SiteConfig } from '../../../site-config/site-config.ts'
+import { readConfigChunk, receiveConfig, type SiteConfig } from '../../../components/site-config.ts'
 import type { Installations } from '../../../core/ports.ts'
 import type { Condition } from '../../../core/model/condition.ts'
 import { podBaseline, podRegression } from '../../../core/model/readiness.ts'

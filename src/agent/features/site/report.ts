@@ -5,7 +5,7 @@ import { membersById } from '../../../core/model/member.ts'
 import type { MachineProtection } from '../../../core/model/protection.ts'
 import type { NodeView } from '../../../core/node.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
-import { unreachedIn } from '../../status.ts'
+import { unreachedIn } from '../../unreached.ts'
 import { clipped, clippedWord, listMax, pathsMax } from './limits.ts'
 
 /** The order in which paths are listed: what needs attention comes first. */

@@ -1,11 +1,5 @@
 import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs'
-
-/** A part of a file on the build machine. */
-export interface FileRange {
-  readonly file: string
-  readonly offset: number
-  readonly size: number
-}
+import type { FileRange } from '../../../system/tar-index.ts'
 
 /** The bytes of a file of a root: in memory, or where they already are on disk. */
 export type Content = Buffer | FileRange

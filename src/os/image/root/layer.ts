@@ -1,7 +1,6 @@
-import type { FileRange } from './content.ts'
-import { DamagedRoot, quoted } from './damaged.ts'
+import { DamagedInput, quoted } from '../../../system/damaged.ts'
 import { type Directory, type Inode, linksMax, newDirectory, type Root } from './root.ts'
-import { indexTar, type TarEntry } from './tar-index.ts'
+import { type FileRange, indexTar, type TarEntry } from '../../../system/tar-index.ts'
 
 // Applies a layer to a root, by the rules of the OCI image specification.
 
@@ -21,7 +20,7 @@ const opaque = '.wh..wh..opq'
 
 /**
  * Puts the entries of an uncompressed layer on top of a root, and returns their number, with the directories that they
- * imply. Throws DamagedRoot.
+ * imply. Throws DamagedInput.
  * @param options.room how many entries it may have
  */
 export function applyLayer(
@@ -33,13 +32,13 @@ export function applyLayer(
   let files = 0
   let xattrBytes = 0
   const count = (): void => {
-    if (++files > room) throw new DamagedRoot(`the root has more than ${entriesMax} files`)
+    if (++files > room) throw new DamagedInput(`the root has more than ${entriesMax} files`)
   }
   for (const entry of indexTar(layer, isVerified)) {
     count()
     for (const value of entry.xattrs.values()) xattrBytes += value.length
     if (xattrBytes > xattrBytesMax)
-      throw new DamagedRoot('a layer has more than 64 MiB of extended attributes')
+      throw new DamagedInput('a layer has more than 64 MiB of extended attributes')
     entries.push([namesOf(entry.name), entry])
   }
   const isWhiteout = (names: readonly string[]): boolean => names.some((name) => name.startsWith(whiteout))
@@ -52,10 +51,10 @@ export function applyLayer(
 
 function namesOf(path: string): readonly string[] {
   const names = path.split('/').filter((name) => name !== '' && name !== '.')
-  if (names.includes('..')) throw new DamagedRoot(`the path ${quoted(path)} contains ".."`)
+  if (names.includes('..')) throw new DamagedInput(`the path ${quoted(path)} contains ".."`)
   const isTooLong =
     Buffer.byteLength(path) > pathBytesMax || names.some((name) => Buffer.byteLength(name) > nameBytesMax)
-  if (isTooLong || names.length > depthMax) throw new DamagedRoot(`the path ${quoted(path)} is too long`)
+  if (isTooLong || names.length > depthMax) throw new DamagedInput(`the path ${quoted(path)} is too long`)
   return names
 }
 
@@ -81,7 +80,7 @@ function put(root: Root, names: readonly string[], entry: TarEntry, onCreated: (
 /** Undefined for devices and pipes: an image is mounted with `nodev`, and programs create their own pipes. */
 function inodeOf(root: Root, entry: TarEntry, previous: Inode | undefined): Inode | undefined {
   const { type, mode, uid, gid, target, content } = entry
-  if (Math.max(uid, gid) >= 2 ** 32) throw new DamagedRoot(`${quoted(entry.name)} has an invalid owner`)
+  if (Math.max(uid, gid) >= 2 ** 32) throw new DamagedInput(`${quoted(entry.name)} has an invalid owner`)
   // Labels and overlay marks belong to the machine that built the layer. squashfs stores no other namespaces.
   const kept = [...entry.xattrs].filter(([key]) =>
     /^(user|trusted|security)\.(?!(fuse)?overlay|selinux$|containers\.)/.test(key),
@@ -90,7 +89,7 @@ function inodeOf(root: Root, entry: TarEntry, previous: Inode | undefined): Inod
   if (type === '0') return { ...attributes, kind: 'file', content }
   if (type === '1') return linked(root, entry)
   if (type === '2' && (target === '' || Buffer.byteLength(target) > pathBytesMax))
-    throw new DamagedRoot(`the target of the link ${quoted(entry.name)} is empty or too long`)
+    throw new DamagedInput(`the target of the link ${quoted(entry.name)} is empty or too long`)
   if (type === '2') return { ...attributes, mode: 0o777, kind: 'symlink', target }
   if (type === '5')
     return {
@@ -99,12 +98,12 @@ function inodeOf(root: Root, entry: TarEntry, previous: Inode | undefined): Inod
       children: previous?.kind === 'directory' ? previous.children : new Map(),
     }
   if ('346'.includes(type)) return undefined
-  throw new DamagedRoot(`${quoted(entry.name)} has the unknown tar type ${quoted(type)}`)
+  throw new DamagedInput(`${quoted(entry.name)} has the unknown tar type ${quoted(type)}`)
 }
 
 function linked(root: Root, { name, target }: TarEntry): Inode {
-  const refuse = (why: string): DamagedRoot =>
-    new DamagedRoot(`the hard link ${quoted(name)} points to ${quoted(target)}, ${why}`)
+  const refuse = (why: string): DamagedInput =>
+    new DamagedInput(`the hard link ${quoted(name)} points to ${quoted(target)}, ${why}`)
   const names = target.split('/')
   if (target.startsWith('/') || names.includes('..')) throw refuse('outside the archive')
   const parent = root.find(names.slice(0, -1).join('/'))
@@ -118,7 +117,7 @@ function linked(root: Root, { name, target }: TarEntry): Inode {
  * through an absolute link or one that leads out of the root: such a layer is made to overwrite files of the host.
  */
 function parentOf(root: Root, path: readonly string[], entry: TarEntry, onCreated: () => void): Directory {
-  const refuse = (why: string): DamagedRoot => new DamagedRoot(`${quoted(entry.name)} is below ${why}`)
+  const refuse = (why: string): DamagedInput => new DamagedInput(`${quoted(entry.name)} is below ${why}`)
   const trail: Directory[] = []
   const names = path.slice(0, -1)
   let links = 0

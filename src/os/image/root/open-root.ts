@@ -2,9 +2,10 @@ import { existsSync, statSync } from 'node:fs'
 import { MusterError } from '../../../errors/index.ts'
 import { openContainerImage } from '../../registry/container-image.ts'
 import { fieldsOf, itemsOf, textOf } from '../../registry/json.ts'
-import { type FileRange, wholeFile } from './content.ts'
+import { wholeFile } from './content.ts'
 import { architectureOfRoot } from './contract.ts'
-import { DamagedRoot } from './damaged.ts'
+import { DamagedInput } from '../../../system/damaged.ts'
+import type { FileRange } from '../../../system/tar-index.ts'
 import { readDirectory } from './directory.ts'
 import { applyLayer, entriesMax } from './layer.ts'
 import { Root } from './root.ts'
@@ -57,7 +58,7 @@ export async function openRoot(
     if (found !== architecture) throw otherPlatform(`linux/${found}`, `linux/${architecture}`)
     return root
   } catch (error) {
-    const isKnown = error instanceof DamagedRoot || (error instanceof Error && 'syscall' in error)
+    const isKnown = error instanceof DamagedInput || (error instanceof Error && 'syscall' in error)
     throw isKnown ? new MusterError('ERR_IMAGE_ROOT', { source: from, detail: error.message }) : error
   }
 }
@@ -65,16 +66,16 @@ export async function openRoot(
 async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool): Promise<Root> {
   const root = await filesAt(path, kind === 'dir', spool)
   if (!isSavedImage(root) || root.find('usr') !== undefined) return root
-  throw new DamagedRoot(
+  throw new DamagedInput(
     `it is a container image, not a root file system: use ${kind === 'dir' ? 'oci' : 'docker-archive'}:${path}`,
   )
 }
 
 async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promise<Root> {
   const stat = statSync(path, { throwIfNoEntry: false })
-  if (stat === undefined) throw new DamagedRoot(`${path} does not exist`)
+  if (stat === undefined) throw new DamagedInput(`${path} does not exist`)
   if (!(isDirectory ? stat.isDirectory() : stat.isFile()))
-    throw new DamagedRoot(`${path} is not a ${isDirectory ? 'directory' : 'regular file'}`)
+    throw new DamagedInput(`${path} is not a ${isDirectory ? 'directory' : 'regular file'}`)
   if (isDirectory) return readDirectory(path)
   const files = new Root()
   applyLayer(files, await spool.plain(wholeFile(path)))
@@ -122,7 +123,7 @@ async function flatten(
 ): Promise<Root> {
   const digests = itemsOf(fieldsOf(fieldsOf(config)['rootfs'])['diff_ids'])
   if (layers.length === 0 || digests.length !== layers.length)
-    throw new DamagedRoot('its configuration does not list its layers')
+    throw new DamagedInput('its configuration does not list its layers')
   const wanted = `linux/${architecture}`
   if (platformOf(config) !== wanted) throw otherPlatform(platformOf(config), wanted)
   const root = new Root()
@@ -135,7 +136,7 @@ async function flatten(
       await checkDigest(layer, textOf(digests[index]) ?? '')
       room -= applyLayer(root, layer, { isVerified: true, room })
     } catch (error) {
-      throw error instanceof DamagedRoot ? new DamagedRoot(`${title}: ${error.message}`) : error
+      throw error instanceof DamagedInput ? new DamagedInput(`${title}: ${error.message}`) : error
     }
   }
   return root

@@ -1,5 +1,5 @@
 import { MusterError } from '../../../errors/index.ts'
-import type { NewEntry } from '../tar.ts'
+import type { NewEntry } from '../../../system/tar.ts'
 import { type Content, readContent, wholeFile } from './content.ts'
 
 // A root file system as a tree in memory. Its names and links are only data: no path in it is ever opened on the build

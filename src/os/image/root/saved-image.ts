@@ -1,6 +1,7 @@
 import { fieldsOf, itemsOf, parseJson, textOf } from '../../registry/json.ts'
-import { type FileRange, readContent } from './content.ts'
-import { DamagedRoot, quoted } from './damaged.ts'
+import { readContent } from './content.ts'
+import { DamagedInput, quoted } from '../../../system/damaged.ts'
+import type { FileRange } from '../../../system/tar-index.ts'
 import type { Root } from './root.ts'
 import { checkDigest } from './spool.ts'
 
@@ -26,7 +27,7 @@ export function isSavedImage(files: Root): boolean {
   return ['oci-layout', 'manifest.json'].some((name) => files.file(name) !== undefined)
 }
 
-/** Finds the image with this tag or name, or the only one, among the files of a directory or archive. Throws DamagedRoot. */
+/** Finds the image with this tag or name, or the only one, among the files of a directory or archive. Throws DamagedInput. */
 export async function readSavedImage(
   files: Root,
   name: string | undefined,
@@ -34,7 +35,7 @@ export async function readSavedImage(
 ): Promise<SavedImage> {
   if (files.file('index.json') !== undefined) return readLayout(files, name, wanted)
   if (files.file('manifest.json') === undefined)
-    throw new DamagedRoot(
+    throw new DamagedInput(
       'it has neither index.json nor manifest.json: for a root file system, use tar: or dir:',
     )
   const images = itemsOf(jsonOf(fileOf(files, 'manifest.json'))).map((each) => fieldsOf(each))
@@ -49,7 +50,7 @@ export async function readSavedImage(
 async function readLayout(files: Root, name: string | undefined, wanted: string): Promise<SavedImage> {
   const blob = (descriptor: unknown): { content: FileRange; digest: string } => {
     const digest = textOf(fieldsOf(descriptor)['digest']) ?? ''
-    if (!/^sha(256|512):[\da-f]+$/.test(digest)) throw new DamagedRoot(`${quoted(digest)} is not a digest`)
+    if (!/^sha(256|512):[\da-f]+$/.test(digest)) throw new DamagedInput(`${quoted(digest)} is not a digest`)
     return { content: fileOf(files, `blobs/${digest.replace(':', '/')}`), digest }
   }
   const read = async (descriptor: unknown): Promise<Fields> => {
@@ -74,7 +75,7 @@ async function readLayout(files: Root, name: string | undefined, wanted: string)
       return { config: await read(config), layers: itemsOf(layers).map((layer) => blob(layer)) }
     next = named(forPlatform(wanted, manifests).slice(0, 1), undefined, namesOf)
   }
-  throw new DamagedRoot('its indexes point only to further indexes')
+  throw new DamagedInput('its indexes point only to further indexes')
 }
 
 function forPlatform(wanted: string, manifests: unknown): readonly Fields[] {
@@ -92,8 +93,8 @@ export function platformOf(value: unknown): string {
 }
 
 /** The error for an input that is not for the wanted platform. */
-export function otherPlatform(platform: string, wanted: string): DamagedRoot {
-  return new DamagedRoot(
+export function otherPlatform(platform: string, wanted: string): DamagedInput {
+  return new DamagedInput(
     `it is for ${quoted(platform)}, but the image is for ${wanted}: build it with --platform ${wanted}, or change --arch`,
   )
 }
@@ -105,9 +106,9 @@ function named<T>(all: readonly T[], name: string | undefined, namesOf: (one: T)
   const [first, second] =
     name === undefined ? all : all.filter((one) => namesOf(one).some((each) => matches(each)))
   if (first !== undefined && second === undefined) return first
-  if (all.length === 0) throw new DamagedRoot('it has no image')
+  if (all.length === 0) throw new DamagedInput('it has no image')
   const names = quoted(all.flatMap((one) => namesOf(one)).join(', '))
-  throw new DamagedRoot(
+  throw new DamagedInput(
     first === undefined
       ? `it has no image ${quoted(name ?? '')}, only ${names}`
       : `it has several images: add :NAME for one of ${names}`,
@@ -116,14 +117,14 @@ function named<T>(all: readonly T[], name: string | undefined, namesOf: (one: T)
 
 function fileOf(files: Root, path: string): FileRange {
   const content = files.file(path)?.content
-  if (content === undefined || Buffer.isBuffer(content)) throw new DamagedRoot(`${quoted(path)} is missing`)
+  if (content === undefined || Buffer.isBuffer(content)) throw new DamagedInput(`${quoted(path)} is missing`)
   return content
 }
 
 function jsonOf(file: FileRange): unknown {
   const value = file.size > jsonBytesMax ? undefined : parseJson(readContent(file))
   if (value === undefined)
-    throw new DamagedRoot('its index, manifest or configuration is not valid JSON, or too large')
+    throw new DamagedInput('its index, manifest or configuration is not valid JSON, or too large')
   return value
 }
 

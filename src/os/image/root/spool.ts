@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { PassThrough, type Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
-import { type FileRange, readContent, streamContent } from './content.ts'
-import { DamagedRoot } from './damaged.ts'
+import { readContent, streamContent } from './content.ts'
+import { DamagedInput } from '../../../system/damaged.ts'
+import type { FileRange } from '../../../system/tar-index.ts'
 import { cutAtFrames, isSkippable } from './zstd-frames.ts'
 
 /** What all layers of a root may have together, uncompressed. */
@@ -33,14 +34,14 @@ export class Spool {
     this.#directory = directory
   }
 
-  /** An archive on disk without its compression. One that has none stays where it is. Throws DamagedRoot. */
+  /** An archive on disk without its compression. One that has none stays where it is. Throws DamagedInput. */
   async plain(archive: FileRange): Promise<FileRange> {
     return compressionOf(readContent(archive, 8)) === undefined
       ? archive
       : this.take(streamContent(archive), archive.size)
   }
 
-  /** Stores an archive of `size` bytes without its compression. Throws DamagedRoot, and what `source` throws. */
+  /** Stores an archive of `size` bytes without its compression. Throws DamagedInput, and what `source` throws. */
   async take(source: AsyncIterable<Uint8Array>, size: number): Promise<FileRange> {
     const file = join(this.#directory, `layer-${++this.#files}.tar`)
     const before = this.#bytes
@@ -48,7 +49,7 @@ export class Spool {
     const count = (bytes: number): void => {
       this.#bytes += bytes
       if (this.#bytes - before <= most) return
-      throw new DamagedRoot(
+      throw new DamagedInput(
         `${size} bytes expand to more than ${Math.floor(most / 2 ** 20)} MiB, like a decompression bomb`,
       )
     }
@@ -67,7 +68,7 @@ export class Spool {
       )
     } catch (error) {
       const { code = '', message } = error as NodeJS.ErrnoException
-      throw /^(Z_|ZSTD_)/.test(code) ? new DamagedRoot(`the compressed data is damaged (${message})`) : error
+      throw /^(Z_|ZSTD_)/.test(code) ? new DamagedInput(`the compressed data is damaged (${message})`) : error
     }
     return { file, offset: 0, size: this.#bytes - before }
   }
@@ -79,7 +80,7 @@ function decompressor(head: Buffer): Transform {
   if (compression === undefined) return new PassThrough()
   if (compression === 'gzip') return createGunzip(options)
   if (compression === 'zstd') return createZstdDecompress(options)
-  throw new DamagedRoot(`it is compressed with ${compression}: use gzip, zstd or no compression`)
+  throw new DamagedInput(`it is compressed with ${compression}: use gzip, zstd or no compression`)
 }
 
 /** The first bytes of a stream, and the whole stream. */
@@ -100,11 +101,11 @@ async function peek(
   return { head, all: all() }
 }
 
-/** Throws DamagedRoot unless the bytes have this digest, such as `sha256:…`. */
+/** Throws DamagedInput unless the bytes have this digest, such as `sha256:…`. */
 export async function checkDigest(range: FileRange, digest: string): Promise<void> {
   const algorithm = digest.startsWith('sha512:') ? 'sha512' : 'sha256'
   const hash = createHash(algorithm)
   for await (const chunk of streamContent(range)) hash.update(chunk)
   if (`${algorithm}:${hash.digest('hex')}` !== digest)
-    throw new DamagedRoot(`the content does not match its digest ${digest.slice(0, 19)}`)
+    throw new DamagedInput(`the content does not match its digest ${digest.slice(0, 19)}`)
 }

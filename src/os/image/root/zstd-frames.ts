@@ -1,4 +1,4 @@
-import { DamagedRoot } from './damaged.ts'
+import { DamagedInput } from '../../../system/damaged.ts'
 
 // Node's zstd decompressor ends at the first frame that has more bytes behind it in the same chunk. Podman's `zstd:chunked`
 // and pzstd write many frames. The format is RFC 8878.
@@ -10,7 +10,7 @@ export function isSkippable(magic: number): boolean {
   return magic >>> 4 === 0x184d2a5
 }
 
-/** Cuts a zstd stream so that each frame ends a chunk, and leaves skippable frames out. Throws DamagedRoot. */
+/** Cuts a zstd stream so that each frame ends a chunk, and leaves skippable frames out. Throws DamagedInput. */
 export async function* cutAtFrames(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   await using input = new Input(source)
   while (await input.hasMore()) {
@@ -79,6 +79,6 @@ class Input implements AsyncDisposable {
   }
 }
 
-function damaged(why: string): DamagedRoot {
-  return new DamagedRoot(`the compressed data is damaged (${why})`)
+function damaged(why: string): DamagedInput {
+  return new DamagedInput(`the compressed data is damaged (${why})`)
 }

@@ -4,7 +4,7 @@ import { MusterError } from '../../../errors/index.ts'
 import { sizeOf, streamContent } from '../root/content.ts'
 import type { Inode, Root } from '../root/root.ts'
 import { runProgram } from '../run.ts'
-import { headOf, paddingOf, tarEnd } from '../tar.ts'
+import { headOf, paddingOf, tarEnd } from '../../../system/tar.ts'
 
 /**
  * Writes the squashfs of a root. Nothing is unpacked: mksquashfs reads a tar stream. The same content gives the same

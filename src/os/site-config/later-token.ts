@@ -1,8 +1,8 @@
-import { tokenPrimitives } from '../adapters/crypto.ts'
-import { readConfig } from '../config/index.ts'
-import { keysOf } from '../core/token/key-schedule.ts'
-import { formatToken, parseToken } from '../core/token/text.ts'
-import type { NetworkToken } from '../core/token/token.ts'
+import { tokenPrimitives } from '../../adapters/crypto.ts'
+import { readConfig } from '../../config/index.ts'
+import { keysOf } from '../../core/token/key-schedule.ts'
+import { formatToken, parseToken } from '../../core/token/text.ts'
+import type { NetworkToken } from '../../core/token/token.ts'
 
 // The token in a site's file, and how a later one takes its place.
 

@@ -1,6 +1,6 @@
-// Writes tar streams. `root/tar-index.ts` reads them.
+// Writes tar streams. `tar-index.ts` reads them.
 
-const blockBytes = 512
+export const blockBytes = 512
 
 /** A file, directory or link that a build adds. */
 export interface NewEntry {

@@ -1,15 +1,19 @@
 import { isUtf8 } from 'node:buffer'
 import { closeSync, openSync, readSync } from 'node:fs'
-import { paddingOf } from '../tar.ts'
-import type { FileRange } from './content.ts'
-import { DamagedRoot, quoted } from './damaged.ts'
+import { blockBytes, paddingOf } from './tar.ts'
+import { DamagedInput, quoted } from './damaged.ts'
 
 // Reads the headers of a tar archive. Nothing is unpacked: the content of a file stays where it is in the archive.
 
-const blockBytes = 512
-
 /** Names and extended attributes are far smaller. */
 const extendedBytesMax = 1_048_576
+
+/** A part of a file on this machine. */
+export interface FileRange {
+  readonly file: string
+  readonly offset: number
+  readonly size: number
+}
 
 /** One entry of an archive. */
 export interface TarEntry {
@@ -26,7 +30,7 @@ export interface TarEntry {
 }
 
 /**
- * The entries of an archive in the formats ustar, pax or GNU. Throws DamagedRoot.
+ * The entries of an archive in the formats ustar, pax or GNU. Throws DamagedInput.
  * @param isVerified whether a digest proves that it is complete: some tools write no end marker after a layer
  */
 export function* indexTar(archive: FileRange, isVerified = false): Generator<TarEntry> {
@@ -52,7 +56,7 @@ export function* indexTar(archive: FileRange, isVerified = false): Generator<Tar
       if (offset + size > archive.size) throw truncated()
       at = offset + size + paddingOf(size)
       if (isExtension) {
-        if (size > extendedBytesMax) throw new DamagedRoot(`a tar header has ${size} bytes`)
+        if (size > extendedBytesMax) throw new DamagedInput(`a tar header has ${size} bytes`)
         for (const [key, value] of extensionsOf(type, read(offset, size))) extended.set(key, value)
         continue
       }
@@ -64,8 +68,8 @@ export function* indexTar(archive: FileRange, isVerified = false): Generator<Tar
   }
 }
 
-function truncated(): DamagedRoot {
-  return new DamagedRoot('the tar archive is truncated')
+function truncated(): DamagedInput {
+  return new DamagedInput('the tar archive is truncated')
 }
 
 function checkSum(header: Buffer, at: number): void {
@@ -73,7 +77,7 @@ function checkSum(header: Buffer, at: number): void {
   for (let index = 0; index < blockBytes; index++)
     sum += index >= 148 && index < 156 ? 0x20 : (header[index] ?? 0)
   if (sum === Number.parseInt(header.toString('latin1', 148, 156), 8)) return
-  throw new DamagedRoot(at === 0 ? 'it is not a tar archive' : `the tar header at byte ${at} is damaged`)
+  throw new DamagedInput(at === 0 ? 'it is not a tar archive' : `the tar header at byte ${at} is damaged`)
 }
 
 /** Links, devices and directories have no content, whatever their header says. */
@@ -93,7 +97,7 @@ function entryOf(
   const name = path === undefined ? [prefix(), field(0, 100)].filter(Boolean).join('/') : textOf(path)
   const keys = [...extended.keys()]
   if (type === 'S' || keys.some((key) => key.startsWith('GNU.sparse.')))
-    throw new DamagedRoot(`${quoted(name)} is a sparse file: create the archive without --sparse`)
+    throw new DamagedInput(`${quoted(name)} is a sparse file: create the archive without --sparse`)
   const attribute = 'SCHILY.xattr.'
   const xattrs = [...extended].filter(([key]) => key.startsWith(attribute))
   return {
@@ -118,7 +122,7 @@ function extensionsOf(type: string, body: Buffer): readonly (readonly [string, B
     const equals = body.indexOf('=', space)
     const end = at + Number(body.toString('latin1', at, space))
     if (space === -1 || equals === -1 || !(end > equals && end <= body.length))
-      throw new DamagedRoot('an extended tar header is damaged')
+      throw new DamagedInput('an extended tar header is damaged')
     records.push([body.toString('utf8', space + 1, equals), body.subarray(equals + 1, end - 1)])
     at = end
   }
@@ -136,12 +140,12 @@ function numberAt(header: Buffer, at: number, bytes: number): number {
 
 function checked(value: number): number {
   if (Number.isSafeInteger(value) && value >= 0) return value
-  throw new DamagedRoot('a tar header has an invalid number')
+  throw new DamagedInput('a tar header has an invalid number')
 }
 
 function textOf(bytes: Buffer): string {
   const end = bytes.indexOf(0)
   const text = end === -1 ? bytes : bytes.subarray(0, end)
-  if (!isUtf8(text)) throw new DamagedRoot(`the name ${quoted(text.toString())} is not UTF-8`)
+  if (!isUtf8(text)) throw new DamagedInput(`the name ${quoted(text.toString())} is not UTF-8`)
   return text.toString()
 }

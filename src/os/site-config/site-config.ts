@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import type { ConfigSource, Diagnostic } from '../config/index.ts'
+import type { ConfigSource, Diagnostic } from '../../config/index.ts'
 import {
   isSameForMember,
   machineKeysChanged,
@@ -9,16 +9,16 @@ import {
   siteFileOf,
   siteText,
   withSiteFile,
-} from '../config/index.ts'
-import type { Hash } from '../core/model/ids.ts'
-import type { Release } from '../core/model/rollout.ts'
-import type { Installed } from '../core/ports.ts'
-import { keysOf } from '../core/token/key-schedule.ts'
-import type { NetworkToken } from '../core/token/token.ts'
-import { MusterError } from '../errors/index.ts'
-import { isCode, isMissing, namesIn } from '../system/files.ts'
-import { createTextFile } from '../os/disk/text-file.ts'
-import type { ConfigCandidate, ConfigRecords } from '../os/model/config-trial.ts'
+} from '../../config/index.ts'
+import type { Hash } from '../../core/model/ids.ts'
+import type { Release } from '../../core/model/rollout.ts'
+import type { Installed } from '../../core/ports.ts'
+import { keysOf } from '../../core/token/key-schedule.ts'
+import type { NetworkToken } from '../../core/token/token.ts'
+import { MusterError } from '../../errors/index.ts'
+import { isCode, isMissing, namesIn } from '../../system/files.ts'
+import { createTextFile } from '../disk/text-file.ts'
+import type { ConfigCandidate, ConfigRecords } from '../model/config-trial.ts'
 import {
   beginConfigStart,
   encodeConfigRecords,
@@ -31,12 +31,12 @@ import {
   withConfigUnjudged,
   withConfigUp,
   withoutConfigTrial,
-} from '../os/model/config-trial.ts'
-import { configPaths, systemPaths } from '../os/model/layout.ts'
-import type { HealthBaseline } from '../os/model/records.ts'
-import type { TextFile } from '../os/ports.ts'
-import { savedText } from '../system/saved-text.ts'
-import { tokenPrimitives } from '../adapters/crypto.ts'
+} from '../model/config-trial.ts'
+import { configPaths, systemPaths } from '../model/layout.ts'
+import type { HealthBaseline } from '../model/records.ts'
+import type { TextFile } from '../ports.ts'
+import { savedText } from '../../system/saved-text.ts'
+import { tokenPrimitives } from '../../adapters/crypto.ts'
 import { canonical, networkOf, type TokenChange, tokenIn, withValue } from './later-token.ts'
 
 /** Where a node keeps its configuration, and the records about one from a rollout. */

@@ -1,5 +1,5 @@
-/** What is wrong with the input of `--from`. `openRoot` turns it into ERR_IMAGE_ROOT, with the name of the input. */
-export class DamagedRoot extends Error {}
+/** What is wrong with an archive or a root. Whoever opened it turns this into an error with a code and its name. */
+export class DamagedInput extends Error {}
 
 /** A name from the input for an error message: on one line, and of bounded length. */
 export function quoted(name: string): string {

@@ -1,0 +1,11 @@
+import type { LogFormat } from '../components/index.ts'
+import type { ConfigPlaces } from './own-config.ts'
+
+/** Options of `muster agent`. */
+export interface AgentOptions extends ConfigPlaces {
+  /** Path of the k3s binary; undefined: as configured. */
+  readonly k3sPath: string | undefined
+  /** What runs k3s: systemd, or the agent itself with plain processes. */
+  readonly services: 'systemd' | 'process'
+  readonly logFormat: LogFormat
+}
