@@ -41,7 +41,7 @@ const measurements = [
   'overlay',
   'nat',
   'netboot',
-  'pieces',
+  'chunks',
   'roll-out',
   'backups',
   'recovery',
@@ -88,7 +88,7 @@ if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
 if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
-if (isWanted('pieces')) figures.push(...(await measureChunks(runs)))
+if (isWanted('chunks')) figures.push(...(await measureChunks(runs)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))

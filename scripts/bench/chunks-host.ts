@@ -1,5 +1,5 @@
-// One host of the measurement in chunks.ts: the overlay and the exchange of pieces in one process, as in an agent. Arguments:
-// those of overlay-host.ts. At SIGUSR2, it begins to get pieces from the host before it, and says each second how many.
+// One host of the measurement in chunks.ts: the overlay and the exchange of chunks in one process, as in an agent. Arguments:
+// those of overlay-host.ts. At SIGUSR2, it begins to get chunks from the host before it, and says each second how many.
 import { createHash } from 'node:crypto'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
 import { secretNamed } from '../../src/testing/network-suite.ts'
@@ -31,21 +31,21 @@ const network = networks[index]!
 await network.start(() => undefined)
 network.setDoor({ banned: [], members: networks.map(({ self }) => self).toSorted() })
 
-const pieces = new Map(
+const chunks = new Map(
   Array.from({ length: 64 }, (_, number) => {
-    const bytes = createHash('shake256', { outputLength: 65_536 }).update(`piece ${number}`).digest()
+    const bytes = createHash('shake256', { outputLength: 65_536 }).update(`chunk ${number}`).digest()
     return [createHash('sha256').update(bytes).digest('hex'), bytes] as const
   }),
 )
-network.chunks.serve(async (piece) => pieces.get(piece))
+network.chunks.serve(async (chunk) => chunks.get(chunk))
 
 process.on('SIGUSR2', () => {
-  const ids = [...pieces.keys()]
+  const ids = [...chunks.keys()]
   const { signal } = new AbortController()
   let bytes = 0
   const get = async (next: number): Promise<void> => {
-    const piece = await network.chunks.fetch(networks[index - 1]!.self, ids[next % ids.length]!, signal)
-    bytes += piece.length
+    const chunk = await network.chunks.fetch(networks[index - 1]!.self, ids[next % ids.length]!, signal)
+    bytes += chunk.length
     return get(next + fetchesAtOnce)
   }
   for (let first = 0; first < fetchesAtOnce; first++) void get(first)

@@ -26,7 +26,7 @@ export async function measureChunks(runs: number): Promise<readonly Figure[]> {
   const busy: RoundTrips[] = []
   const speeds: number[] = []
   for (let run = 1; run <= runs; run++) {
-    process.stdout.write(`pieces ${run} of ${runs}\n`)
+    process.stdout.write(`chunks ${run} of ${runs}\n`)
     await using lab = await createNetLab(
       'bench',
       [1, 2, 3].map((host) => ({ ipv4: `192.0.2.${host}/24` })),
@@ -50,7 +50,7 @@ export async function measureChunks(runs: number): Promise<readonly Figure[]> {
     for (const { child } of [middle, last]) child.kill('SIGUSR2')
     const speed = (line: unknown): number | undefined =>
       (line as { readonly megabytesPerSecond?: number }).megabytesPerSecond || undefined
-    await last.until('pieces at the last host', speed, 30_000)
+    await last.until('chunks at the last host', speed, 30_000)
     const from = middle.lines.length
     busy.push(ping())
     speeds.push(await middle.until('its speed', speed, 15_000, from))

@@ -106,7 +106,7 @@ async function networkOf(self: NodeId, identitySeed: Uint8Array): Promise<[Netwo
     },
     stop: () => real.stop(),
     cutOff: (...words) => real.cutOff(...words),
-    setDoor: (door) => real.setDoor(door),
+    setDoor: (accessList) => real.setDoor(accessList),
     setSecrets: (secrets) => real.setSecrets(secrets),
     setPace: (pace) => real.setPace(pace),
     peers: () => real.peers(),

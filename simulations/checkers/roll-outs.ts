@@ -138,7 +138,7 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
   }
 
   /** A machine that hangs in the new image has not failed yet by its own word. */
-  const checkTurns = ({ header, body }: ClusterPlan): void => {
+  const checkLeases = ({ header, body }: ClusterPlan): void => {
     if (body.rollout?.turns.some(({ number }) => number === header.generation) !== true) return
     const lateMs = body.spec.timers.deadAfterMs + noticedMs
     for (const index of restarting) {
@@ -159,7 +159,7 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
         if (plan.header.generation <= (newest?.header.generation ?? -1)) continue
         newest = plan
         for (const { nodeId, number } of plan.body.rollout?.turns ?? []) issued.add(`${nodeId} ${number}`)
-        checkTurns(plan)
+        checkLeases(plan)
         if (plan.body.evidence.some(({ statement }) => statement.kind === 'release'))
           coverage.count('image came from a channel')
       }

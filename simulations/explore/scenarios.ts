@@ -8,8 +8,8 @@ import type { CharterDecision, Rules, SuccessorDecision } from './paxos/rules.ts
 import type { Search } from './search.ts'
 import { search } from './search.ts'
 import { activate, charterOf, grantTo } from './site.ts'
-import type { TurnRules } from './turns.ts'
-import { turnMachine } from './turns.ts'
+import type { LeaseRules } from './leases.ts'
+import { turnMachine } from './leases.ts'
 
 /** One search of the explorer, and its expected result. */
 export interface Scenario {
@@ -326,7 +326,7 @@ const executions: readonly (readonly [name: string, expected: string, rules: Exe
   ],
 ]
 
-const rollOuts: readonly (readonly [name: string, expected: string, rules: TurnRules])[] = [
+const rollOuts: readonly (readonly [name: string, expected: string, rules: LeaseRules])[] = [
   ['roll-out: two servers restart', 'safe', { turns: 2, orders: 0, crashes: 0 }],
   ['roll-out: two servers restart; power lost once', 'safe', { turns: 2, orders: 0, crashes: 1 }],
   ['roll-out: two servers restart, and the operator pauses it', 'safe', { turns: 2, orders: 1, crashes: 0 }],

@@ -23,7 +23,7 @@ const conspired: Exposure = site(
 const everywhere = [0, 1, 2, 3, 4].map((node) => ({ node, how: 'breaks k3s' }) as const)
 const hanging = [0, 1, 2, 3, 4].map((node) => ({ node, how: 'hangs' }) as const)
 
-/** The judge lets turns pass that the roll-out does not allow. */
+/** The judge lets leases pass that the roll-out does not allow. */
 const noHalt: Edit = {
   file: 'src/core/planner/judge-rollout.ts',
   find: 'if (isPaused || failures.length > 0 || !hasTarget({ ...settings, isPaused, without }))',
@@ -43,7 +43,7 @@ export const rollOutMutants: readonly Mutant[] = [
     name: 'restart-without-turn',
     bug: 'A machine restarts as soon as it has the image.',
     file: 'src/core/node/rollout-member.ts',
-    find: 'turn: turn !== undefined && this.#mayUse(turn, plan, rollout, view) ? turn : null,',
+    find: 'turn: lease !== undefined && this.#mayUse(lease, plan, rollout, view) ? lease : null,',
     replace: "turn: this.#report?.state === 'ready' ? 1 : null,",
     breaks: ['S23'],
     exposure: site([image()]),
@@ -51,7 +51,7 @@ export const rollOutMutants: readonly Mutant[] = [
   },
   {
     name: 'turn-over-too-early',
-    bug: 'A machine gives its turn back while its system may still restart it.',
+    bug: 'A machine gives its lease back while its system may still restart it.',
     file: 'src/core/node/reboot-step.ts',
     find: 'const isFree = report.turn === null && report.answers > allowedIn',
     replace: 'const isFree = report.answers > 0 || allowedIn < 0',
@@ -61,7 +61,7 @@ export const rollOutMutants: readonly Mutant[] = [
   },
   {
     name: 'turn-over-on-trial',
-    bug: 'A machine gives its turn back when it starts with the image, not when that has proved itself.',
+    bug: 'A machine gives its lease back when it starts with the image, not when that has proved itself.',
     file: 'src/core/node/reboot-step.ts',
     find: "case 'trial':\n      return undefined",
     replace: "case 'trial':\n      return ''",
@@ -71,7 +71,7 @@ export const rollOutMutants: readonly Mutant[] = [
   },
   {
     name: 'two-servers-restart',
-    bug: 'A server gets a turn while another one has its turn.',
+    bug: 'A server gets a lease while another one has its lease.',
     file: 'src/core/planner/schedule.ts',
     find: 'if (rollout.turns.length > 0) return',
     replace: 'if (rollout.turns.length > 1) return',
@@ -111,7 +111,7 @@ export const rollOutMutants: readonly Mutant[] = [
   },
   {
     name: 'turn-while-paused',
-    bug: 'A pause does not keep others from their turn.',
+    bug: 'A pause does not keep others from their lease.',
     file: 'src/core/planner/schedule.ts',
     find: "if (rollout.isPaused) return waiting({ code: 'paused' })\n",
     replace: '',
@@ -161,15 +161,15 @@ export const rollOutMutants: readonly Mutant[] = [
     name: 'turn-never-over',
     bug: 'A machine does not say that it has restarted.',
     file: 'src/core/node/rollout-member.ts',
-    find: "if (!isPublished) statements.publish({ kind: 'turn-over', turn, fault })",
-    replace: "if (isPublished) statements.publish({ kind: 'turn-over', turn, fault })",
+    find: "if (!isPublished) statements.publish({ kind: 'turn-over', turn: lease, fault })",
+    replace: "if (isPublished) statements.publish({ kind: 'turn-over', turn: lease, fault })",
     breaks: ['L8'],
     exposure: site([image()]),
     seedsMax: 1,
   },
   {
     name: 'turn-over-not-written',
-    bug: 'A machine gives its turn back, and forgets that when it restarts.',
+    bug: 'A machine gives its lease back, and forgets that when it restarts.',
     file: 'src/core/node/rollout-member.ts',
     find: "      this.#context.outbox.persist({ op: 'put', key: 'turn', value: this.#ended })\n",
     replace: '',
@@ -213,7 +213,7 @@ export const rollOutMutants: readonly Mutant[] = [
   },
   {
     name: 'turn-kept-in-a-pause',
-    bug: 'A machine that may not restart any more keeps its turn.',
+    bug: 'A machine that may not restart any more keeps its lease.',
     file: 'src/core/node/reboot-step.ts',
     find: 'return isGoing(rollout) && !isLate ? undefined',
     replace: 'return !isLate ? undefined',

@@ -109,7 +109,7 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
       if (blamed === undefined) return { seen: 'roll-out halted' }
       return { violation: `a roll-out halts for ${nameOf(blamed.nodeId)}, which did not go back` }
     }
-    case 'turns':
+    case 'leases':
     case 'lost':
       return waits(wait.nodes, isAway)
     case 'getting':

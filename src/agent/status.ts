@@ -157,7 +157,7 @@ function statusInput(view: NodeView, surroundings: StatusSurroundings): StatusIn
     voteCheck: consensus.rolledBack ? undefined : consensus.voteCheck,
     discoveryAt: nextCallInMs === undefined ? undefined : view.now + nextCallInMs,
     fork: forkOf(view),
-    door: view.door,
+    gater: view.door,
     refusedPlan: view.refusedPlan,
     overlay: view.overlay,
     k3s: view.k3sObservation,

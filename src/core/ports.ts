@@ -111,7 +111,7 @@ export interface Network {
   /** Closes the connection and refuses the peer for a while. */
   cutOff(peer: NodeId, code: RefusalCode, detail: string): void
   /** Replaces who may join. Called after every new plan, so it is cheap if nothing changes. */
-  setDoor(door: AccessList): void
+  setDoor(accessList: AccessList): void
   /**
    * The secrets of the network from now on, the current one first (32 bytes each). Links that work go on, except those
    * that prove a previous secret and are not of members.

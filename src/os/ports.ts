@@ -103,7 +103,7 @@ export interface NewFile {
 /** The content of a new file system, ready to be written to a disk, without its free parts. */
 export interface FileSystemImage {
   /** The chunks from beginning to end, the same at each call. */
-  pieces(): AsyncIterable<{ readonly offset: number; readonly bytes: Uint8Array }>
+  parts(): AsyncIterable<{ readonly offset: number; readonly bytes: Uint8Array }>
   close(): Promise<void>
 }
 

@@ -40,7 +40,7 @@ export const bootEntriesSuite: readonly BootEntriesCase[] = [
     },
   },
   {
-    name: 'keeps a file that came in pieces, and reads all or a part of it',
+    name: 'keeps a file that came in parts, and reads all or a part of it',
     async run(harness) {
       const entries = await harness.open()
       await entries.write('muster_1+3.efi.part', chunks('one', 'two', 'three'))

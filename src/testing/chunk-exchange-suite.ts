@@ -7,19 +7,19 @@ import type { ChunkExchange } from '../core/ports.ts'
 /** A machine of a case. */
 export interface ChunkMachine {
   readonly id: NodeId
-  readonly pieces: ChunkExchange
+  readonly chunks: ChunkExchange
 }
 
 /** Makes the machines of one case. */
 export interface ChunkExchangeHarness {
   /**
    * Starts connected machines that serve two others at once, who keep their places for half a second. They wait longer than
-   * that for a piece that is on its way. The last `strangers` of them are not in the plan.
+   * that for a chunk that is on its way. The last `strangers` of them are not in the plan.
    */
   start(machines: number, strangers: number): Promise<readonly ChunkMachine[]>
 }
 
-/** One promise of the port: `for (const c of pieceExchangeSuite) it(c.name, () => c.run(harness))`. */
+/** One promise of the port: `for (const c of chunkExchangeSuite) it(c.name, () => c.run(harness))`. */
 export interface ChunkExchangeCase {
   readonly name: string
   run(harness: ChunkExchangeHarness): Promise<void>
@@ -29,8 +29,8 @@ const content = (text: string): Uint8Array => Buffer.from(text.repeat(10_000))
 const idOf = (bytes: Uint8Array): Hash => createHash('sha256').update(bytes).digest('hex')
 const signal = new AbortController().signal
 
-/** Serves these pieces. */
-function serve({ pieces: chunks }: ChunkMachine, ...served: readonly Uint8Array[]): void {
+/** Serves these chunks. */
+function serve({ chunks }: ChunkMachine, ...served: readonly Uint8Array[]): void {
   const known = new Map(served.map((bytes) => [idOf(bytes), bytes]))
   chunks.serve(async (chunk) => known.get(chunk))
 }
@@ -47,12 +47,12 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const all = ['one', 'two', 'three', 'four'].map(content)
-      assert.equal(await b.pieces.fetch(a.id, idOf(all[0]!), signal), 'absent')
+      assert.equal(await b.chunks.fetch(a.id, idOf(all[0]!), signal), 'absent')
       serve(a, ...all)
-      const answers = await Promise.all(all.map((bytes) => b.pieces.fetch(a.id, idOf(bytes), signal)))
+      const answers = await Promise.all(all.map((bytes) => b.chunks.fetch(a.id, idOf(bytes), signal)))
       for (const [index, answer] of answers.entries()) same(answer, all[index]!)
-      assert.equal(await b.pieces.fetch(a.id, idOf(content('five')), signal), 'absent')
-      same(await b.pieces.fetch(a.id, idOf(all[3]!), signal), all[3]!)
+      assert.equal(await b.chunks.fetch(a.id, idOf(content('five')), signal), 'absent')
+      same(await b.chunks.fetch(a.id, idOf(all[3]!), signal), all[3]!)
     },
   },
   {
@@ -60,13 +60,13 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const [soon, never] = [content('soon'), content('never')]
-      a.pieces.serve(async (chunk) => {
+      a.chunks.serve(async (chunk) => {
         if (chunk === idOf(never)) return new Promise(() => undefined)
         await pause(100)
         return soon
       })
-      same(await b.pieces.fetch(a.id, idOf(soon), signal), soon)
-      assert.equal(await b.pieces.fetch(a.id, idOf(never), signal), 'absent')
+      same(await b.chunks.fetch(a.id, idOf(soon), signal), soon)
+      assert.equal(await b.chunks.fetch(a.id, idOf(never), signal), 'absent')
     },
   },
   {
@@ -75,31 +75,31 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, b, stranger] = (await harness.start(3, 1)) as [ChunkMachine, ChunkMachine, ChunkMachine]
       const secret = content('secret')
       serve(a, secret)
-      await assert.rejects(stranger.pieces.fetch(a.id, idOf(secret), signal))
-      same(await b.pieces.fetch(a.id, idOf(secret), signal), secret)
+      await assert.rejects(stranger.chunks.fetch(a.id, idOf(secret), signal))
+      same(await b.chunks.fetch(a.id, idOf(secret), signal), secret)
     },
   },
   {
     name: 'takes no other bytes than those that were asked for',
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
-      a.pieces.serve(async () => content('forged'))
-      await assert.rejects(b.pieces.fetch(a.id, idOf(content('true')), signal))
+      a.chunks.serve(async () => content('forged'))
+      await assert.rejects(b.chunks.fetch(a.id, idOf(content('true')), signal))
       serve(a, content('true'))
-      same(await b.pieces.fetch(a.id, idOf(content('true')), signal), content('true'))
+      same(await b.chunks.fetch(a.id, idOf(content('true')), signal), content('true'))
     },
   },
   {
     name: 'stops waiting when it is told to',
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
-      a.pieces.serve(() => new Promise(() => undefined))
+      a.chunks.serve(() => new Promise(() => undefined))
       const ending = new AbortController()
-      const fetched = b.pieces.fetch(a.id, idOf(content('a')), ending.signal)
+      const fetched = b.chunks.fetch(a.id, idOf(content('a')), ending.signal)
       ending.abort(new Error('told to'))
       await assert.rejects(fetched, /told to/)
-      await assert.rejects(b.pieces.fetch(a.id, idOf(content('a')), ending.signal), /told to/)
-      await assert.rejects(b.pieces.fetch('nobody', idOf(content('a')), signal))
+      await assert.rejects(b.chunks.fetch(a.id, idOf(content('a')), ending.signal), /told to/)
+      await assert.rejects(b.chunks.fetch('nobody', idOf(content('a')), signal))
     },
   },
   {
@@ -108,7 +108,7 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, ...others] = (await harness.start(4, 0)) as [ChunkMachine, ...ChunkMachine[]]
       const bytes = content('wanted')
       serve(a, bytes)
-      const ask = ({ pieces: chunks }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
+      const ask = ({ chunks }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
         chunks.fetch(a.id, idOf(bytes), signal)
       const [first, second, third] = others as [ChunkMachine, ChunkMachine, ChunkMachine]
       same(await ask(first), bytes)

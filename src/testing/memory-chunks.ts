@@ -6,7 +6,7 @@ import type { ChunkExchange } from '../core/ports.ts'
 /** How many others a machine serves at once, and how long each keeps its place. */
 const askersMax = 2
 const placeMs = 500
-/** How long a question waits for a piece that is on its way. */
+/** How long a question waits for a chunk that is on its way. */
 const patienceMs = 800
 
 /** Time for the machines: of this process, or virtual. */
@@ -23,23 +23,23 @@ const realTime: MemoryChunksTime = {
 
 export interface MemoryChunksInit {
   readonly time?: MemoryChunksTime
-  /** How long a machine sends a piece. Meanwhile, it sends no other. */
-  readonly pieceMs?: (machine: NodeId) => number
+  /** How long a machine sends a chunk. Meanwhile, it sends no other. */
+  readonly chunkMs?: (machine: NodeId) => number
 }
 
 /** Joins the machines of one process, all of them connected. */
 export class MemoryChunks {
   readonly time: MemoryChunksTime
-  readonly pieceMs: (machine: NodeId) => number
+  readonly chunkMs: (machine: NodeId) => number
   /** Who is in the plan. */
   members: ReadonlySet<NodeId> = new Set()
   /** How many chunks each machine has sent. */
   readonly sent = new Map<NodeId, number>()
   readonly #machines = new Map<NodeId, MemoryChunkExchange>()
 
-  constructor({ time = realTime, pieceMs = () => 0 }: MemoryChunksInit = {}) {
+  constructor({ time = realTime, chunkMs = () => 0 }: MemoryChunksInit = {}) {
     this.time = time
-    this.pieceMs = pieceMs
+    this.chunkMs = chunkMs
   }
 
   join(id: NodeId): ChunkExchange {
@@ -64,7 +64,7 @@ class MemoryChunkExchange implements ChunkExchange {
   readonly #id: NodeId
   readonly #medium: MemoryChunks
   readonly #askers = new Map<NodeId, number>()
-  /** When it can send the next piece. */
+  /** When it can send the next chunk. */
   #freeAt = 0
   #read: (chunk: Hash) => Promise<Uint8Array | undefined> = async () => undefined
 
@@ -95,7 +95,7 @@ class MemoryChunkExchange implements ChunkExchange {
 
   async answer(peer: NodeId, chunk: Hash): Promise<Uint8Array | 'absent' | 'busy'> {
     const { time, sent } = this.#medium
-    const pieceMs = this.#medium.pieceMs(this.#id)
+    const chunkMs = this.#medium.chunkMs(this.#id)
     for (const [asker, at] of this.#askers) if (time.now() - at > placeMs) this.#askers.delete(asker)
     if (!this.#askers.has(peer) && this.#askers.size >= askersMax) return 'busy'
     const waiting = new AbortController()
@@ -105,8 +105,8 @@ class MemoryChunkExchange implements ChunkExchange {
     if (found === undefined) return 'absent'
     this.#askers.set(peer, time.now())
     sent.set(this.#id, (sent.get(this.#id) ?? 0) + 1)
-    this.#freeAt = Math.max(this.#freeAt, time.now()) + pieceMs
-    if (pieceMs > 0) await time.sleep(this.#freeAt - time.now(), new AbortController().signal)
+    this.#freeAt = Math.max(this.#freeAt, time.now()) + chunkMs
+    if (chunkMs > 0) await time.sleep(this.#freeAt - time.now(), new AbortController().signal)
     return found
   }
 }

@@ -12,7 +12,7 @@ const magic = 'muster memory file system'
 const headBytes = 4_096
 
 /** Fake of port `FileSystemImages`: a list of files and their bytes, which `readMemoryFileSystem` reads back. */
-export function createMemoryFileSystems(pieceBytes = 4_096): FileSystemImages {
+export function createMemoryFileSystems(partBytes = 4_096): FileSystemImages {
   return {
     async build({ type, bytes, sectorBytes, label, files }) {
       const contents: Uint8Array[] = []
@@ -35,9 +35,9 @@ export function createMemoryFileSystems(pieceBytes = 4_096): FileSystemImages {
       }
       if (all.byteLength > bytes) throw new Error(`the files do not fit into ${bytes} bytes`)
       return {
-        async *pieces() {
-          for (let start = 0; start < all.byteLength; start += pieceBytes) {
-            yield { offset: start, bytes: all.subarray(start, start + pieceBytes) }
+        async *parts() {
+          for (let start = 0; start < all.byteLength; start += partBytes) {
+            yield { offset: start, bytes: all.subarray(start, start + partBytes) }
           }
         },
         async close() {},

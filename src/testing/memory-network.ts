@@ -141,8 +141,8 @@ class MemoryNetwork implements Network {
     other.#refuse(this, code, `it refused us: ${detail}`)
   }
 
-  setDoor(door: AccessList): void {
-    this.#accessList = door
+  setDoor(accessList: AccessList): void {
+    this.#accessList = accessList
     this.#clearOut()
   }
 

@@ -242,13 +242,13 @@ export const networkSuite: readonly NetworkCase[] = [
     name: 'disconnects a banned peer and refuses it, whichever side dials, until the access list changes',
     run: (harness) =>
       withPair(harness, async (a, b) => {
-        const door: AccessList = { banned: [b.network.self], members: [a.network.self] }
-        a.network.setDoor(door)
+        const accessList: AccessList = { banned: [b.network.self], members: [a.network.self] }
+        a.network.setDoor(accessList)
         assert.match((await a.until('peer-down')).reason, /banned by the operator/)
         await b.until('peer-down')
         a.network.keepPeers([{ id: b.network.self, endpoints: endpointsOf(b) }])
         b.network.keepPeers([{ id: a.network.self, endpoints: endpointsOf(a) }])
-        a.network.setDoor({ ...door })
+        a.network.setDoor({ ...accessList })
         const refused = await b.until('peer-refused')
         assert.equal(refused.code, 'Banned')
         assert.match(refused.detail, /banned by the operator/)

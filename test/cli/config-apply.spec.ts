@@ -37,7 +37,7 @@ beforeEach(async () => {
 })
 afterEach(() => site.agent.close())
 
-/** As a machine that has neither piece. */
+/** As a machine that has neither chunk. */
 const prepare: Installations['prepare'] = async ({ config }, { fetch }) => {
   await fetch(config!.pieces)
   received = Buffer.from(await fetch(config!.id)).toString()

@@ -97,9 +97,9 @@ export class FakeSite {
     await this.agent.listen()
     writeFileSync(this.key, `${operatorKey.privateKeyText}\n`, { mode: 0o600 })
     this.agent.onRequest = (request, response) => {
-      const [, releases, piece] = /^(\/v1\/releases)(?:\/(.*))?$/.exec(request.url ?? '') ?? []
+      const [, releases, chunk] = /^(\/v1\/releases)(?:\/(.*))?$/.exec(request.url ?? '') ?? []
       if (releases === undefined) return false
-      void this.#take(piece, request, response)
+      void this.#take(chunk, request, response)
       return true
     }
     this.agent.answer({
@@ -121,9 +121,9 @@ export class FakeSite {
     })
   }
 
-  async #take(piece: string | undefined, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    if (piece !== undefined) {
-      this.#intake.acceptChunk({ piece, bytes: await buffer(request) })
+  async #take(chunk: string | undefined, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (chunk !== undefined) {
+      this.#intake.acceptChunk({ piece: chunk, bytes: await buffer(request) })
       return void response.end('{}')
     }
     const releases = JSON.parse(await text(request)) as Releases

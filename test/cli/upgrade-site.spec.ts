@@ -1,4 +1,4 @@
-// Proves `muster upgrade --site`: what is refused before anything is sent or signed, that only pieces travel that the
+// Proves `muster upgrade --site`: what is refused before anything is sent or signed, that only chunks travel that the
 // first machine lacks, and what an operator sees who is not alone.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -45,11 +45,11 @@ function publish(options: FakeImageOptions, key = privateKey): string {
   return path
 }
 
-/** Asks for each piece of the image, as a machine does that has none. */
+/** Asks for each chunk of the image, as a machine does that has none. */
 const takeAll: Installations['prepare'] = async (releases, { fetch, onProgress }) => {
   const { files } = decodeChunkList(await fetch(releases.image!.pieces))
-  const pieces = files.flatMap((file) => file.pieces)
-  await Promise.all(pieces.map(({ id }) => fetch(id)))
+  const chunks = files.flatMap((file) => file.chunks)
+  await Promise.all(chunks.map(({ id }) => fetch(id)))
   onProgress(1)
 }
 

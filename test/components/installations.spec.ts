@@ -1,4 +1,4 @@
-// Proves what a whole machine does with an order: a process of its own writes the image, from pieces that are not here yet;
+// Proves what a whole machine does with an order: a process of its own writes the image, from chunks that are not here yet;
 // it lies ready; the machine restarts into it, once, even if the agent ends meanwhile. The machine is a directory with a
 // disk in a file.
 import { generateKeyPairSync, sign } from 'node:crypto'
@@ -86,14 +86,14 @@ const open = (socket = 'agent.sock'): Promise<Installations> =>
 const restarts = (): string =>
   existsSync(join(root, 'restarts')) ? readFileSync(join(root, 'restarts'), 'utf8') : ''
 
-/** Gets pieces from an offer, and notes which. */
+/** Gets chunks from an offer, and notes which. */
 function workFrom({ read }: Pick<OfferedImage, 'read'>, signal = new AbortController().signal) {
   const fetched: Hash[] = []
   const shares: number[] = []
   const work: PrepareWork = {
-    fetch: async (piece) => {
-      fetched.push(piece)
-      return (await read(piece))!
+    fetch: async (chunk) => {
+      fetched.push(chunk)
+      return (await read(chunk))!
     },
     onProgress: (share) => void shares.push(share),
     signal,
@@ -101,7 +101,7 @@ function workFrom({ read }: Pick<OfferedImage, 'read'>, signal = new AbortContro
   return { work, fetched, shares }
 }
 
-it('an image goes from pieces into the free slot, and the machine restarts into it', async () => {
+it('an image goes from chunks into the free slot, and the machine restarts into it', async () => {
   const offered = await offer()
   const releases = { image: offered.release, config: null }
   const installations = await open()
@@ -113,8 +113,8 @@ it('an image goes from pieces into the free slot, and the machine restarts into 
   expect(await installations.look(releases)).toEqual({ state: 'ready', detail: '' })
   expect(await installations.running!()).toMatchObject({ version: '1', imageId: one.manifest.imageId })
   // Others get it here.
-  for (const piece of fetched)
-    expect(Buffer.from((await installations.readChunk(piece))!).equals((await offered.read(piece))!)).toBe(
+  for (const chunk of fetched)
+    expect(Buffer.from((await installations.readChunk(chunk))!).equals((await offered.read(chunk))!)).toBe(
       true,
     )
   expect(await installations.readChunk('0'.repeat(64))).toBeUndefined()
@@ -160,13 +160,13 @@ it('a configuration starts with the image of the same order, and with no other',
   const config = configRelease('muster: {token_file: /a}\nruncmd: [date]\n', 'today')
   write('config/cloud-config/20_medium.yaml', 'muster: {token_file: /a}\n')
   const releases = { image: offered.release, config: config.release }
-  const read = async (piece: Hash): Promise<Uint8Array | undefined> =>
-    config.pieces.get(piece) ?? offered.read(piece)
+  const read = async (chunk: Hash): Promise<Uint8Array | undefined> =>
+    config.chunks.get(chunk) ?? offered.read(chunk)
   const installations = await open()
   await installations.prepare(releases, workFrom({ read }).work)
   expect(await installations.look(releases)).toEqual({ state: 'ready', detail: '' })
-  for (const [piece, bytes] of config.pieces)
-    expect(Buffer.from((await installations.readChunk(piece))!).equals(bytes)).toBe(true)
+  for (const [chunk, bytes] of config.chunks)
+    expect(Buffer.from((await installations.readChunk(chunk))!).equals(bytes)).toBe(true)
   void installations.restart(releases)
   await vi.waitFor(() => expect(restarts()).toBe('reboot\n'), { timeout: 30_000 })
   const site = siteConfigOfMachine(root)
@@ -204,9 +204,9 @@ it('`muster upgrade` by hand and an order never write at once, and whoever comes
   await byHand.release()
   const { work } = workFrom(offered)
   const seen: unknown[] = []
-  const fetch = async (piece: Hash): Promise<Uint8Array> => {
+  const fetch = async (chunk: Hash): Promise<Uint8Array> => {
     seen.push(await lock())
-    return work.fetch(piece)
+    return work.fetch(chunk)
   }
   await installations.prepare(releases, { ...work, fetch })
   expect(seen.length).toBeGreaterThan(0)
@@ -220,13 +220,13 @@ it('an end in the middle is the end of the process, and the next one goes on wit
   const ending = new AbortController()
   const reason = new Error('something else is wanted')
   const first = workFrom(offered, ending.signal)
-  const read = async (piece: Hash): Promise<Uint8Array | undefined> => {
+  const read = async (chunk: Hash): Promise<Uint8Array | undefined> => {
     if (first.fetched.length > 3) ending.abort(reason)
-    return offered.read(piece)
+    return offered.read(chunk)
   }
-  const fetch = (piece: Hash): Promise<Uint8Array> => {
-    first.fetched.push(piece)
-    return read(piece) as Promise<Uint8Array>
+  const fetch = (chunk: Hash): Promise<Uint8Array> => {
+    first.fetched.push(chunk)
+    return read(chunk) as Promise<Uint8Array>
   }
   await expect(installations.prepare(releases, { ...first.work, fetch })).rejects.toBe(reason)
   const { work, fetched } = workFrom(offered)

@@ -20,7 +20,7 @@ import {
   pictureOf,
   shownFingerprint,
   tiesOf,
-} from './support/door.ts'
+} from './support/gater.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { eventually, hostsOf, isReady, nodesReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'

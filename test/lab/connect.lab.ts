@@ -18,7 +18,7 @@ import { newNetwork, newOperatorKey, writeOperatorKey } from '../../src/client/o
 import type { Background } from '../../src/lab/background.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { configure, order } from './support/door.ts'
+import { configure, order } from './support/gater.ts'
 import type { Laptop } from './support/far-machine.ts'
 import { letIn } from './support/far-machine.ts'
 import { eventually } from './support/kubernetes.ts'

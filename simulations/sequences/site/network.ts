@@ -68,8 +68,8 @@ export class Host implements Network, ChunkExchange {
     if (host) host.#emit({ kind: 'message', from: this.self, message })
   }
 
-  setDoor(door: AccessList): void {
-    if (this.gater.setAccessList(door)) this.#lan.update()
+  setDoor(accessList: AccessList): void {
+    if (this.gater.setAccessList(accessList)) this.#lan.update()
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {

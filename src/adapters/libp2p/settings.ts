@@ -120,7 +120,7 @@ export interface NetworkLimits {
   readonly dialBackIntervalMs: number
   /** A link that neither end has needed for this long is closed. */
   readonly spareAfterMs: number
-  readonly pieces: ChunkLimits
+  readonly chunks: ChunkLimits
 }
 
 export const defaultLimits: NetworkLimits = {
@@ -162,7 +162,7 @@ export const defaultLimits: NetworkLimits = {
   dialBackMs: 3_000,
   dialBackIntervalMs: 300_000,
   spareAfterMs: 60_000,
-  pieces: {
+  chunks: {
     bytesPerSecond: 8 * 1_024 * 1_024,
     clientsMax: 4,
     slotHoldMs: 2_000,

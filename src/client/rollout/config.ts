@@ -34,12 +34,12 @@ export async function applyConfig(
   await key.open(current.operators)
   session.emit({ type: 'config-preview', preview: await previewOf(session, text, current, options) })
   // A configuration has no version of its own, so the time of the request identifies it for people.
-  const { release, pieces } = configRelease(text, new Date().toISOString().slice(0, 19).replace('T', ' '))
+  const { release, chunks } = configRelease(text, new Date().toISOString().slice(0, 19).replace('T', ' '))
   const upload = (): Promise<void> =>
     uploadReleases(
       session,
       { image: null, config: release },
-      { onProgress: () => undefined, read: async (chunk) => pieces.get(chunk)! },
+      { onProgress: () => undefined, read: async (chunk) => chunks.get(chunk)! },
     )
   return rollOut(
     session,

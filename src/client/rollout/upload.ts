@@ -12,7 +12,7 @@ const chunksInFlightMax = 4
 
 interface UploadSource {
   /** Reads a chunk. Throws if their source cannot be read. */
-  readonly read: (piece: Hash) => Promise<Uint8Array>
+  readonly read: (chunk: Hash) => Promise<Uint8Array>
   /** From 0 to 1. */
   readonly onProgress: (share: number) => void
 }
@@ -31,12 +31,12 @@ export async function uploadReleases(
   const silence = setTimeout(() => ending.abort(), silenceMs)
   const inFlight = new Set<Promise<void>>()
   let failure: unknown
-  const send = async (piece: Hash): Promise<void> => {
+  const send = async (chunk: Hash): Promise<void> => {
     try {
       await callRoute(
         socket,
         'POST /v1/releases/{piece}',
-        { piece, bytes: await read(piece) },
+        { piece: chunk, bytes: await read(chunk) },
         { signal: all },
       )
     } catch (error) {

@@ -162,7 +162,7 @@ export interface RolloutStatement extends SettingsRequestBase, RolloutSettings {
  * A node returns its reboot lease: it is healthy, or it rolled back and reports why. It never reboots under this lease
  * again. From level 2 on.
  */
-export interface TurnOverStatement extends StatementBase {
+export interface LeaseOverStatement extends StatementBase {
   readonly kind: 'turn-over'
   readonly turn: number
   /** Empty: the node is healthy. */
@@ -234,7 +234,7 @@ export type Statement =
   | BanStatement
   | AdmitStatement
   | RolloutStatement
-  | TurnOverStatement
+  | LeaseOverStatement
   | ReleaseStatement
 
 /** A statement with its signer: a node id or, for signed requests, the operator's public key in hex. */

@@ -57,7 +57,7 @@ export class RolloutMember {
   /** Number of the last intent that let the system restart. */
   #allowedIn = 0
   /** Since when this node has held a lease that it cannot use. */
-  #heldUp: { readonly turn: number; readonly since: Instant } | undefined
+  #heldUp: { readonly lease: number; readonly since: Instant } | undefined
   /** Consecutive unused leases, and until when it backs off. */
   #unused = { times: 0, backoffUntil: Number.NEGATIVE_INFINITY }
   #nextAt: Instant = Number.POSITIVE_INFINITY
@@ -65,9 +65,9 @@ export class RolloutMember {
 
   constructor(context: NodeContext, parts: ReleasesParts) {
     this.#parts = parts
-    const { turn } = context.init.stored.values
+    const { turn: lease } = context.init.stored.values
     this.#context = context
-    this.#ended = turn === undefined ? undefined : decodeTree(endedCodec, turn)
+    this.#ended = lease === undefined ? undefined : decodeTree(endedCodec, lease)
   }
 
   /** How far the system of this machine is; undefined: it has not said so since the start. */
@@ -103,13 +103,13 @@ export class RolloutMember {
     const rollout = rolloutOf(plan.body)
     if (rollout.serial === 0) return
     const view = membership.view()
-    const turn = rollout.turns.find(({ nodeId }) => nodeId === view.self)?.number
+    const lease = rollout.turns.find(({ nodeId }) => nodeId === view.self)?.number
     const { serial, image, config } = rollout
     this.#ask({
       serial,
       image,
       config,
-      turn: turn !== undefined && this.#mayUse(turn, plan, rollout, view) ? turn : null,
+      turn: lease !== undefined && this.#mayUse(lease, plan, rollout, view) ? lease : null,
       check: this.#checkOf(plan, rollout, view),
       sources: this.#sourcesOf(rollout, view, connectivity.connected),
     })
@@ -119,17 +119,17 @@ export class RolloutMember {
   }
 
   /** Whether this node may reboot now. Returns a finished lease, which is persisted before it is sent. */
-  #mayUse(turn: number, plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
+  #mayUse(lease: number, plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
     const { membership, statements } = this.#parts
-    if (this.#ended?.turn !== turn) {
+    if (this.#ended?.turn !== lease) {
       const canGo = this.#canGo(plan, rollout, view)
       const { phase } = membership.own().record
-      const isLate = this.#isLate(turn, canGo || !isGoing(rollout))
+      const isLate = this.#isLate(lease, canGo || !isGoing(rollout))
       const report = this.#report
       const step = stepWith({ rollout, report, allowedIn: this.#allowedIn, phase, canGo, isLate })
       if (step.kind !== 'over') return step.kind === 'go'
       this.#unused = this.#unusedAfter(isLate && report?.state === 'ready')
-      this.#ended = { turn, fault: step.fault }
+      this.#ended = { turn: lease, fault: step.fault }
       this.#context.outbox.persist({ op: 'put', key: 'turn', value: this.#ended })
     }
     const { fault } = this.#ended
@@ -137,9 +137,9 @@ export class RolloutMember {
       .all()
       .some(
         ({ signer, statement }) =>
-          signer === view.self && statement.kind === 'turn-over' && statement.turn === turn,
+          signer === view.self && statement.kind === 'turn-over' && statement.turn === lease,
       )
-    if (!isPublished) statements.publish({ kind: 'turn-over', turn, fault })
+    if (!isPublished) statements.publish({ kind: 'turn-over', turn: lease, fault })
     return false
   }
 
@@ -161,11 +161,11 @@ export class RolloutMember {
     return serversBefore(view.self, servers, { view, without: rollout.without }).length === 0
   }
 
-  /** Whether this turn could not be used for too long. */
-  #isLate(turn: number, isUsable: boolean): boolean {
+  /** Whether this lease could not be used for too long. */
+  #isLate(lease: number, isUsable: boolean): boolean {
     const { now } = this.#context.moment
     if (isUsable) this.#heldUp = undefined
-    else if (this.#heldUp?.turn !== turn) this.#heldUp = { turn, since: now }
+    else if (this.#heldUp?.lease !== lease) this.#heldUp = { lease, since: now }
     if (this.#heldUp === undefined) return false
     const lateAt = this.#heldUp.since + lateMs
     if (now < lateAt) this.#nextAt = Math.min(this.#nextAt, lateAt)

@@ -227,7 +227,7 @@ export function isPast(statement: Statement, { header, body }: ClusterPlan): boo
 
 /** Whether a node still holds the reboot lease with this number. */
 function hasLease(body: ClusterPlan['body'], number: number): boolean {
-  return rolloutOf(body).turns.some((turn) => turn.number === number)
+  return rolloutOf(body).turns.some((lease) => lease.number === number)
 }
 
 /** Whether this is an `admit` request that its machine already shows. If it counted, nodes would forward it forever. */

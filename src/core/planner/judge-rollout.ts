@@ -78,12 +78,12 @@ function judgeLeases(
   { header, body }: ClusterPlan,
   given: readonly string[],
 ): Violation | undefined {
-  const { turns, isPaused, failures, without, ...settings } = rolloutOf(body)
+  const { turns: leases, isPaused, failures, without, ...settings } = rolloutOf(body)
   const added = changeOf(header)
   if (
     added?.kind === 'add' &&
     !sameData(added, changeOf(parent.header)) &&
-    turns.some(({ nodeId }) => nodeId === added.node)
+    leases.some(({ nodeId }) => nodeId === added.node)
   )
     return violation('TurnOfNewServer', 'a node that is about to reboot cannot become a server')
   if (given.length === 0) return undefined
@@ -91,12 +91,12 @@ function judgeLeases(
     return violation('TurnPhase', 'no node may reboot before the cluster is active')
   if (isPaused || failures.length > 0 || !hasTarget({ ...settings, isPaused, without }))
     return violation('TurnHalted', 'no node may reboot while the rollout is paused or halted')
-  if (turns.length !== new Set(turns.map(({ nodeId }) => nodeId)).size)
+  if (leases.length !== new Set(leases.map(({ nodeId }) => nodeId)).size)
     return violation('TurnTwice', 'a node has two reboot leases')
-  const servers = serversWithLease(turns, body.assignments)
+  const servers = serversWithLease(leases, body.assignments)
   if (servers.length > 1 && servers.some((id) => given.includes(id)))
     return violation('TurnOfServers', 'only one server may reboot at a time')
-  const voters = header.voters.filter((id) => turns.some(({ nodeId }) => nodeId === id))
+  const voters = header.voters.filter((id) => leases.some(({ nodeId }) => nodeId === id))
   if (voters.length > votersAtOnce(header) && voters.some((id) => given.includes(id)))
     return violation('TurnOfVoters', 'a majority of the voters must stay up')
   return undefined

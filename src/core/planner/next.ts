@@ -231,8 +231,8 @@ function sparesOf(
   isAble: (id: NodeId) => boolean,
 ): readonly NodeId[] {
   // A node with a reboot lease may reboot at any moment.
-  const { turns } = rolloutOf(context.plan.body)
-  const isBusy = (id: NodeId): boolean => turns.some(({ nodeId }) => nodeId === id)
+  const { turns: leases } = rolloutOf(context.plan.body)
+  const isBusy = (id: NodeId): boolean => leases.some(({ nodeId }) => nodeId === id)
   const able = assignments.flatMap(({ nodeId: id, role }) =>
     role === 'worker' && !isBusy(id) && context.stable(id) && isAble(id) && !context.foreign(id) ? [id] : [],
   )

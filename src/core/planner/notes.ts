@@ -29,9 +29,9 @@ export type PlanAction =
       readonly isPaused: boolean
     }
   | { readonly code: 'channel-followed'; readonly version: string }
-  | { readonly code: 'turns-over'; readonly nodes: readonly NodeId[] }
-  | { readonly code: 'turn-failed'; readonly node: NodeId; readonly fault: string }
-  | { readonly code: 'turns-given'; readonly nodes: readonly NodeId[] }
+  | { readonly code: 'leases-over'; readonly nodes: readonly NodeId[] }
+  | { readonly code: 'lease-failed'; readonly node: NodeId; readonly fault: string }
+  | { readonly code: 'leases-given'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'granted'; readonly initialiser: NodeId; readonly servers: number }
   | { readonly code: 'grant-revoked'; readonly from: NodeId; readonly initialiser: NodeId }
   | { readonly code: 'nodes-joined'; readonly nodes: readonly NodeId[] }

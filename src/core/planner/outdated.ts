@@ -62,7 +62,7 @@ function reachesWorkers(input: ScheduleInput): boolean {
     !isOutdated(member, rollout)
   return (
     !isChanging &&
-    (wait === undefined || wait.code === 'turns' || wait.code === 'getting') &&
+    (wait === undefined || wait.code === 'leases' || wait.code === 'getting') &&
     view.members.every(({ record }) => shownCheck(record, rollout.since)?.passed !== false) &&
     serversOf(assignments).every(
       ({ nodeId }) => !lacking.includes(nodeId) || isAboutToReport(members.get(nodeId)),

@@ -71,13 +71,13 @@ function actionsOf({ request, release, over = [], given = [] }: RolloutChange): 
     ...(release === undefined
       ? []
       : [{ code: 'channel-followed', version: release.statement.image.version } as const]),
-    ...(well.length === 0 ? [] : [{ code: 'turns-over', nodes: well } as const]),
+    ...(well.length === 0 ? [] : [{ code: 'leases-over', nodes: well } as const]),
     ...over
       .filter(({ statement }) => statement.fault !== '')
       .map(
-        ({ signer, statement }) => ({ code: 'turn-failed', node: signer, fault: statement.fault }) as const,
+        ({ signer, statement }) => ({ code: 'lease-failed', node: signer, fault: statement.fault }) as const,
       ),
-    ...(given.length === 0 ? [] : [{ code: 'turns-given', nodes: given } as const]),
+    ...(given.length === 0 ? [] : [{ code: 'leases-given', nodes: given } as const]),
   ]
 }
 

@@ -43,13 +43,13 @@ export function changedRollout(parent: Rollout, change: RolloutChange): Rollout 
   const without = request === undefined ? before.without : sortedIds(request.statement.without)
   const roles = new Map(assignments.map(({ nodeId, role }) => [nodeId, role]))
   const returned = over.filter(({ signer, statement }) =>
-    before.turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
+    before.turns.some((lease) => lease.nodeId === signer && lease.number === statement.turn),
   )
   const isOver = ({ nodeId }: RebootLease): boolean =>
     returned.some(({ signer }) => signer === nodeId) ||
     !roles.has(nodeId) ||
     (without.includes(nodeId) && roles.get(nodeId) === 'worker')
-  const open = before.turns.filter((turn) => !isOver(turn))
+  const open = before.turns.filter((lease) => !isOver(lease))
   const counts = ({ nodeId }: RolloutFailure): boolean => !without.includes(nodeId)
   const seen = request?.statement.generation ?? -1
   const known = before.failures.filter((one) => one.since > seen && counts(one))
@@ -87,12 +87,12 @@ export function pendingRollout(
 ): Pick<RolloutChange, 'request'> & { readonly over: readonly SignedOf<'turn-over'>[] } {
   if (levelOf(parent.header) === 1) return { over: [] }
   const { operators } = accessOf(parent.body)
-  const { serial, turns } = rolloutOf(parent.body)
+  const { serial, turns: leases } = rolloutOf(parent.body)
   const [request] = statementsOf(statements, 'rollout', parent.header)
     .filter(({ signer, statement }) => operators.includes(signer) && statement.serial > serial)
     .toSorted((a, b) => b.statement.serial - a.statement.serial)
   const over = statementsOf(statements, 'turn-over', parent.header).filter(({ signer, statement }) =>
-    turns.some((turn) => turn.nodeId === signer && turn.number === statement.turn),
+    leases.some((lease) => lease.nodeId === signer && lease.number === statement.turn),
   )
   return { request, over }
 }
@@ -112,11 +112,11 @@ export function pendingRelease(
 
 /** Servers that hold a reboot lease, by the roles in these assignments. */
 export function serversWithLease(
-  turns: readonly RebootLease[],
+  leases: readonly RebootLease[],
   assignments: readonly NodeAssignment[],
 ): readonly NodeId[] {
   return assignments
-    .filter(({ nodeId, role }) => role === 'control-plane' && turns.some((turn) => turn.nodeId === nodeId))
+    .filter(({ nodeId, role }) => role === 'control-plane' && leases.some((lease) => lease.nodeId === nodeId))
     .map(({ nodeId }) => nodeId)
 }
 

@@ -17,7 +17,7 @@ const minutesOfDay = 1_440
 export type RolloutWait =
   | ChannelWait
   /** These nodes are rebooting, or about to. */
-  | { readonly code: 'turns'; readonly nodes: readonly NodeId[] }
+  | { readonly code: 'leases'; readonly nodes: readonly NodeId[] }
   /** These rebooted and did not come back. The release may be the cause. */
   | { readonly code: 'lost'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'paused' | 'not-active' | 'change-open' }
@@ -151,7 +151,7 @@ function nextServer(
   servers: readonly NodeId[],
 ): readonly NodeId[] | RolloutWait {
   const { rollout, view, isChanging } = input
-  if (rollout.turns.length > 0) return { code: 'turns', nodes: rollout.turns.map(({ nodeId }) => nodeId) }
+  if (rollout.turns.length > 0) return { code: 'leases', nodes: rollout.turns.map(({ nodeId }) => nodeId) }
   const ready = lacking.filter((id) => isWaiting(input, id))
   if (ready.length === 0) return missing(input, lacking)
   if (isChanging) return { code: 'change-open' }
@@ -176,13 +176,13 @@ function nextWorkers(
   lacking: readonly NodeId[],
   count: number,
 ): readonly NodeId[] | RolloutWait {
-  const { turns } = input.rollout
-  const room = workersAtOnce(input.rollout.pace, count) - turns.length
-  if (room <= 0) return { code: 'turns', nodes: turns.map(({ nodeId }) => nodeId) }
+  const { turns: leases } = input.rollout
+  const room = workersAtOnce(input.rollout.pace, count) - leases.length
+  if (room <= 0) return { code: 'leases', nodes: leases.map(({ nodeId }) => nodeId) }
   const ready = lacking.filter((id) => isWaiting(input, id)).slice(0, room)
   if (ready.length > 0) return withVoters(input, ready)
-  return turns.length > 0
-    ? { code: 'turns', nodes: turns.map(({ nodeId }) => nodeId) }
+  return leases.length > 0
+    ? { code: 'leases', nodes: leases.map(({ nodeId }) => nodeId) }
     : missing(input, lacking)
 }
 

@@ -93,11 +93,11 @@ export function actionSentence(action: PlanAction): string {
       const what = `The operator requested a rollout of ${action.versions.join(' and ')}`
       return action.isPaused ? `${what} (paused).` : `${what}.`
     }
-    case 'turns-over':
+    case 'leases-over':
       return `The rollout no longer waits for ${named(action.nodes)} to reboot.`
-    case 'turn-failed':
+    case 'lease-failed':
       return `The rollout is halted: ${shortId(action.node)} rolled back: ${action.fault}.`
-    case 'turns-given':
+    case 'leases-given':
       return `${named(action.nodes)} may reboot for the rollout.`
     case 'granted':
       return `${shortId(action.initialiser)} is the first server and creates the cluster (initial servers: ${action.servers}).`

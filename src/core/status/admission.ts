@@ -40,9 +40,9 @@ function expiry({ view, clock }: StatusInput, nodeId: NodeId, shown?: number): s
 
 /** Who may join, and which nodes are pending. */
 export function admission(input: StatusInput): ConditionDraft {
-  const { door } = input
-  const { guests: pending } = door
-  if (door.admission === 'open' && !door.isTurnedAway)
+  const { gater } = input
+  const { guests: pending } = gater
+  if (gater.admission === 'open' && !gater.isTurnedAway)
     return draft('Admission', 'true', 'Open', 'Admission is open: any machine with the token can join.')
   const [first] = pending
   if (first === undefined)
@@ -77,8 +77,8 @@ export function planTrusted({ refusedPlan }: StatusInput): readonly ConditionDra
 }
 
 /** Whether this machine has the token but is not admitted. */
-export function isOutside({ door, plan }: StatusInput): boolean {
-  return door.fault !== undefined || door.isTurnedAway || (plan === undefined && !door.isLetIn)
+export function isOutside({ gater, plan }: StatusInput): boolean {
+  return gater.fault !== undefined || gater.isTurnedAway || (plan === undefined && !gater.isLetIn)
 }
 
 /** The wait of a machine that is not admitted. */
@@ -86,7 +86,7 @@ export function admissionWait(input: StatusInput): readonly WaitingDraft[] {
   const lockout = lockoutOf(input)
   if (lockout !== undefined) return [waitFor('admission', lockout.message)]
   if (!isOutside(input)) return []
-  const { fingerprint, fault = 'no-pass' } = input.door
+  const { fingerprint, fault = 'no-pass' } = input.gater
   const message = `This machine ${pendingReasons[fault]}. Its fingerprint is ${fingerprint}. To admit it, run ${admit(fingerprint)} here or on any cluster node.`
   return [
     waitFor('admission', fault === 'voucher-over' ? `${message} ${expiry(input, input.self)}` : message),

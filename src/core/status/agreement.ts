@@ -22,7 +22,7 @@ const outsideText = 'Settings are not compared until this machine is admitted.'
 function others(input: StatusInput): readonly MemberView[] {
   return missedOrHere(input).filter(
     ({ record, liveness }) =>
-      record.nodeId !== input.self && liveness !== 'left' && !input.door.banned.includes(record.nodeId),
+      record.nodeId !== input.self && liveness !== 'left' && !input.gater.banned.includes(record.nodeId),
   )
 }
 
@@ -111,7 +111,7 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   const older = plan.plan.body.assignments.filter(({ nodeId }) => {
     const facts = members.get(nodeId)?.record.facts
     return (
-      !input.door.banned.includes(nodeId) &&
+      !input.gater.banned.includes(nodeId) &&
       (facts === undefined || announced(facts.version).level < levelMax)
     )
   })

@@ -53,7 +53,7 @@ function confirmations(input: StatusInput): readonly WaitingDraft[] {
   const name = namesOf(input)
   return input.following.map(({ clusterId, generation, have, need, missing }) => {
     const silent = missing.map(name)
-    const unproven = input.door.guests.filter(({ nodeId }) => missing.includes(nodeId))
+    const unproven = input.gater.guests.filter(({ nodeId }) => missing.includes(nodeId))
     const cause =
       unproven.length === 0
         ? `no answer from ${listed(silent)}.`

@@ -47,7 +47,7 @@ function countMembers(input: StatusInput): NodeStatus['members'] {
   const present = missedOrHere(input)
   const placed = input.plan?.plan.body.assignments.map(({ nodeId }) => nodeId) ?? []
   const known = new Set([...placed, ...present.map(({ record }) => record.nodeId)])
-  for (const id of input.door.banned) if (id !== input.self) known.delete(id)
+  for (const id of input.gater.banned) if (id !== input.self) known.delete(id)
   const alive = present.filter(({ record, liveness }) => record.nodeId === input.self || liveness === 'alive')
   return { known: known.size, alive: alive.length }
 }

@@ -120,7 +120,7 @@ function identityTrusted({ quarantine }: StatusInput): ConditionDraft {
 function peersFound(input: StatusInput): ConditionDraft {
   const { connected, linkUp, view } = input
   const others = missedOrHere(input).filter(
-    ({ record }) => record.nodeId !== input.self && !input.door.banned.includes(record.nodeId),
+    ({ record }) => record.nodeId !== input.self && !input.gater.banned.includes(record.nodeId),
   )
   const known = others.length
   const lockout = lockoutOf(input)
@@ -193,7 +193,7 @@ function foundNobody({ plan, namedPeers = [], publicDht }: StatusInput, known: n
  * The refused peers, without false alarms. A node that expects another identity at our address (after a reinstall)
  * hangs up like one with another token. Refusing a banned node is no fault either.
  */
-function refusedPeers({ refused, view, door, connected }: StatusInput): StatusInput['refused'] {
+function refusedPeers({ refused, view, gater, connected }: StatusInput): StatusInput['refused'] {
   const hostOf = (address: string): string => multiaddrHost(address)?.split('%')[0] ?? address
   const here = new Set(
     view.members.flatMap(({ record, liveness }) =>
@@ -206,7 +206,7 @@ function refusedPeers({ refused, view, door, connected }: StatusInput): StatusIn
   return refused.filter((one) =>
     one.peer === undefined
       ? one.code !== 'ForeignNetwork' || !here.has(hostOf(one.address))
-      : !isAboutSelf(one) && !door.banned.includes(one.peer) && !isAdmitted(one.peer, one.code),
+      : !isAboutSelf(one) && !gater.banned.includes(one.peer) && !isAdmitted(one.peer, one.code),
   )
 }
 
@@ -249,7 +249,7 @@ function chartered(input: StatusInput): ConditionDraft {
   const lockout = lockoutOf(input)
   if (lockout !== undefined) return { ...lockout, type: 'Chartered' }
   // A cluster has answered, so nothing that would block a bootstrap matters here.
-  if (input.door.isTurnedAway)
+  if (input.gater.isTurnedAway)
     return draft('Chartered', 'false', 'Waiting', 'A cluster exists, and has not admitted this machine yet.')
   const crowd = tooMany(input)
   if (crowd !== undefined) return crowd

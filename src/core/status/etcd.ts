@@ -139,7 +139,7 @@ export function etcdRedundant(input: StatusInput): ConditionDraft {
     const message = `A control plane of ${counted(servers.length, 'server')} cannot tolerate a failure; the spec asks for ${body.spec.controlPlane}.`
     return draft('EtcdRedundant', 'unknown', 'FewServers', message)
   }
-  const isOnlyBanned = away.every(({ nodeId }) => input.door.banned.includes(nodeId))
+  const isOnlyBanned = away.every(({ nodeId }) => input.gater.banned.includes(nodeId))
   const outgoing = away.map(({ nodeId }) => nodeId)
   const promotion =
     sparesIn(view, plan.plan, outgoing).length > 0

@@ -22,8 +22,14 @@ const tokenRotated = draft(
 /**
  * Why the cluster refuses this node; undefined if it does not. One peer's refusal does not outweigh live connections.
  */
-export function lockoutOf({ self, door, refused, plan, connected }: StatusInput): ConditionDraft | undefined {
-  if (door.banned.includes(self)) return banned
+export function lockoutOf({
+  self,
+  gater,
+  refused,
+  plan,
+  connected,
+}: StatusInput): ConditionDraft | undefined {
+  if (gater.banned.includes(self)) return banned
   const members = plan?.plan.body.assignments.map(({ nodeId }) => nodeId) ?? []
   // Nodes that were banned together still reach each other.
   const refusers = refused.filter(isAboutSelf)

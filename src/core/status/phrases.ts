@@ -9,9 +9,9 @@ import { lockoutOf } from './lockout.ts'
 import type { StatusInput } from './types.ts'
 
 /** The other nodes of the plan, without banned ones: those stay in it until the voters can replace them. */
-export function otherNodes({ plan, self, door }: StatusInput): readonly NodeAssignment[] {
+export function otherNodes({ plan, self, gater }: StatusInput): readonly NodeAssignment[] {
   const assignments = plan?.plan.body.assignments ?? []
-  return assignments.filter(({ nodeId }) => nodeId !== self && !door.banned.includes(nodeId))
+  return assignments.filter(({ nodeId }) => nodeId !== self && !gater.banned.includes(nodeId))
 }
 
 /** Whether the plan has other nodes, and none of them is reachable. */
@@ -29,7 +29,7 @@ export function lostMajorityHint(input: StatusInput): string {
   const lockout = lockoutOf(input)
   if (lockout !== undefined) return lockout.hint
   const voters = input.plan?.plan.header.voters ?? []
-  const left = voters.filter((id) => !input.door.banned.includes(id))
+  const left = voters.filter((id) => !input.gater.banned.includes(id))
   if (left.length < Math.min(voters.length, majorityOf(voters.length))) return bannedHint
   return isIsolated(input) ? cutOffHint : lostHint
 }

@@ -43,7 +43,7 @@ export function machineOf(
   const member = membersById(view).get(nodeId)
   const shown = member && shownRelease(member.record, rollout.serial)
   const failure = rollout.failures.find((one) => one.nodeId === nodeId)
-  const hasLease = rollout.turns.some((turn) => turn.nodeId === nodeId)
+  const hasLease = rollout.turns.some((lease) => lease.nodeId === nodeId)
   const progress = ((): RolloutProgress => {
     if (failure !== undefined) return 'refused'
     if (shown?.state === 'done' || shown?.state === 'foreign') return shown.state

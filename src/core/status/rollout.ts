@@ -88,7 +88,7 @@ function withoutStop(text: string): string {
 /** The status of a rollout that is halted or finished; undefined while it can still make progress. */
 function ended(context: RolloutContext): Summary | undefined {
   const { rollout, machines, lacking, name, what } = context
-  const { failures, turns } = rollout
+  const { failures, turns: leases } = rollout
   if (failures.length > 0) {
     const faults = failures.map(({ nodeId, fault }) => `${name(nodeId)}: ${withoutStop(fault)}`)
     return {
@@ -100,7 +100,7 @@ function ended(context: RolloutContext): Summary | undefined {
   }
   const isStuck = ({ nodeId, progress }: RolloutMachine): boolean =>
     !lacking.includes(nodeId) || ['off', 'unable', 'refused'].includes(progress)
-  if (turns.length > 0 || !machines.every(isStuck)) return undefined
+  if (leases.length > 0 || !machines.every(isStuck)) return undefined
   const unable = machines.filter(({ progress }) => progress === 'unable' || progress === 'refused')
   const off = namesWith(context, 'off')
   const leftOut = namesWith(context, 'left-out')
@@ -170,7 +170,7 @@ interface Until {
 function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
   const { name } = context
   switch (wait.code) {
-    case 'turns': {
+    case 'leases': {
       const have = wait.nodes.length === 1 ? 'has' : 'have'
       const text = `until ${listed(wait.nodes.map(name))} ${have} rebooted`
       return { reason: 'Restarting', text, isCalm: true }

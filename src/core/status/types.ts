@@ -126,7 +126,7 @@ export interface StatusInput {
   readonly discoveryAt: Instant | undefined
   readonly fork: OtherCluster | undefined
   /** Who may join. */
-  readonly door: AdmissionView
+  readonly gater: AdmissionView
   readonly refusedPlan: RefusedPlan | undefined
   readonly overlay: OverlayState | undefined
   readonly k3s: K3sObservation | undefined

@@ -10,7 +10,7 @@ import type { FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
 
-const pieceBytes = 1_024 * 1_024
+const partBytes = 1_024 * 1_024
 const toolTimeoutMs = 5 * 60_000
 
 /**
@@ -85,10 +85,10 @@ async function imageOf(
   const { size } = await stat(path)
   const end = isFrontOnly ? await endOfContent(path, size) : size
   return {
-    async *pieces() {
+    async *parts() {
       await using file = await open(path, 'r')
-      for (let offset = 0; offset < end; offset += pieceBytes) {
-        const bytes = Buffer.alloc(Math.min(pieceBytes, end - offset))
+      for (let offset = 0; offset < end; offset += partBytes) {
+        const bytes = Buffer.alloc(Math.min(partBytes, end - offset))
         await file.read(bytes, 0, bytes.length, offset)
         yield { offset, bytes }
       }
@@ -99,13 +99,13 @@ async function imageOf(
 
 async function endOfContent(path: string, size: number): Promise<number> {
   await using file = await open(path, 'r')
-  const zeros = Buffer.alloc(pieceBytes)
-  const bytes = Buffer.alloc(pieceBytes)
-  for (let offset = Math.floor((size - 1) / pieceBytes) * pieceBytes; offset >= 0; offset -= pieceBytes) {
-    const { bytesRead } = await file.read(bytes, 0, pieceBytes, offset)
+  const zeros = Buffer.alloc(partBytes)
+  const bytes = Buffer.alloc(partBytes)
+  for (let offset = Math.floor((size - 1) / partBytes) * partBytes; offset >= 0; offset -= partBytes) {
+    const { bytesRead } = await file.read(bytes, 0, partBytes, offset)
     if (!bytes.subarray(0, bytesRead).equals(zeros.subarray(0, bytesRead)))
       // The last file may end with zeros.
-      return Math.min(size, offset + 2 * pieceBytes)
+      return Math.min(size, offset + 2 * partBytes)
   }
   return 0
 }

@@ -10,7 +10,7 @@ const idleMs = 10_000
 
 interface Opened {
   readonly machine: OpenedMachine
-  readonly pieces: ChunkStore
+  readonly chunks: ChunkStore
 }
 
 /** The chunks of a machine that runs, for other machines. */
@@ -32,7 +32,7 @@ export class ChunkSource {
     this.#readers += 1
     this.#opened ??= this.#open()
     try {
-      return await (await this.#opened).pieces.read(chunk)
+      return await (await this.#opened).chunks.read(chunk)
     } catch (error) {
       // The disk may be another one the next time.
       this.#close()
@@ -46,7 +46,7 @@ export class ChunkSource {
 
   async #open(): Promise<Opened> {
     const machine = await openInstalled(this.#installer, this.#root, 'read')
-    return { machine, pieces: await chunksOf(machine, this.#root) }
+    return { machine, chunks: await chunksOf(machine, this.#root) }
   }
 
   #close(): void {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { freshEntryName } from '../model/entry-name.ts'
-import type { EncodedGpt, GptPiece } from '../model/gpt.ts'
+import type { EncodedGpt, GptExtent } from '../model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
 import {
   configPaths,
@@ -296,7 +296,7 @@ class Installation {
       drain,
     )
     for (const { partition, image } of this.#built) {
-      for await (const { offset, bytes } of image.pieces()) {
+      for await (const { offset, bytes } of image.parts()) {
         const read = await disk.read(partition.offset + offset, bytes.byteLength)
         if (!Buffer.from(read).equals(bytes)) {
           throw new MusterError('ERR_IMAGE_DAMAGED', {
@@ -313,7 +313,7 @@ class Installation {
   async #writeTable(): Promise<void> {
     const { disk } = this.#components
     const { backupEntries, backupHeader, protectiveMbr, primaryEntries, primaryHeader } = this.#table
-    const batches: readonly (readonly GptPiece[])[] = [
+    const batches: readonly (readonly GptExtent[])[] = [
       [backupEntries, backupHeader],
       [protectiveMbr, primaryEntries],
       [primaryHeader],
@@ -360,7 +360,7 @@ class Installation {
     moved: (bytes: number) => void,
   ): Promise<void> {
     this.#built.push({ partition, image })
-    for await (const { offset, bytes } of image.pieces()) {
+    for await (const { offset, bytes } of image.parts()) {
       await this.#components.disk.write(partition.offset + offset, bytes)
       moved(bytes.byteLength)
     }

@@ -33,10 +33,10 @@ async function writeOnMachine(
   const opened = await openInstalled(installer, root, 'write')
   const machine = { ...opened, disk: throttledDisk(opened.disk) }
   try {
-    const pieces = await chunksOf(machine, root)
-    await pieces.keepOnly([release.pieces])
+    const chunks = await chunksOf(machine, root)
+    await chunks.keepOnly([release.pieces])
     await writeRelease(machine, release, work, {
-      pieces,
+      chunks,
       verify: await installer.readKeys([join(root, systemPaths.imageKeys)]),
       boot: machine.running.boot,
       architecture: architectureOfMachine(),

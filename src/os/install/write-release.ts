@@ -13,7 +13,7 @@ import { stepsToPrepare } from './prepare-image.ts'
 
 /** What `writeRelease` needs to know. */
 export interface WriteReleaseInit extends Omit<PrepareInit, 'force'> {
-  readonly pieces: Pick<ChunkStore, 'open'>
+  readonly chunks: Pick<ChunkStore, 'open'>
   readonly verify: VerifySignature
 }
 
@@ -25,9 +25,9 @@ export async function writeRelease(
   components: InstalledComponents,
   release: Release,
   { fetch, onProgress, signal }: PrepareWork,
-  { pieces, verify, ...init }: WriteReleaseInit,
+  { chunks, verify, ...init }: WriteReleaseInit,
 ): Promise<void> {
-  const source = await pieces.open(release, { fetch, signal })
+  const source = await chunks.open(release, { fetch, signal })
   try {
     const image = await openImage(source, verify)
     const { imageId, files } = image.manifest

@@ -12,11 +12,11 @@ import { MusterError } from '../../errors/index.ts'
 //
 //   agent ── release ─▶ writer
 //         ◀── wanted ──
-//         ── piece ───▶         … until `done` or `failed`
+//         ── chunk ───▶         … until `done` or `failed`
 
 type ToWriter =
   | { readonly kind: 'release'; readonly release: Release }
-  | { readonly kind: 'piece'; readonly id: Hash; readonly bytes: Uint8Array }
+  | { readonly kind: 'chunk'; readonly id: Hash; readonly bytes: Uint8Array }
   | { readonly kind: 'lacking'; readonly id: Hash; readonly reason: string }
 
 type FromWriter =
@@ -49,11 +49,11 @@ export async function writeInChild(
   signal.addEventListener('abort', kill)
   let end: Extract<FromWriter, { kind: 'done' | 'failed' }> | undefined
   const answer = async (id: Hash): Promise<void> => {
-    const piece = await fetch(id).then(
-      (bytes): ToWriter => ({ kind: 'piece', id, bytes }),
+    const chunk = await fetch(id).then(
+      (bytes): ToWriter => ({ kind: 'chunk', id, bytes }),
       (error: unknown): ToWriter => ({ kind: 'lacking', id, reason: textOf(error) }),
     )
-    sendToWriter(child, piece)
+    sendToWriter(child, chunk)
   }
   child.on('message', (message: FromWriter) => {
     if (message.kind === 'wanted') void answer(message.id)
@@ -91,7 +91,7 @@ export async function serveWriter(
     if (message.kind === 'release') return begun.resolve(message.release)
     const want = wanted.get(message.id)
     wanted.delete(message.id)
-    if (message.kind === 'piece') want?.resolve(message.bytes)
+    if (message.kind === 'chunk') want?.resolve(message.bytes)
     else want?.reject(new Error(message.reason))
   })
   const fetch = (id: Hash): Promise<Uint8Array> => {

@@ -18,19 +18,19 @@ export interface Gpt {
   readonly partitions: readonly GptPartition[]
 }
 
-/** Where a piece of the table is, and its bytes. */
-export interface GptPiece {
+/** Where a part of the table is, and its bytes. */
+export interface GptExtent {
   readonly offset: number
   readonly bytes: Uint8Array
 }
 
-/** The table as pieces, in the order of writing. With the primary header, the disk counts as installed. */
+/** The table as parts, in the order of writing. With the primary header, the disk counts as installed. */
 export interface EncodedGpt {
-  readonly backupEntries: GptPiece
-  readonly backupHeader: GptPiece
-  readonly protectiveMbr: GptPiece
-  readonly primaryEntries: GptPiece
-  readonly primaryHeader: GptPiece
+  readonly backupEntries: GptExtent
+  readonly backupHeader: GptExtent
+  readonly protectiveMbr: GptExtent
+  readonly primaryEntries: GptExtent
+  readonly primaryHeader: GptExtent
 }
 
 /** Size of a disk and of its sectors, in bytes. */
@@ -83,7 +83,7 @@ export function encodeGpt(gpt: Gpt, disk: DiskGeometry): EncodedGpt {
     return sector
   }
   const backupEntriesLba = lastLba - entrySectors(disk)
-  const at = (lba: number, bytes: Uint8Array): GptPiece => ({ offset: lba * sectorBytes, bytes })
+  const at = (lba: number, bytes: Uint8Array): GptExtent => ({ offset: lba * sectorBytes, bytes })
   return {
     backupEntries: at(backupEntriesLba, entries),
     backupHeader: at(lastLba, header(lastLba, 1, backupEntriesLba)),

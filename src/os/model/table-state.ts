@@ -1,4 +1,4 @@
-import type { DiskGeometry, Gpt, GptPiece } from './gpt.ts'
+import type { DiskGeometry, Gpt, GptExtent } from './gpt.ts'
 import { decodeGpt, encodeGpt, isProtectiveMbr } from './gpt.ts'
 
 // Who owns a disk, according to its partition table. The copy at its end can survive when another system takes the
@@ -14,7 +14,7 @@ export type FoundTable =
    * Parts of the beginning are missing, and nothing else is in their place, as after a power loss. `missing` completes
    * the table: write each batch, and sync it before the next.
    */
-  | { readonly kind: 'cut'; readonly table: Gpt; readonly missing: readonly (readonly GptPiece[])[] }
+  | { readonly kind: 'cut'; readonly table: Gpt; readonly missing: readonly (readonly GptExtent[])[] }
   /** A copy can be read, but the beginning holds something else: another system has taken the disk. */
   | { readonly kind: 'stale'; readonly table: Gpt }
 
@@ -41,17 +41,17 @@ export function findTable({ primary, backup }: TableBytes, disk: DiskGeometry): 
   // A readable first copy is not rewritten: other partitioning tools write parts of it differently.
   const batches = first === undefined ? [[protectiveMbr, primaryEntries], [primaryHeader]] : [[protectiveMbr]]
   const missing = batches.map((batch) =>
-    batch.filter((piece) => comparePiece(primary, piece, sectorBytes) !== 'whole'),
+    batch.filter((part) => compareExtent(primary, part, sectorBytes) !== 'whole'),
   )
-  const isForeign = missing.flat().some((piece) => comparePiece(primary, piece, sectorBytes) === 'foreign')
+  const isForeign = missing.flat().some((part) => compareExtent(primary, part, sectorBytes) === 'foreign')
   if (isForeign) return { kind: 'stale', table }
   return { kind: 'cut', table, missing: missing.filter((batch) => batch.length > 0) }
 }
 
-/** What is in the place of a piece: the piece, part of it with zeroes where sectors are missing, or something else. */
-function comparePiece(
+/** What is in the place of an extent: the extent, part of it with zeroes where sectors are missing, or something else. */
+function compareExtent(
   disk: Uint8Array,
-  { offset, bytes }: GptPiece,
+  { offset, bytes }: GptExtent,
   sectorBytes: number,
 ): 'whole' | 'unwritten' | 'foreign' {
   let state: 'whole' | 'unwritten' = 'whole'

@@ -67,7 +67,7 @@ async function manifestOfRollout(root: string, imageId: string): Promise<SignedM
   const kept = new KeptChunks(join(root, systemPaths.config, configPaths.releases))
   for (const { files } of (await kept.lists()).values()) {
     const read = async (name: string): Promise<Uint8Array | undefined> => {
-      const chunk = files.find((file) => file.name === name)?.pieces[0]
+      const chunk = files.find((file) => file.name === name)?.chunks[0]
       return chunk && kept.read(chunk.id)
     }
     const [bytes, signature] = [await read(imageFiles.manifest), await read(imageFiles.signature)]

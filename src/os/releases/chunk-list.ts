@@ -22,7 +22,7 @@ export interface Chunk {
 /** A file of a release. Its chunks, one behind the other, are its bytes. */
 export interface ChunkFile {
   readonly name: string
-  readonly pieces: readonly Chunk[]
+  readonly chunks: readonly Chunk[]
 }
 
 export interface ChunkList {
@@ -63,7 +63,7 @@ const codec = struct({
 export function encodeChunkList({ files }: ChunkList): Uint8Array {
   const encoded = encodeCanonical({
     format: 'muster pieces 1',
-    files: files.map(({ name, pieces }) => ({ name, pieces: encodeRows(pieces) })),
+    files: files.map(({ name, chunks }) => ({ name, pieces: encodeRows(chunks) })),
   })
   if (encoded.byteLength > chunkBytesMax) throw new CodecError('', `at most ${chunkBytesMax} bytes`)
   return encoded
@@ -75,18 +75,18 @@ export function decodeChunkList(encoded: Uint8Array): ChunkList {
   const { files } = decodeStrict(codec, encoded)
   if (new Set(files.map(({ name }) => name)).size < files.length)
     throw new CodecError('.files', 'each file once')
-  return { files }
+  return { files: files.map(({ name, pieces }) => ({ name, chunks: pieces })) }
 }
 
-function encodeRows(pieces: readonly Chunk[]): Uint8Array {
-  const out = Buffer.alloc(pieces.length * rowBytes)
-  for (const [index, { id, bytes: size }] of pieces.entries()) {
+function encodeRows(chunks: readonly Chunk[]): Uint8Array {
+  const out = Buffer.alloc(chunks.length * rowBytes)
+  for (const [index, { id, bytes: size }] of chunks.entries()) {
     out.write(id, index * rowBytes, 'hex')
     out.writeUInt32BE(size, index * rowBytes + hashBytes)
   }
   return out
 }
 
-export function bytesOfFile({ pieces }: ChunkFile): number {
-  return pieces.reduce((sum, chunk) => sum + chunk.bytes, 0)
+export function bytesOfFile({ chunks }: ChunkFile): number {
+  return chunks.reduce((sum, chunk) => sum + chunk.bytes, 0)
 }

@@ -17,7 +17,7 @@ export interface ChunkStoreInit {
 /** How a machine gets what it does not have. */
 export interface ChunkWork {
   /** Rejects when no peer has the chunk, or when `signal` ends the work. */
-  readonly fetch: (piece: Hash) => Promise<Uint8Array>
+  readonly fetch: (chunk: Hash) => Promise<Uint8Array>
   readonly signal: AbortSignal
 }
 
@@ -27,13 +27,13 @@ export interface OfferedImage {
   /** The list of its chunks, encoded: the chunk that `release.pieces` names. */
   readonly list: Uint8Array
   /** A chunk, or the list; undefined: it is not in this image. */
-  read(piece: Hash): Promise<Uint8Array | undefined>
+  read(chunk: Hash): Promise<Uint8Array | undefined>
 }
 
 /** The chunks on one machine. What it reads is checked, so that slots may be written and entries renamed meanwhile. */
 export interface ChunkStore {
   /** Serves peers a chunk of the running image, of a staged one, or of a partly written one. */
-  read(piece: Hash): Promise<Uint8Array | undefined>
+  read(chunk: Hash): Promise<Uint8Array | undefined>
   /**
    * Opens a release as a source of files: what this machine has is read here, the rest is fetched. Also keeps what no slot
    * will hold (the list, the manifest, its signature), so that this node can serve peers immediately and an interrupted

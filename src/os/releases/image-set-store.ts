@@ -71,7 +71,7 @@ export class ImageSetStore {
       const list = images[other].pieces
       const { files } = decodeChunkList(await this.#provide(list, work))
       wanted.add(list)
-      for (const { id } of files.flatMap(({ pieces }) => pieces)) wanted.add(id)
+      for (const { id } of files.flatMap(({ chunks }) => chunks)) wanted.add(id)
     }
     await this.#keepOnly(wanted)
     let done = 0

@@ -21,7 +21,7 @@ export class KeptChunks {
     return (await this.#readFile(id, id)) ?? this.#readFile(`${id}${listEnding}`, id)
   }
 
-  async add(id: Hash, bytes: Uint8Array, kind: 'piece' | 'list'): Promise<void> {
+  async add(id: Hash, bytes: Uint8Array, kind: 'chunk' | 'list'): Promise<void> {
     if ((await this.read(id)) !== undefined) return
     await writeDurably(join(this.#directory, kind === 'list' ? `${id}${listEnding}` : id), bytes, 0o600)
   }
@@ -48,7 +48,7 @@ export class KeptChunks {
     const kept = new Set(
       ids.flatMap((id) => [
         `${id}${listEnding}`,
-        ...(lists.get(id)?.files ?? []).flatMap(({ pieces }) => pieces.map((chunk) => chunk.id)),
+        ...(lists.get(id)?.files ?? []).flatMap(({ chunks }) => chunks.map((chunk) => chunk.id)),
       ]),
     )
     for (const name of await namesIn(this.#directory))

@@ -85,8 +85,8 @@ class MachineChunks implements ChunkStore {
         source: 'the release',
         detail: 'its small files are too large',
       })
-    for (const chunk of files.flatMap(({ pieces }) => pieces))
-      await this.#kept.add(chunk.id, await this.#get(chunk.id, work), 'piece')
+    for (const chunk of files.flatMap(({ chunks }) => chunks))
+      await this.#kept.add(chunk.id, await this.#get(chunk.id, work), 'chunk')
     await this.#kept.add(id, encoded, 'list')
     return list
   }
@@ -110,11 +110,11 @@ interface ChunkPart {
 
 /** The chunks of a part of a file. */
 function partsOf(
-  { pieces }: ChunkFile,
+  { chunks }: ChunkFile,
   part: DiskRegion = { offset: 0, bytes: Number.MAX_SAFE_INTEGER },
 ): readonly ChunkPart[] {
   let offset = 0
-  return pieces.flatMap((chunk) => {
+  return chunks.flatMap((chunk) => {
     const from = Math.max(0, part.offset - offset)
     const to = Math.min(chunk.bytes, part.offset + part.bytes - offset)
     offset += chunk.bytes

@@ -41,16 +41,16 @@ export async function offerFiles(
   const files: ChunkFile[] = []
   const places = new Map<Hash, { readonly file: OfferedFile; readonly part: DiskRegion }>()
   for (const file of offered) {
-    const pieces: Chunk[] = []
+    const chunks: Chunk[] = []
     let offset = 0
     for await (const chunk of pipe(file.open(), cut(sizesFor(bytes)))) {
       const id = idOf(chunk)
       const part = { offset, bytes: chunk.byteLength }
-      pieces.push({ id, bytes: part.bytes })
+      chunks.push({ id, bytes: part.bytes })
       if (!places.has(id)) places.set(id, { file, part })
       offset += part.bytes
     }
-    files.push({ name: file.name, pieces })
+    files.push({ name: file.name, chunks })
   }
   const list = encodeChunkList({ files })
   const release = { ...about, pieces: idOf(list), bytes }

@@ -27,9 +27,9 @@ export class SourceChunks {
 
   constructor(source: Pick<ImageSource, 'open'>, { files }: ChunkList) {
     this.#source = source
-    this.#places = files.flatMap(({ name, pieces }) => {
+    this.#places = files.flatMap(({ name, chunks }) => {
       let end = 0
-      return pieces.map((chunk) => ({ ...chunk, file: name, offset: (end += chunk.bytes) - chunk.bytes }))
+      return chunks.map((chunk) => ({ ...chunk, file: name, offset: (end += chunk.bytes) - chunk.bytes }))
     })
     this.#indexOf = new Map(this.#places.map(({ id }, index) => [id, index]))
   }

@@ -58,7 +58,7 @@ export class WrittenChunks {
     const [running] = this.#slots
     for (const list of lists) {
       const root = list.files.find(({ name }) => name === imageFiles.root)
-      const last = root?.pieces.at(-1)
+      const last = root?.chunks.at(-1)
       if (root === undefined || last === undefined) continue
       const offset = bytesOfFile(root) - last.bytes
       for await (const bytes of this.#readSpot({ slot: running, offset, bytes: last.bytes }))
@@ -87,8 +87,8 @@ export class WrittenChunks {
     )
     this.#found = {
       files: [
-        { name: imageFiles.root, pieces: root },
-        { name: imageFiles.installed, pieces: installed },
+        { name: imageFiles.root, chunks: root },
+        { name: imageFiles.installed, chunks: installed },
       ],
     }
     this.#index = undefined
@@ -128,9 +128,9 @@ export class WrittenChunks {
   async #findSpots(): Promise<ReadonlyMap<Hash, readonly ChunkLocation[]>> {
     const spots = new Map<Hash, ChunkLocation[]>()
     const add = (list: ChunkList, slot: SlotName): void => {
-      for (const { name, pieces } of list.files) {
+      for (const { name, chunks } of list.files) {
         let offset = 0
-        for (const { id, bytes } of isWritten(name) ? pieces : []) {
+        for (const { id, bytes } of isWritten(name) ? chunks : []) {
           const spot = { slot: name === imageFiles.root ? slot : undefined, offset, bytes }
           spots.set(id, [...(spots.get(id) ?? []), spot])
           offset += bytes
@@ -159,8 +159,8 @@ async function cutWhole(
       yield await read(at, Math.min(scanBytes, fileBytes - at))
     }
   }
-  const pieces: Chunk[] = []
+  const chunks: Chunk[] = []
   for await (const chunk of pipe(whole(), cut(sizes)))
-    pieces.push({ id: idOf(chunk), bytes: chunk.byteLength })
-  return pieces
+    chunks.push({ id: idOf(chunk), bytes: chunk.byteLength })
+  return chunks
 }

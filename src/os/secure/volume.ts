@@ -13,9 +13,9 @@ export interface Volume {
 /** The bytes of a partition: the header, and behind it a file system as dm-crypt would have written it. */
 export function encryptedImage({ key, header }: Volume, plain?: FileSystemImage): FileSystemImage {
   return {
-    async *pieces() {
+    async *parts() {
       yield { offset: 0, bytes: header }
-      for await (const { offset, bytes } of plain?.pieces() ?? [])
+      for await (const { offset, bytes } of plain?.parts() ?? [])
         yield { offset: luksHeaderBytes + offset, bytes: encrypt(key, offset, bytes) }
     },
     close: async () => plain?.close(),

@@ -19,7 +19,7 @@ export const configBytesMax: number = mediaConfigBytes
 /** A configuration as a release, and all of its chunks. */
 export interface ConfigRelease {
   readonly release: Release
-  readonly pieces: ReadonlyMap<Hash, Uint8Array>
+  readonly chunks: ReadonlyMap<Hash, Uint8Array>
 }
 
 /** @param version for display: when its rollout began */
@@ -27,13 +27,13 @@ export function configRelease(text: string, version: string): ConfigRelease {
   const content = Buffer.from(siteText(text))
   const id = digest(content)
   const list = encodeChunkList({
-    files: [{ name: fileName, pieces: [{ id, bytes: content.length }] }],
+    files: [{ name: fileName, chunks: [{ id, bytes: content.length }] }],
   })
-  const pieces = digest(list)
+  const listId = digest(list)
   return {
-    release: { id, version, pieces, bytes: content.length, k3sVersion: '' },
-    pieces: new Map([
-      [pieces, list],
+    release: { id, version, pieces: listId, bytes: content.length, k3sVersion: '' },
+    chunks: new Map([
+      [listId, list],
       [id, content],
     ]),
   }
@@ -57,7 +57,7 @@ export async function readConfigChunk(
   chunk: Hash,
 ): Promise<Uint8Array | undefined> {
   for (const text of await site.texts()) {
-    const found = configRelease(text, '').pieces.get(chunk)
+    const found = configRelease(text, '').chunks.get(chunk)
     if (found !== undefined) return found
   }
   return undefined
@@ -65,7 +65,7 @@ export async function readConfigChunk(
 
 function onlyChunk(list: Uint8Array): { readonly id: Hash } {
   try {
-    const [chunk, ...others] = decodeChunkList(list).files.flatMap(({ pieces }) => pieces)
+    const [chunk, ...others] = decodeChunkList(list).files.flatMap(({ chunks }) => chunks)
     if (chunk !== undefined && others.length === 0) return chunk
   } catch (error) {
     if (!(error instanceof CodecError)) throw error

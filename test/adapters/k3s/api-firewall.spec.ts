@@ -36,26 +36,26 @@ afterEach(() => {
 })
 
 it('is read once in fifteen seconds, and anew after it was set', async () => {
-  const door = new ApiFirewall({ exec, from: undefined, watch })
-  expect(await door.read()).toBe('')
-  await door.set(all)
-  expect(await door.read()).toBe(accessKeyOf(all))
-  expect(await door.read()).toBe(accessKeyOf(all))
+  const apiFirewall = new ApiFirewall({ exec, from: undefined, watch })
+  expect(await apiFirewall.read()).toBe('')
+  await apiFirewall.set(all)
+  expect(await apiFirewall.read()).toBe(accessKeyOf(all))
+  expect(await apiFirewall.read()).toBe(accessKeyOf(all))
   expect(reads).toBe(2)
   // Somebody flushed the firewall.
   rule = ''
   vi.advanceTimersByTime(14_000)
-  expect(await door.read()).toBe(accessKeyOf(all))
+  expect(await apiFirewall.read()).toBe(accessKeyOf(all))
   vi.advanceTimersByTime(1_000)
-  expect(await door.read()).toBe('')
+  expect(await apiFirewall.read()).toBe('')
 })
 
 it('does not remember what was read while it was set', async () => {
-  const door = new ApiFirewall({ exec, from: undefined, watch })
+  const apiFirewall = new ApiFirewall({ exec, from: undefined, watch })
   meanwhile = async () => {
     meanwhile = async () => undefined
-    await door.set(team)
+    await apiFirewall.set(team)
   }
-  expect(await door.read()).toBe('')
-  expect(await door.read()).toBe(accessKeyOf(team))
+  expect(await apiFirewall.read()).toBe('')
+  expect(await apiFirewall.read()).toBe(accessKeyOf(team))
 })

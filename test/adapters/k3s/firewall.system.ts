@@ -186,14 +186,14 @@ describe.skipIf(!mayRun)(`the guard${mayRun ? '' : ' (NOT RUN: needs root, nft a
         }
       },
     }
-    const door = new ApiFirewall({ exec, from: [], watch: new FirewallWatch(services, directory) })
+    const apiFirewall = new ApiFirewall({ exec, from: [], watch: new FirewallWatch(services, directory) })
     try {
-      await door.set(ruleOf('all'))
+      await apiFirewall.set(ruleOf('all'))
       run('ip', 'netns', 'exec', inside, 'nft', 'flush', 'ruleset')
       await vi.waitFor(() => expect(reaches('10.9.0.3', 6443)).toBe(false), 10_000 * timeFactor)
       expect(await readAccess(exec, [])).toBe(accessKeyOf(ruleOf('all')))
     } finally {
-      await door.set(undefined)
+      await apiFirewall.set(undefined)
       rmSync(directory, { recursive: true })
     }
     await new Promise((resolve) => setTimeout(resolve, 500))

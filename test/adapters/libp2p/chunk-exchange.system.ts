@@ -1,4 +1,4 @@
-// Proves the promises of port PieceExchange on the fake in one process and on real hosts in a network namespace.
+// Proves the promises of port ChunkExchange on the fake in one process and on real hosts in a network namespace.
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
@@ -7,7 +7,7 @@ import { canNetns, createNetLab } from '../../support/netns.ts'
 
 const child = fileURLToPath(new URL('chunks-child.ts', import.meta.url))
 
-describe('the exchange of pieces in memory', () => {
+describe('the exchange of chunks in memory', () => {
   it.each(chunkExchangeSuite)('$name', async ({ run }) => {
     const medium = new MemoryChunks()
     const start = async (
@@ -16,7 +16,7 @@ describe('the exchange of pieces in memory', () => {
     ): ReturnType<Parameters<typeof run>[0]['start']> => {
       const ids = Array.from({ length: count }, (_, index) => `machine-${index}`)
       medium.members = new Set(ids.slice(0, count - strangers))
-      return ids.map((id) => ({ id, pieces: medium.join(id) }))
+      return ids.map((id) => ({ id, chunks: medium.join(id) }))
     }
     await expect(run({ start })).resolves.toBeUndefined()
   })
@@ -24,7 +24,7 @@ describe('the exchange of pieces in memory', () => {
 
 describe.skipIf(!canNetns)('real hosts (skipped without root and network namespaces)', () => {
   it('keep every promise', async () => {
-    const lab = await createNetLab('muster-pieces', [{ ipv4: '10.9.0.1/24' }])
+    const lab = await createNetLab('muster-chunks', [{ ipv4: '10.9.0.1/24' }])
     try {
       const suite = lab.host(0).node(child)
       await suite.until('the end of the suite', (line) => (line as { done?: boolean }).done, 60_000)

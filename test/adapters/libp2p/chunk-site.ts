@@ -1,4 +1,4 @@
-// Real hosts in one process, for the tests of the exchange of pieces.
+// Real hosts in one process, for the tests of the exchange of chunks.
 import { setTimeout as pause } from 'node:timers/promises'
 import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
 import { defaultLimits } from '../../../src/adapters/libp2p/settings.ts'
@@ -12,7 +12,7 @@ export type RealNetwork = Awaited<ReturnType<typeof createNetwork>>
 export async function startSite(
   count: number,
   strangers: number,
-  pieces: Partial<typeof defaultLimits.pieces>,
+  chunks: Partial<typeof defaultLimits.chunks>,
 ): Promise<readonly RealNetwork[]> {
   const networks: RealNetwork[] = []
   for (let node = 0; node < count; node++) {
@@ -28,7 +28,7 @@ export async function startSite(
           remembered: [],
           discovery: { mdns: false, beacon: true, dht: false },
           protocolVersion: 1,
-          limits: { pieces: { ...defaultLimits.pieces, ...pieces } },
+          limits: { chunks: { ...defaultLimits.chunks, ...chunks } },
         },
       ),
     )

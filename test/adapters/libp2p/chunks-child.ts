@@ -1,4 +1,4 @@
-// Runs the suite of port PieceExchange on real hosts, all in the network namespace it was started in, and prints one JSON
+// Runs the suite of port ChunkExchange on real hosts, all in the network namespace it was started in, and prints one JSON
 // line a case. The child of chunk-exchange.system.ts.
 import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts'
 import type { RealNetwork } from './chunk-site.ts'
@@ -11,7 +11,7 @@ for (const { name, run } of chunkExchangeSuite) {
     await run({
       async start(machines, strangers) {
         site = await startSite(machines, strangers, { clientsMax: 2, slotHoldMs: 500, waitMs: 800 })
-        return site.map(({ self: id, chunks: pieces }) => ({ id, pieces }))
+        return site.map(({ self: id, chunks }) => ({ id, chunks }))
       },
     })
   } catch (error) {

@@ -15,10 +15,10 @@ import { onePass } from '../../support/controllers.ts'
 
 const { token } = newNetwork({ name: 'test' })
 const textOf = (level: string): string => `muster: {token: ${token}, log_level: ${level}}\n`
-const { release, pieces } = configRelease(textOf('debug'), 'today')
+const { release, chunks } = configRelease(textOf('debug'), 'today')
 const releases = { image: null, config: release }
 const work: PrepareWork = {
-  fetch: async (piece) => pieces.get(piece)!,
+  fetch: async (chunk) => chunks.get(chunk)!,
   onProgress: () => undefined,
   signal: new AbortController().signal,
 }
@@ -107,7 +107,7 @@ it('leaves images to others, and says so when it has the configuration', async (
 it('refuses one that would give the agent another identity', async () => {
   const { site } = await start()
   const other = configRelease(textOf('info, state_directory: /other'), 'today')
-  await expect(site.prepare(other.release, other.pieces.get(other.release.id)!)).rejects.toMatchObject({
+  await expect(site.prepare(other.release, other.chunks.get(other.release.id)!)).rejects.toMatchObject({
     details: { detail: expect.stringContaining('lose the identity') as string },
   })
 })

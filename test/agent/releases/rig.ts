@@ -30,12 +30,12 @@ export const intent: SystemIntent = {
   check: null,
   sources: ['m1', 'm2'],
 }
-const pieceCount = 20
+const chunkCount = 20
 
 /** What outlives a process: the disk of a machine. */
 export interface Disk {
-  /** Pieces of each release. */
-  readonly pieces: Map<string, number>
+  /** Chunks of each release. */
+  readonly chunks: Map<string, number>
   readonly prepared: Set<string>
   runs: string
   isProven: boolean
@@ -43,7 +43,7 @@ export interface Disk {
 }
 
 export const newDisk = (): Disk => ({
-  pieces: new Map(),
+  chunks: new Map(),
   prepared: new Set(),
   runs: 'old',
   isProven: true,
@@ -60,8 +60,8 @@ export class Rig implements Installations, ChunkExchange {
   readonly reports: SystemReport[] = []
   readonly fetched: string[] = []
   readonly commands: string[] = []
-  /** Pieces that the other machines have, by machine. */
-  sites: Readonly<Record<string, number | 'busy' | 'silent'>> = { m1: pieceCount, m2: pieceCount }
+  /** Chunks that the other machines have, by machine. */
+  sites: Readonly<Record<string, number | 'busy' | 'silent'>> = { m1: chunkCount, m2: chunkCount }
   fault: Error | undefined
   restartFault: Error | undefined
   /** The cluster has no backup from before the rollout yet. */
@@ -143,12 +143,12 @@ export class Rig implements Installations, ChunkExchange {
     if (this.fault !== undefined) throw this.fault
     // There is one free slot.
     this.disk.prepared.clear()
-    for (let piece = this.disk.pieces.get(id) ?? 0; piece < pieceCount; piece++) {
-      await work.fetch(`${piece}`)
+    for (let chunk = this.disk.chunks.get(id) ?? 0; chunk < chunkCount; chunk++) {
+      await work.fetch(`${chunk}`)
       await this.time.sleep(200, work.signal)
       work.signal.throwIfAborted()
-      this.disk.pieces.set(id, piece + 1)
-      work.onProgress((piece + 1) / pieceCount)
+      this.disk.chunks.set(id, chunk + 1)
+      work.onProgress((chunk + 1) / chunkCount)
     }
     this.disk.prepared.add(id)
   }
@@ -171,12 +171,12 @@ export class Rig implements Installations, ChunkExchange {
     // Nobody asks.
   }
 
-  async fetch(from: string, piece: string): Promise<Uint8Array | 'absent' | 'busy'> {
+  async fetch(from: string, chunk: string): Promise<Uint8Array | 'absent' | 'busy'> {
     await this.time.sleep(50)
     const has = this.sites[from] ?? 0
     if (has === 'silent') throw new Error('no answer')
     if (has === 'busy') return 'busy'
-    if (Number(piece) >= has) return 'absent'
+    if (Number(chunk) >= has) return 'absent'
     this.fetched.push(from)
     return Uint8Array.of(1)
   }

@@ -9,14 +9,14 @@ import { ahead } from '../../../src/os/releases/ahead.ts'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
-const pieceCount = 200
-const pieceMs = 50
+const chunkCount = 200
+const chunkMs = 50
 /** What it takes to send a release once. */
-const copyMs = pieceCount * pieceMs
+const copyMs = chunkCount * chunkMs
 
-const pieces = new Map(
-  Array.from({ length: pieceCount }, (_, index) => {
-    const bytes = Buffer.from(`piece ${index}`)
+const chunks = new Map(
+  Array.from({ length: chunkCount }, (_, index) => {
+    const bytes = Buffer.from(`chunk ${index}`)
     return [createHash('sha256').update(bytes).digest('hex'), bytes] as const
   }),
 )
@@ -29,7 +29,7 @@ class Site {
   readonly slow = new Set<string>()
   readonly medium = new MemoryChunks({
     time: this.time,
-    pieceMs: (id) => (this.slow.has(id) ? 20 * pieceMs : pieceMs),
+    chunkMs: (id) => (this.slow.has(id) ? 20 * chunkMs : chunkMs),
   })
   readonly ids: readonly string[]
   /** When each machine had everything. */
@@ -38,32 +38,32 @@ class Site {
   constructor(machines: number) {
     this.ids = Array.from({ length: machines }, (_, index) => `machine-${(index * 7 + 3) % machines}`)
     this.medium.members = new Set(this.ids)
-    this.medium.join(this.ids[0]!).serve(async (piece) => pieces.get(piece))
+    this.medium.join(this.ids[0]!).serve(async (chunk) => chunks.get(chunk))
   }
 
-  /** A machine begins to get the release. It has some pieces already. */
+  /** A machine begins to get the release. It has some chunks already. */
   async get(id: string, startMs: number, own = 0): Promise<void> {
     const exchange = this.medium.join(id)
-    const written = new Map([...pieces].slice(0, own))
+    const written = new Map([...chunks].slice(0, own))
     const sources = (): readonly string[] =>
       inRow(
         this.ids.filter((each) => this.medium.find(each) !== undefined),
         id,
       )
     const fetcher = new ChunkFetcher({ chunks: exchange, sources, time: this.time })
-    exchange.serve(async (piece) => written.get(piece) ?? fetcher.find(piece))
+    exchange.serve(async (chunk) => written.get(chunk) ?? fetcher.find(chunk))
     await this.time.sleep(startMs)
-    const get = async (piece: string): Promise<readonly [string, Uint8Array]> => {
-      const bytes = written.get(piece) ?? (await fetcher.fetch(piece, signal))
-      return [piece, bytes]
+    const get = async (chunk: string): Promise<readonly [string, Uint8Array]> => {
+      const bytes = written.get(chunk) ?? (await fetcher.fetch(chunk, signal))
+      return [chunk, bytes]
     }
-    for await (const [piece, bytes] of pipe([...pieces.keys()], ahead(8, get)))
-      written.set(piece, Buffer.from(bytes))
+    for await (const [chunk, bytes] of pipe([...chunks.keys()], ahead(8, get)))
+      written.set(chunk, Buffer.from(bytes))
     this.doneAt.set(id, this.time.now())
   }
 
   get copies(): number {
-    return (this.medium.sent.get(this.ids[0]!) ?? 0) / pieceCount
+    return (this.medium.sent.get(this.ids[0]!) ?? 0) / chunkCount
   }
 
   get lastMs(): number {
@@ -98,7 +98,7 @@ describe('a release', () => {
   it('comes to a machine that is ahead of the others, and to one that was off', async () => {
     const site = new Site(10)
     const [ahead, late, ...others] = site.ids.slice(1)
-    void site.get(ahead!, 0, pieceCount / 2)
+    void site.get(ahead!, 0, chunkCount / 2)
     for (const id of others) void site.get(id, 0)
     void site.get(late!, 5 * copyMs)
     await site.time.pass(10 * copyMs)

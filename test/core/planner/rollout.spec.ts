@@ -93,7 +93,7 @@ function readySite(count: number, change: Partial<RolloutSettings> = {}): Upgrad
   return site
 }
 
-describe('turns', () => {
+describe('leases', () => {
   it('go to the servers one by one, then to the workers, and end with everybody upgraded', () => {
     const site = readySite(6)
     const order: NodeId[] = []
@@ -177,7 +177,7 @@ describe('turns', () => {
     site.set(first, { liveness: 'dead', since: site.now })
     site.settle()
     expect(site.turns).toEqual([first])
-    expect(site.wait).toEqual({ code: 'turns', nodes: [first] })
+    expect(site.wait).toEqual({ code: 'leases', nodes: [first] })
     site.now += defaultSpec.timers.deadAfterMs
     expect(site.wait).toEqual({ code: 'lost', nodes: [first] })
   })
@@ -191,7 +191,7 @@ describe('turns', () => {
     site.now = 0
     site.settle()
     expect(site.turns).toEqual([first])
-    expect(site.wait).toEqual({ code: 'turns', nodes: [first] })
+    expect(site.wait).toEqual({ code: 'leases', nodes: [first] })
   })
 
   it('do not come to other workers when one is lost, although more may restart at once', () => {

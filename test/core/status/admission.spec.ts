@@ -28,8 +28,8 @@ it.each([
   ['has the token alone', { ...closed, admission: 'open', isTurnedAway: true }, 'is not admitted'],
   ['waits for its founding', { ...closed, isLetIn: false }, 'is not admitted'],
   ['is one too many', { ...closed, fault: 'voucher-full' }, 'has a voucher that is used up'],
-] as const)('a machine that %s names the order that lets it in, and nothing else', (_, door, fault) => {
-  const input = inputOf(running(), { door, plan: undefined, clusterObstacle: undefined })
+] as const)('a machine that %s names the order that lets it in, and nothing else', (_, gater, fault) => {
+  const input = inputOf(running(), { gater, plan: undefined, clusterObstacle: undefined })
   const status = statusOf(input)
   const message = `This machine ${fault}. Its fingerprint is ${fingerprint}. To admit it, run \`muster admit ${fingerprint} --key FILE\` here or on any cluster node.`
   expect(status.waiting).toMatchObject([{ for: 'admission', message }])
@@ -55,12 +55,12 @@ it('an admitted machine whose file has only the token disagrees with nobody', ()
 })
 
 it('a member says who waits outside, what to compare, and what to do about strangers', () => {
-  const one = inputOf(running(), { door: { ...closed, guests: [first('edge7', '1-2')] } })
+  const one = inputOf(running(), { gater: { ...closed, guests: [first('edge7', '1-2')] } })
   expect(why(statusOf(one), one.now)).toEqual([
     'Admission: edge7 is not admitted. If its console shows fingerprint 1-2, admit it with `muster admit 1-2 --key FILE`. If you do not recognise the machine, your token has leaked: run `muster token rotate`.',
   ])
   const pending = [first('edge7', '1-2'), { ...first('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
-  const two = inputOf(running(), { door: { ...closed, guests: pending }, clock: 200_000 })
+  const two = inputOf(running(), { gater: { ...closed, guests: pending }, clock: 200_000 })
   expect(why(statusOf(two), two.now)[0]).toMatch(
     /^Admission: 2 nodes are pending admission: edge7 \(1-2\), \w+ \(3-4\)\. Compare each fingerprint/,
   )
@@ -68,20 +68,20 @@ it('a member says who waits outside, what to compare, and what to do about stran
 })
 
 it('a node that got a plan before admission closed says that it is not admitted', () => {
-  const input = inputOf(running(), { door: { ...closed, admission: 'open', isTurnedAway: true } })
+  const input = inputOf(running(), { gater: { ...closed, admission: 'open', isTurnedAway: true } })
   expect(statusOf(input).waiting).toMatchObject([{ for: 'admission' }])
 })
 
 it('a new node says that the voters answer without a join ticket from its key', () => {
   const following = [{ clusterId: 'c'.repeat(32), generation: 9, have: [], need: 1, missing: [node(7)] }]
-  const door = { ...closed, guests: [first('edge-7', fingerprint)] }
-  const [wait] = statusOf(inputOf(running(), { door, following, plan: undefined })).waiting
+  const gater = { ...closed, guests: [first('edge-7', fingerprint)] }
+  const [wait] = statusOf(inputOf(running(), { gater, following, plan: undefined })).waiting
   expect(wait?.message).toContain('edge-7 answered, but without a join ticket')
 })
 
 it('a machine that a cluster has not admitted does not report that there are too many for a bootstrap', () => {
-  const door = { ...closed, isTurnedAway: true }
+  const gater = { ...closed, isTurnedAway: true }
   const bootstrap = { mode: 'expect', expect: 1 } as const
-  const input = inputOf(running(), { door, bootstrap, identitiesSeen: 3, plan: undefined })
+  const input = inputOf(running(), { gater, bootstrap, identitiesSeen: 3, plan: undefined })
   expect(why(statusOf(input), input.now)).toEqual([expect.stringContaining('muster admit')])
 })

@@ -16,7 +16,7 @@ function afterBan(...banned: readonly string[]): StatusInput {
   for (const id of banned) site.set(id, { liveness: 'dead' })
   const input = inputOf(site, { refused: banned.map((id) => refusal(id, 'NotAdmitted')) })
   const connected = input.connected.filter((id) => !banned.includes(id))
-  return { ...input, connected, door: { ...input.door, banned } }
+  return { ...input, connected, gater: { ...input.gater, banned } }
 }
 
 it('the members miss no banned node, and only ask for another server', () => {
@@ -62,7 +62,7 @@ it('a removed node that is not admitted again misses no voters: they only send i
   const site = running(3)
   for (const index of [1, 2, 3]) site.set(node(index), { liveness: 'dead' })
   const input = inputOf(site, { self: node(9) })
-  expect(tell({ ...input, door: { ...input.door, fault: 'used-before' } })).toMatch(
+  expect(tell({ ...input, gater: { ...input.gater, fault: 'used-before' } })).toMatch(
     /^This machine was removed from the cluster[^\n]*$/,
   )
 })

@@ -76,7 +76,7 @@ export function inputOf(site: Site, change: Partial<StatusInput> = {}): StatusIn
     voteCheck: undefined,
     discoveryAt: undefined,
     fork: undefined,
-    door: {
+    gater: {
       admission: 'open',
       fingerprint: '0123-4567-89ab-cdef',
       guests: [],

@@ -7,7 +7,7 @@ import type { Lab } from '../../../src/lab/lab.ts'
 import { runInside } from '../../../src/lab/namespaces.ts'
 import { hostOf } from '../../../src/lab/state.ts'
 import { imageFiles, netbootFile, systemPaths } from '../../../src/os/model/layout.ts'
-import { order } from '../support/door.ts'
+import { order } from '../support/gater.ts'
 
 /**
  * A node serves the image that it runs, and the site's configuration, inside a signed window. The lab's switch is the new

@@ -1,4 +1,4 @@
-// A program for tests: an agent that has a release written, and never gets a piece.
+// A program for tests: an agent that has a release written, and never gets a chunk.
 import { fileURLToPath } from 'node:url'
 import { writeInChild } from '../../../src/os/install/writer-process.ts'
 

@@ -1,4 +1,4 @@
-// Proves that a configuration travels in pieces that any machine which has it hands on, and that the next boot tries it
+// Proves that a configuration travels in chunks that any machine which has it hands on, and that the next boot tries it
 // with the image that it starts.
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
@@ -12,7 +12,7 @@ import { MemoryTextFile } from '../../../src/testing/memory-boot-entries.ts'
 
 const path = '/config/cloud-config/20_medium.yaml'
 const textOf = (command: string): string => `muster: {token_file: /a}\nruncmd: [${command}]\n`
-const { release, pieces } = configRelease(textOf('wanted'), 'today')
+const { release, chunks } = configRelease(textOf('wanted'), 'today')
 const digest = (bytes: Uint8Array): Hash => createHash('sha256').update(bytes).digest('hex')
 
 function machine(nextImage = 'a') {
@@ -33,7 +33,7 @@ const work = (fetch: PrepareWork['fetch']): PrepareWork => ({
   onProgress: () => undefined,
   signal: new AbortController().signal,
 })
-const fromOperator = work(async (piece) => pieces.get(piece)!)
+const fromOperator = work(async (chunk) => chunks.get(chunk)!)
 
 it('goes from one machine to the next, and is tried with the image that starts', async () => {
   const [first, second] = [machine(), machine('b')]
@@ -41,7 +41,7 @@ it('goes from one machine to the next, and is tried with the image that starts',
   await first.part.prepare(release, fromOperator)
   await second.part.prepare(
     release,
-    work(async (piece) => (await first.part.readChunk(piece))!),
+    work(async (chunk) => (await first.part.readChunk(chunk))!),
   )
   expect(await second.part.look(release)).toMatchObject({ state: 'ready' })
   await second.part.start(release)
@@ -54,7 +54,7 @@ it('goes from one machine to the next, and is tried with the image that starts',
   await second.site.conclude({ end: 'good', awaited: '' })
   expect(await second.part.look(release)).toMatchObject({ state: 'done' })
   expect(await second.part.isOnTrial()).toBe(false)
-  expect(await second.part.readChunk(release.pieces)).toEqual(pieces.get(release.pieces))
+  expect(await second.part.readChunk(release.pieces)).toEqual(chunks.get(release.pieces))
   expect(await second.part.readChunk('0'.repeat(64))).toBeUndefined()
 })
 
@@ -68,18 +68,18 @@ it('is not tried where no image would start', async () => {
 const other = configRelease(textOf('other'), '')
 
 it.each<readonly [string, Uint8Array]>([
-  ['another one', other.pieces.get(other.release.pieces)!],
+  ['another one', other.chunks.get(other.release.pieces)!],
   ['no list', Buffer.from('muster')],
   ['no file', encodeChunkList({ files: [] })],
   [
     'two files',
     encodeChunkList({
-      files: ['a', 'b'].map((name) => ({ name, pieces: [{ id: release.id, bytes: 1 }] })),
+      files: ['a', 'b'].map((name) => ({ name, chunks: [{ id: release.id, bytes: 1 }] })),
     }),
   ],
 ])('refuses what is no configuration: %s', async (_, list) => {
-  const fetch = work(async (piece) =>
-    piece === digest(list) ? list : (pieces.get(piece) ?? other.pieces.get(piece))!,
+  const fetch = work(async (chunk) =>
+    chunk === digest(list) ? list : (chunks.get(chunk) ?? other.chunks.get(chunk))!,
   )
   const { part } = machine()
   await expect(part.prepare({ ...release, pieces: digest(list) }, fetch)).rejects.toMatchObject({

@@ -39,8 +39,8 @@ const missing = ['mkfs.vfat', 'mcopy', 'mke2fs'].filter((tool) => spawnSync('whi
 if (missing.length > 0) process.stderr.write(`SKIPPED: real file systems need ${missing.join(', ')}\n`)
 
 describe.skipIf(missing.length > 0)(`the real tools${skipNote(missing.join(', '))}`, () => {
-  /** The first piece of a file system of this type for such a disk. */
-  const firstPiece = async (type: 'ext4' | 'vfat', sectorBytes: number, bytes: number): Promise<Buffer> => {
+  /** The first part of a file system of this type for such a disk. */
+  const firstPart = async (type: 'ext4' | 'vfat', sectorBytes: number, bytes: number): Promise<Buffer> => {
     const file = async function* (): AsyncGenerator<Uint8Array> {
       yield Buffer.from('content')
     }
@@ -52,7 +52,7 @@ describe.skipIf(missing.length > 0)(`the real tools${skipNote(missing.join(', ')
       files: [{ path: 'a/b', mode: 0o600, content: file }],
     })
     try {
-      for await (const piece of built.pieces()) return Buffer.from(piece.bytes)
+      for await (const part of built.parts()) return Buffer.from(part.bytes)
       throw new Error('it is empty')
     } finally {
       await built.close()
@@ -60,7 +60,7 @@ describe.skipIf(missing.length > 0)(`the real tools${skipNote(missing.join(', ')
   }
 
   it.each([512, 4_096])('make a FAT32 of sectors of %i bytes', async (sectorBytes) => {
-    const boot = await firstPiece('vfat', sectorBytes, 512 * mebibyte)
+    const boot = await firstPart('vfat', sectorBytes, 512 * mebibyte)
     expect(boot.readUInt16LE(11)).toBe(sectorBytes)
     expect(boot.toString('latin1', 82, 90)).toBe('FAT32   ')
   })
@@ -68,7 +68,7 @@ describe.skipIf(missing.length > 0)(`the real tools${skipNote(missing.join(', ')
   it('make a small ext4 of blocks no smaller than the sectors', async () => {
     // The superblock lies at byte 1024; its field at 24 is the block size, as a power of two above 1024.
     const blockBytes = async (sectorBytes: number): Promise<number> =>
-      1_024 << (await firstPiece('ext4', sectorBytes, 64 * mebibyte)).readUInt32LE(1_024 + 24)
+      1_024 << (await firstPart('ext4', sectorBytes, 64 * mebibyte)).readUInt32LE(1_024 + 24)
     expect(await blockBytes(4_096)).toBe(4_096)
     expect(await blockBytes(512)).toBeGreaterThanOrEqual(1_024)
   })

@@ -52,7 +52,7 @@ function partOf(
     open: async () => ({ ...machine.installed, running, close: async () => undefined }),
     write: (release, how) =>
       writeRelease(machine.installed, release, how, {
-        pieces: { open: async () => sourceOf(image) },
+        chunks: { open: async () => sourceOf(image) },
         verify: verifySignature,
         boot,
         architecture: 'x86_64',

@@ -1,4 +1,4 @@
-// A program for tests: a writer that says who it is, asks for a piece, and waits for it.
+// A program for tests: a writer that says who it is, asks for a chunk, and waits for it.
 import { writeFileSync } from 'node:fs'
 import { serveWriter } from '../../../src/os/install/writer-process.ts'
 

@@ -35,8 +35,8 @@ describe('the partition table', () => {
       const path = join(directory, 'disk')
       const file = openSync(path, 'w')
       ftruncateSync(file, geometry.sizeBytes)
-      const { diskId, ...pieces } = tableOf(geometry)
-      for (const { offset, bytes } of Object.values(pieces)) writeSync(file, bytes, 0, bytes.length, offset)
+      const { diskId, ...parts } = tableOf(geometry)
+      for (const { offset, bytes } of Object.values(parts)) writeSync(file, bytes, 0, bytes.length, offset)
       closeSync(file)
       const read = spawnSync('sfdisk', ['--json', path], {
         encoding: 'utf8',
@@ -82,13 +82,13 @@ describe('the partition table', () => {
     const table = tableOf(disk)
     const { primary, backup } = tableRegions(disk)
     const within = (
-      piece: { offset: number; bytes: Uint8Array },
+      part: { offset: number; bytes: Uint8Array },
       region: { offset: number; bytes: number },
     ): boolean =>
-      piece.offset >= region.offset && piece.offset + piece.bytes.length <= region.offset + region.bytes
-    for (const piece of [table.protectiveMbr, table.primaryHeader, table.primaryEntries])
-      expect(within(piece, primary)).toBe(true)
-    for (const piece of [table.backupHeader, table.backupEntries]) expect(within(piece, backup)).toBe(true)
+      part.offset >= region.offset && part.offset + part.bytes.length <= region.offset + region.bytes
+    for (const part of [table.protectiveMbr, table.primaryHeader, table.primaryEntries])
+      expect(within(part, primary)).toBe(true)
+    for (const part of [table.backupHeader, table.backupEntries]) expect(within(part, backup)).toBe(true)
     expect(backup.offset + backup.bytes).toBe(disk.sizeBytes)
     expect(primaryTable(disk).header.offset).toBe(table.primaryHeader.offset)
   })

@@ -253,12 +253,12 @@ describe('a rollout', () => {
     writeLabImage(join(root, 'image'), { version: '1', faults: {} })
     await pushImage({ root, source: `dir:${root}/image`, destination: name, key: labSigningKey })
     const published = await openPublishedImage(name, [imageKeyPem, labImageKey], { root })
-    const { pieces } = decodeChunkList((await published.read(published.image.pieces))!).files.at(-1)!
+    const { chunks } = decodeChunkList((await published.read(published.image.pieces))!).files.at(-1)!
     registry.requests.length = 0
-    expect(await published.read(pieces[0]!.id)).toHaveLength(pieces[0]!.bytes)
-    expect(registry.requests.map(({ headers }) => headers.range)).toEqual([`bytes=0-${pieces[0]!.bytes - 1}`])
-    await Promise.all(pieces.slice(1).map(({ id }) => published.read(id)))
-    expect(pieces.length).toBeGreaterThan(40)
+    expect(await published.read(chunks[0]!.id)).toHaveLength(chunks[0]!.bytes)
+    expect(registry.requests.map(({ headers }) => headers.range)).toEqual([`bytes=0-${chunks[0]!.bytes - 1}`])
+    await Promise.all(chunks.slice(1).map(({ id }) => published.read(id)))
+    expect(chunks.length).toBeGreaterThan(40)
     expect(registry.requests.length).toBeLessThan(8)
     await published.close()
   })
@@ -271,7 +271,7 @@ describe('a rollout', () => {
     changeByte(one)
     const published = await openPublishedImage(name, [imageKeyPem], { root })
     const { files } = decodeChunkList((await published.read(published.image.pieces))!)
-    const chunk = files.find((file) => file.name === 'root.img')!.pieces[0]!
+    const chunk = files.find((file) => file.name === 'root.img')!.chunks[0]!
     await expect(published.read(chunk.id)).rejects.toMatchObject({ code: 'ERR_IMAGE_DAMAGED' })
     await published.close()
   })

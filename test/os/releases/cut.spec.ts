@@ -1,4 +1,4 @@
-// Proves that files that are alike have the same pieces, whatever was inserted, and however their bytes arrive.
+// Proves that files that are alike have the same chunks, whatever was inserted, and however their bytes arrive.
 import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { expect, it } from 'vitest'
@@ -18,34 +18,34 @@ async function* arriving(bytes: Uint8Array, atOnce: number): AsyncGenerator<Uint
 
 const sizes = sizesFor(0)
 
-async function piecesOf(bytes: Uint8Array, atOnce = 2 ** 20): Promise<readonly Uint8Array[]> {
-  const pieces: Uint8Array[] = []
-  for await (const piece of pipe(arriving(bytes, atOnce), cut(sizes))) pieces.push(piece)
-  return pieces
+async function chunksOf(bytes: Uint8Array, atOnce = 2 ** 20): Promise<readonly Uint8Array[]> {
+  const chunks: Uint8Array[] = []
+  for await (const chunk of pipe(arriving(bytes, atOnce), cut(sizes))) chunks.push(chunk)
+  return chunks
 }
 
-it('cuts a file at the same places however it arrives, into pieces of bounded size', async () => {
+it('cuts a file at the same places however it arrives, into chunks of bounded size', async () => {
   const file = noise('a file', 6_000_000)
-  const pieces = await piecesOf(file)
-  expect(Buffer.concat(pieces).equals(file)).toBe(true)
-  for (const { length } of pieces.slice(0, -1)) {
+  const chunks = await chunksOf(file)
+  expect(Buffer.concat(chunks).equals(file)).toBe(true)
+  for (const { length } of chunks.slice(0, -1)) {
     expect(length).toBeGreaterThan(sizes.min)
     expect(length).toBeLessThanOrEqual(sizes.max)
   }
-  expect(6_000_000 / pieces.length / sizes.average).toBeGreaterThan(0.7)
-  expect(6_000_000 / pieces.length / sizes.average).toBeLessThan(1.4)
-  expect((await piecesOf(file, 7_777)).map(idOf)).toEqual(pieces.map(idOf))
+  expect(6_000_000 / chunks.length / sizes.average).toBeGreaterThan(0.7)
+  expect(6_000_000 / chunks.length / sizes.average).toBeLessThan(1.4)
+  expect((await chunksOf(file, 7_777)).map(idOf)).toEqual(chunks.map(idOf))
 })
 
-it('finds the same pieces again behind something that was inserted', async () => {
+it('finds the same chunks again behind something that was inserted', async () => {
   const file = noise('a file', 6_000_000)
   const longer = Buffer.concat([file.subarray(0, 2_000_000), noise('news', 1_001), file.subarray(2_000_000)])
-  const known = new Set((await piecesOf(file)).map(idOf))
-  const news = (await piecesOf(longer)).filter((piece) => !known.has(idOf(piece)))
+  const known = new Set((await chunksOf(file)).map(idOf))
+  const news = (await chunksOf(longer)).filter((chunk) => !known.has(idOf(chunk)))
   expect(news.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(2 * sizes.max)
 })
 
-it('takes larger pieces for an image whose list would be too long', async () => {
+it('takes larger chunks for an image whose list would be too long', async () => {
   expect(sizesFor(600e6)).toEqual(sizesFor(0))
   for (const bytes of [1e9, 5e9, 50e9, 500e9]) {
     const { average, max } = sizesFor(bytes)
@@ -61,7 +61,7 @@ it('does not hand out a file that has changed since it was offered', async () =>
   const about = { id: 'a0'.repeat(32), version: '1', k3sVersion: '' }
   const { release, list, read } = await offerFiles(about, [{ name: 'a', bytes: file.length, open }])
   expect(release).toEqual({ ...about, bytes: 100_000, pieces: idOf(list) })
-  const [first] = await piecesOf(file)
+  const [first] = await chunksOf(file)
   expect(idOf((await read(idOf(first!)))!)).toBe(idOf(first!))
   expect(await read(idOf(noise('other', 10)))).toBeUndefined()
   file = noise('another file', 100_000)

@@ -25,7 +25,7 @@ const offerOf = (architecture: Architecture, version?: string) =>
 const [amd64, arm64] = [await offerOf('x86_64'), await offerOf('aarch64')]
 const set = offerSet({ x86_64: amd64, aarch64: arm64 })
 const chunksOf = ({ list }: typeof arm64): string[] =>
-  decodeChunkList(list).files.flatMap(({ pieces }) => pieces.map(({ id }) => id))
+  decodeChunkList(list).files.flatMap(({ chunks }) => chunks.map(({ id }) => id))
 const { signal } = new AbortController()
 
 let root = ''

@@ -1,4 +1,4 @@
-// Proves that a machine upgrades from pieces, fetches only those that it does not have, goes on after a power cut, and
+// Proves that a machine upgrades from chunks, fetches only those that it does not have, goes on after a power cut, and
 // serves the others what it has got so far.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -24,7 +24,7 @@ const two = fakeImage({ version: '2', blocks: 120, commonBlocks: 80 })
 
 let directory = ''
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'muster-pieces-'))
+  directory = mkdtempSync(join(tmpdir(), 'muster-chunks-'))
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
@@ -40,14 +40,14 @@ async function storeOf(machine: MemoryMachine, boot: BootFacts): Promise<ChunkSt
   return createChunkStore({ disk, entries, places, state, directory })
 }
 
-/** Upgrades to what is offered. Returns the pieces that it fetched. */
+/** Upgrades to what is offered. Returns the chunks that it fetched. */
 async function upgrade(machine: MemoryMachine, { release, read }: OfferedImage): Promise<readonly Hash[]> {
   const fetched: Hash[] = []
   const boot = bootOf(one, 'a')
   const store = await storeOf(machine, boot)
-  const fetch = async (piece: Hash): Promise<Uint8Array> => {
-    fetched.push(piece)
-    return (await read(piece))!
+  const fetch = async (chunk: Hash): Promise<Uint8Array> => {
+    fetched.push(chunk)
+    return (await read(chunk))!
   }
   const source = await store.open(release, { fetch, signal: new AbortController().signal })
   const init = {
@@ -68,22 +68,22 @@ async function upgrade(machine: MemoryMachine, { release, read }: OfferedImage):
 }
 
 const offer = (): Promise<OfferedImage> => offerImage(sourceOf(two), verifySignature)
-const piecesOf = ({ list }: OfferedImage): readonly Hash[] => [
-  ...new Set(decodeChunkList(list).files.flatMap(({ pieces }) => pieces.map(({ id }) => id))),
+const chunksOf = ({ list }: OfferedImage): readonly Hash[] => [
+  ...new Set(decodeChunkList(list).files.flatMap(({ chunks }) => chunks.map(({ id }) => id))),
 ]
 
-describe('the pieces of a machine', () => {
+describe('the chunks of a machine', () => {
   it('are read where they lie, before and after the restart into a release, and only the rest is fetched', async () => {
     const offered = await offer()
-    const pieces = piecesOf(offered)
+    const chunks = chunksOf(offered)
     const machine = new MemoryMachine(await goodOne())
     const fetched = await upgrade(machine, offered)
     expect(new Set(fetched).size).toBe(fetched.length)
-    const own = pieces.filter((id) => !fetched.includes(id))
+    const own = chunks.filter((id) => !fetched.includes(id))
     expect(own.length).toBeGreaterThan(2)
     for (const boot of [bootOf(one, 'a'), bootOf(two, 'b')]) {
       const store = await storeOf(machine, boot)
-      for (const id of [...pieces, offered.release.pieces])
+      for (const id of [...chunks, offered.release.pieces])
         expect(Buffer.from((await store.read(id))!).equals((await offered.read(id))!)).toBe(true)
       expect(await store.read('00'.repeat(32))).toBeUndefined()
     }

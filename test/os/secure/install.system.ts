@@ -134,7 +134,7 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
 
   it('is decrypted by cryptsetup with the recovery key', async () => {
     const plain = Buffer.alloc(2 ** 20, 'a text that is not as long as a sector. ')
-    const pieces = async function* () {
+    const plainParts = async function* () {
       for (const offset of [0, 8_192])
         yield { offset, bytes: plain.subarray(offset, offset === 0 ? 8_192 : undefined) }
     }
@@ -143,7 +143,10 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
       header: withTokens(encryption.config.header, { 'muster-receipt': ['x'] }),
     }
     const parts: Uint8Array[] = []
-    for await (const { bytes } of encryptedImage(volume, { pieces, close: async () => {} }).pieces())
+    for await (const { bytes } of encryptedImage(volume, {
+      parts: plainParts,
+      close: async () => {},
+    }).parts())
       parts.push(bytes)
     const [header, data] = [join(top, 'header'), join(top, 'data')]
     writeFileSync(data, Buffer.concat(parts))

@@ -96,7 +96,7 @@ export function sourceOf(image: FakeImage, change: Partial<Record<string, Uint8A
       const whole = files[file]
       if (whole === undefined) throw new Error(`there is no ${file}`)
       const bytes = part === undefined ? whole : whole.subarray(part.offset, part.offset + part.bytes)
-      // Odd pieces: no stage may count on whole blocks.
+      // Odd chunks: no stage may count on whole blocks.
       for (let at = 0; at < bytes.length; at += 5_000) yield bytes.subarray(at, at + 5_000)
     },
     close: async () => {},

@@ -18,20 +18,20 @@ import { taggedCrypto } from './tagged-crypto.ts'
 // reports take any time, and each machine may lose its power at any moment.
 
 /** A safeguard that a scenario removes. */
-export type TurnSafeguard =
-  /** A turn is over only by a report that knows of the last intent. */
+export type LeaseSafeguard =
+  /** A lease is over only by a report that knows of the last intent. */
   | 'answered-intents'
-  /** A machine on trial keeps its turn. */
+  /** A machine on trial keeps its lease. */
   | 'trial-keeps-turn'
   /** The voters accept only plans that the judge accepts. */
   | 'judge'
 
-export interface TurnRules {
-  /** How many turns may be given, how often the operator pauses and goes on, and how often a machine loses its power. */
+export interface LeaseRules {
+  /** How many leases may be given, how often the operator pauses and goes on, and how often a machine loses its power. */
   readonly turns: number
   readonly orders: number
   readonly crashes: number
-  readonly without?: TurnSafeguard
+  readonly without?: LeaseSafeguard
 }
 
 /**
@@ -54,7 +54,7 @@ interface Server {
   readonly id: NodeId
   /** Number of the newest plan that it holds. */
   readonly plan: number
-  /** The last turn that it gave back: on its disk. */
+  /** The last lease that it gave back: on its disk. */
   readonly ended: number
   readonly intent: Intent
   /** What the core has heard of the system, and what is on its way. */
@@ -67,7 +67,7 @@ interface Server {
 interface World {
   readonly plans: readonly ClusterPlan[]
   readonly servers: readonly Server[]
-  readonly budget: Omit<TurnRules, 'without'>
+  readonly budget: Omit<LeaseRules, 'without'>
   readonly broken: string | undefined
 }
 
@@ -83,7 +83,7 @@ const release: Release = {
 }
 
 /** An active cluster of three servers, to which an image was ordered. Two of them have it. */
-function start({ turns, orders, crashes }: TurnRules): World {
+function start({ turns, orders, crashes }: LeaseRules): World {
   const charter = charterOf(['a', 'b', 'c'], 'c0')
   const active = activate(grantTo(charter, ['a', 'b', 'c']))
   const access = { ...accessOf(active.body), operators: [operator] }
@@ -135,12 +135,12 @@ function once(parent: ClusterPlan, label: string, make: () => ClusterPlan): Clus
   return plan
 }
 
-function isSafe(rules: TurnRules, parent: ClusterPlan, plan: ClusterPlan): boolean {
+function isSafe(rules: LeaseRules, parent: ClusterPlan, plan: ClusterPlan): boolean {
   return rules.without === 'judge' || judge(parent, planHash(parent.header, crypto), plan, crypto).ok
 }
 
-/** What the voters may certify next: a turn for anybody, the end of turns that their machines gave back, an order. */
-function* decisions(rules: TurnRules, world: World): Generator<Step<World>> {
+/** What the voters may certify next: a lease for anybody, the end of leases that their machines gave back, an order. */
+function* decisions(rules: LeaseRules, world: World): Generator<Step<World>> {
   const { plans, servers, budget } = world
   const parent = plans.at(-1) as ClusterPlan
   const { turns, isPaused } = rolloutOf(parent.body)
@@ -168,7 +168,7 @@ function* decisions(rules: TurnRules, world: World): Generator<Step<World>> {
   yield { label, state: certify(plan, { orders: budget.orders - 1 }) }
 }
 
-function* steps(rules: TurnRules, world: World, index: number): Generator<Step<World>> {
+function* steps(rules: LeaseRules, world: World, index: number): Generator<Step<World>> {
   const server = world.servers[index] as Server
   const { id, plan, intent, told, heard, state } = server
   const become = (to: Partial<Server>): World => changed(world, index, to)
@@ -198,9 +198,9 @@ function* steps(rules: TurnRules, world: World, index: number): Generator<Step<W
   yield { label: `${id} loses power`, state: { ...become({ ...restarted, state: after }), budget } }
 }
 
-/** What the core of a server does with its turn: `Releases` without views and time. */
+/** What the core of a server does with its lease: `Releases` without views and time. */
 function settled(
-  rules: TurnRules,
+  rules: LeaseRules,
   world: World,
   server: Server,
   { canGo, isLate = false }: { readonly canGo: boolean; readonly isLate?: boolean },
@@ -223,7 +223,7 @@ function settled(
   return { ...after, intent: { ...wanted, answers: 0 }, heard: outdated(heard), told: outdated(told) }
 }
 
-function toldAs({ without }: TurnRules, state: Server['state']): ReleaseState {
+function toldAs({ without }: LeaseRules, state: Server['state']): ReleaseState {
   if (state === 'leaving') return 'ready'
   return state === 'trial' && without === 'trial-keeps-turn' ? 'done' : state
 }
@@ -236,7 +236,7 @@ function changed(world: World, index: number, to: Partial<Server>): World {
   return { ...world, servers: world.servers.with(index, { ...(world.servers[index] as Server), ...to }) }
 }
 
-export function turnMachine(rules: TurnRules): Explored<World> {
+export function turnMachine(rules: LeaseRules): Explored<World> {
   return {
     start: start(rules),
     key: ({ plans, servers, budget }) =>
