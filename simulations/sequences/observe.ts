@@ -1,5 +1,5 @@
 import { tokenOf } from '../../src/client/admission.ts'
-import { hex } from '../../src/core/token/primitives.ts'
+import { hex } from '../../src/core/model/bytes.ts'
 import { type Beliefs, demand, differences, plus } from './beliefs.ts'
 import type { Owner } from './owner.ts'
 import type { Machine } from './site/machine.ts'

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import * as os from 'node:os'
 import { dirname, join } from 'node:path'
 import { formatPrefix, parsePrefix } from '../core/addresses/prefix.ts'
@@ -6,7 +6,9 @@ import type { BirthRecord } from '../core/identity/birth.ts'
 import { macLengthMax, macsMax } from '../core/identity/birth.ts'
 import { localNetworksMax } from '../core/model/limits.ts'
 import type { NodeFacts } from '../core/model/member.ts'
+import { orElse } from '../core/model/or-else.ts'
 import { isContainerLink } from '../core/overlay/container-links.ts'
+import { readIfPossible } from '../system/files.ts'
 
 /** The facts that are read from the machine itself; the others come from the configuration. */
 export type HardwareFacts = Pick<
@@ -121,17 +123,9 @@ function deviceNumber(device: number): string {
 }
 
 function readLine(path: string): string {
-  try {
-    return (readFileSync(path, 'utf8').split('\n')[0] ?? '').trim()
-  } catch {
-    return ''
-  }
+  return readIfPossible(path)?.split('\n')[0]?.trim() ?? ''
 }
 
 function listDirectory(path: string): readonly string[] {
-  try {
-    return readdirSync(path)
-  } catch {
-    return []
-  }
+  return orElse(() => readdirSync(path), [])
 }

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { orElse } from '../core/model/or-else.ts'
 import { backoffMs } from '../system/backoff.ts'
 
 /** From the second consecutive failed start on. */
@@ -44,10 +45,6 @@ export class FailedStarts {
   }
 
   #count(path: string): number {
-    try {
-      return Number.parseInt(readFileSync(path, 'utf8'), 10) || 0
-    } catch {
-      return 0
-    }
+    return orElse(() => Number.parseInt(readFileSync(path, 'utf8'), 10) || 0, 0)
   }
 }

@@ -9,7 +9,7 @@ import {
   withEnvironmentFiles,
   withSiteFile,
 } from '../config/index.ts'
-import { errorText, MusterError } from '../errors/index.ts'
+import { errorText, MusterError, usage } from '../errors/index.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import { configDirectory, readConfigFiles } from './config-files.ts'
 import { tokenFileRule } from './token-config.ts'
@@ -89,7 +89,6 @@ export function hostnameOf(config: AgentConfig, root: string): string | undefine
     MachineID: textOf('/etc/machine-id'),
     UUID: textOf('/sys/class/dmi/id/product_uuid').toLowerCase(),
   })
-  if (rendered.kind === 'error')
-    throw new MusterError('ERR_USAGE', { detail: `hostname: ${rendered.message}` })
+  if (rendered.kind === 'error') throw usage(`hostname: ${rendered.message}`)
   return rendered.text
 }

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
-import { didYouMean, spanMs, usage } from '../client/input.ts'
+import { didYouMean, spanMs } from '../client/input.ts'
+import { usage } from '../errors/index.ts'
 import { type Command, type Flag, FlagValues, hostFlag } from './command.ts'
 import { insteadOf } from './other-names.ts'
 

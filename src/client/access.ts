@@ -3,7 +3,7 @@ import type { AccessSettings, Admission } from '../core/model/access.ts'
 import { type NodeId, sortedIds } from '../core/model/ids.ts'
 import { sameData } from '../core/model/same-data.ts'
 import { addressesIn } from '../core/node/blocked-addresses.ts'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import {
   accessRequest,
   admitRequest,
@@ -15,7 +15,7 @@ import {
   voucherFor,
   withNewToken,
 } from './admission.ts'
-import { isNodeId, usage } from './input.ts'
+import { isNodeId } from './input.ts'
 import { type KeyFile, readOperatorKey } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
 import { conflict, requireOperator, type Session } from './session.ts'

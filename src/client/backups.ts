@@ -18,8 +18,7 @@ import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ClusterPlan } from '../core/model/plan.ts'
 import { assignmentOf } from '../core/model/plan.ts'
 import type { RecoveryRecord } from '../core/model/recovery-record.ts'
-import { MusterError } from '../errors/index.ts'
-import { usage } from './input.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { readOperatorKey } from './operator.ts'
 import type { Session } from './session.ts'
 import { hasCode } from './session.ts'
@@ -53,13 +52,6 @@ export async function takeBackup(session: Session): Promise<BackupItem> {
     if (event.kind === 'Waiting') session.emit({ type: 'backup-progress', message: event.message })
   }
   throw unreachable(session)
-}
-
-/** Writes a backup to a file, which appears only once it is complete and checked. */
-export async function downloadBackup(session: Session, id: string, path: string): Promise<void> {
-  await writeAtomically(path, async (append) => {
-    for await (const part of checkedParts(session, id)) await append(part)
-  })
 }
 
 /** Checks a file, stores it on the connected node for at least a day, and returns its id. */

@@ -25,9 +25,8 @@ import type {
   VolumeList,
 } from '../api/site-resources.ts'
 import type { Admission } from '../core/model/access.ts'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
-import { usage } from './input.ts'
 import type { KeyFile } from './operator.ts'
 import { type Connection, Session } from './session.ts'
 import type { SpecChange } from './spec-changes.ts'

@@ -3,7 +3,7 @@ import type { Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { runsApplications } from '../core/model/readiness.ts'
-import { usage } from './input.ts'
+import { usage } from '../errors/index.ts'
 
 // What a caller can wait for, and what a node waits for, in words. The command line's help loads this file.
 

@@ -1,12 +1,6 @@
 import { closest } from '../config/suggest.ts'
-import { MusterError } from '../errors/index.ts'
 
 // Helpers for what a person has typed. The command line uses them too, so this file must stay cheap to load.
-
-/** ERR_USAGE: the caller's input is wrong. */
-export function usage(detail: string): MusterError {
-  return new MusterError('ERR_USAGE', { detail })
-}
 
 /** Milliseconds of a duration such as `180` (seconds), `30s` or `3m`; undefined if the text is not one. */
 export function spanMs(text: string): number | undefined {

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
-import { MusterError } from '../errors/index.ts'
+import { orElse } from '../core/model/or-else.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { readIfThere } from '../system/files.ts'
-import { usage } from './input.ts'
 import type { Session } from './session.ts'
 import { shellWord } from './ssh/shell-word.ts'
 import type { KubeconfigOptions, KubeconfigResult } from './types.ts'
@@ -46,11 +46,7 @@ async function keptBy({
 
 function expiryOf(kubeconfig: string): Date | undefined {
   const data = /^\s*client-certificate-data:\s*(\S+)/m.exec(kubeconfig)?.[1] ?? ''
-  try {
-    return new X509Certificate(Buffer.from(data, 'base64')).validToDate
-  } catch {
-    return undefined
-  }
+  return orElse(() => new X509Certificate(Buffer.from(data, 'base64')).validToDate, undefined)
 }
 
 /** The tunnel to a remote server. Undefined for a local one, and if the servers share an address, which the kubeconfig has. */

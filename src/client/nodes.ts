@@ -1,6 +1,6 @@
 import type { MemberItem } from '../api/resources.ts'
-import type { MusterError } from '../errors/index.ts'
-import { isNodeId, usage } from './input.ts'
+import { type MusterError, usage } from '../errors/index.ts'
+import { isNodeId } from './input.ts'
 import { keepRequest, removeRequest, withoutRequest } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
 import { requireOperator, type Session } from './session.ts'

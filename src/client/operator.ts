@@ -22,13 +22,13 @@ import type {
   WithoutStatement,
 } from '../core/model/statement.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
-import { hex } from '../core/token/primitives.ts'
 import { relayKeyOf } from '../core/token/relay-key.ts'
 import { formatToken, parseToken } from '../core/token/text.ts'
 import type { NetworkToken, TokenFormat, TokenSummary } from '../core/token/token.ts'
 import { summarize } from '../core/token/token.ts'
 import { MusterError } from '../errors/index.ts'
 import type { IdentityResource, MemberItem, SignedRequestBody, SpecResource } from '../api/resources.ts'
+import { hex } from '../core/model/bytes.ts'
 import { basesOf, type ReportedSettings } from './settings-request.ts'
 
 export type { OperatorKey } from '../components/keys.ts'

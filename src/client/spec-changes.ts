@@ -1,6 +1,8 @@
 import type { ClusterSpec } from '../core/model/spec.ts'
 import { closest } from '../config/suggest.ts'
-import { spanMs, usage } from './input.ts'
+import { isObject } from '../core/model/json.ts'
+import { usage } from '../errors/index.ts'
+import { spanMs } from './input.ts'
 
 /** One key that differs between two specs. */
 export interface SpecChange {
@@ -11,7 +13,7 @@ export interface SpecChange {
 
 /** Every key in which two plain trees differ, dotted and sorted. Lists are compared whole. */
 export function specChanges(from: unknown, to: unknown, prefix = ''): SpecChange[] {
-  if (isTree(from) && isTree(to)) {
+  if (isObject(from) && isObject(to)) {
     const keys = [...new Set([...Object.keys(from), ...Object.keys(to)])].toSorted()
     return keys.flatMap((key) => specChanges(from[key], to[key], prefix === '' ? key : `${prefix}.${key}`))
   }
@@ -36,10 +38,10 @@ export function withSettings(spec: ClusterSpec, settings: readonly string[], par
     const path = key.split('.')
     const last = path.pop() ?? ''
     let at = changed
-    for (const step of path) at = isTree(at) && Object.hasOwn(at, step) ? at[step] : undefined
+    for (const step of path) at = isObject(at) && Object.hasOwn(at, step) ? at[step] : undefined
     // Flags of k3s can have any name. All other keys exist already.
     const isFree = path.at(-1) === 'serverArgs' || path.at(-1) === 'agentArgs'
-    if (!isTree(at) || !(isFree || Object.hasOwn(at, last))) {
+    if (!isObject(at) || !(isFree || Object.hasOwn(at, last))) {
       const [like, keys] = [spelled(written), keysOf(spec)]
       const near = keys.find((each) => each.endsWith(`.${like}`)) ?? closest(like, keys)
       throw usage(`the spec has no key '${written}'${near === undefined ? '' : `: did you mean '${near}'?`}`)
@@ -90,10 +92,6 @@ function spelled(key: string): string {
 
 function keysOf(spec: ClusterSpec): string[] {
   return Object.entries(spec).flatMap(([name, value]) =>
-    isTree(value) ? Object.keys(value).map((inner) => `${name}.${inner}`) : [name],
+    isObject(value) ? Object.keys(value).map((inner) => `${name}.${inner}`) : [name],
   )
-}
-
-function isTree(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

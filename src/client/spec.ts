@@ -12,7 +12,7 @@ import { CodecError } from '../core/model/codec.ts'
 import type { ClusterSpec } from '../core/model/spec.ts'
 import { specCodec } from '../core/model/wire.ts'
 import { checkSpecChange } from '../core/planner/spec-change.ts'
-import { MusterError } from '../errors/index.ts'
+import { messageOf, MusterError } from '../errors/index.ts'
 import { persistentPaths, systemPaths } from '../os/model/layout.ts'
 import { newestSerial, specRequest } from './operator.ts'
 import { conflict, hasCode, requireOperator, type Session } from './session.ts'
@@ -148,7 +148,7 @@ function parseSpec(
   try {
     tree = parse(text)
   } catch (error) {
-    throw invalid(path, error instanceof Error ? error.message : String(error), error)
+    throw invalid(path, messageOf(error), error)
   }
   // The comment need not be the first line.
   let serial = /^\s*#\s*after request (\d+)/m.exec(text)?.[1]

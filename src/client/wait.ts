@@ -1,8 +1,8 @@
 import { streamRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { parseGoal, waitingLine } from './goals.ts'
-import { didYouMean, usage } from './input.ts'
+import { didYouMean } from './input.ts'
 import type { Session } from './session.ts'
 import type { WaitOptions } from './types.ts'
 

@@ -20,6 +20,7 @@ import { digestOf, siteConfigOfMachine } from '../os/site-config/site-config.ts'
 import { requireMounted } from '../os/install/mounted.ts'
 import { persistentNames, systemPaths } from '../os/model/layout.ts'
 import { ImageSetStore } from '../os/releases/image-set-store.ts'
+import { closing } from '../system/disposable.ts'
 
 /** What `createInstallations` needs. */
 export interface InstallationsInit {
@@ -89,18 +90,14 @@ async function healthBefore(root: string, socketPath: string): Promise<HealthBas
 }
 
 async function runningOn(root: string, installer: InstallerComponents): Promise<ShownSystem> {
-  const machine = await openInstalled(installer, root, 'read')
-  try {
-    const { places } = await inspectMachine(machine, machine.running.boot)
-    const site = siteConfigOfMachine(root)
-    const [tried, own, { present }] = [await site.tried(), await site.own(), await site.records()]
-    return {
-      version: (await readRelease(root)).version,
-      imageId: machine.running.boot.imageId,
-      configId: tried?.id ?? (present || (own === undefined ? '' : digestOf(own.text))),
-      roomBytes: Math.min(places.a.bytes, places.b.bytes),
-    }
-  } finally {
-    await machine.close()
+  await using machine = closing(await openInstalled(installer, root, 'read'))
+  const { places } = await inspectMachine(machine, machine.running.boot)
+  const site = siteConfigOfMachine(root)
+  const [tried, own, { present }] = [await site.tried(), await site.own(), await site.records()]
+  return {
+    version: (await readRelease(root)).version,
+    imageId: machine.running.boot.imageId,
+    configId: tried?.id ?? (present || (own === undefined ? '' : digestOf(own.text))),
+    roomBytes: Math.min(places.a.bytes, places.b.bytes),
   }
 }

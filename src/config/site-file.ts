@@ -1,3 +1,4 @@
+import { isObject } from '../core/model/json.ts'
 import type { AgentConfig } from './agent-config.ts'
 import { createReport } from './diagnostics.ts'
 import type { Reader } from './machine.ts'
@@ -85,15 +86,11 @@ function valuesOf(text: string): ReadonlyMap<string, Value> {
 
 /** The keys of a map, or the item names of a list of maps; undefined for a leaf value. */
 function namesIn(value: unknown): readonly string[] | undefined {
-  if (isMap(value)) return Object.keys(value)
-  if (!Array.isArray(value) || value.length === 0 || !value.every(isMap)) return undefined
+  if (isObject(value)) return Object.keys(value)
+  if (!Array.isArray(value) || value.length === 0 || !value.every(isObject)) return undefined
   const names = value.map(({ name, path }) => String(name ?? path ?? ''))
   const areNames = !names.includes('') && new Set(names).size === names.length
   return areNames ? names : value.map((_, index) => String(index))
-}
-
-function isMap(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function isSame(one: unknown, other: unknown): boolean {

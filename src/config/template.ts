@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { sha256 } from '../system/sha256.ts'
 
 /** Values that a template can use; `Random` and `ProtectedID` are derived from the machine id. */
 export interface TemplateValues {
@@ -44,8 +44,7 @@ export function faultOfHostname(template: string): string | undefined {
 function lookUp(values: TemplateValues, name: string): string | undefined {
   if (name === 'MachineID') return values.MachineID
   // Derived, not random: a machine with a new name after each start would be a new node for Kubernetes.
-  if (name === 'Random' || name === 'ProtectedID')
-    return createHash('sha256').update(`${name} ${values.MachineID}`).digest('hex')
+  if (name === 'Random' || name === 'ProtectedID') return sha256(`${name} ${values.MachineID}`)
   return name === 'UUID' ? (values.UUID ?? '') : undefined
 }
 

@@ -3,7 +3,7 @@ import type { Message } from './model/message.ts'
 import type { DiscoveredVia, LinkPath, PeerAddress, RefusalCode } from './model/peer.ts'
 import type { ReleaseState, ShownSystem, SystemIntent, SystemReport } from './model/rollout.ts'
 import type { OverlayIntent, OverlayState } from './overlay/intent.ts'
-import type { K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
+import type { DataOrigin, K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
 
 // The ports: what the core's effects need from the outside. Network, Store and OverlayDevice each
 // have an acceptance suite in src/testing, which the real adapter and the fake both pass. (`Crypto` is in
@@ -201,13 +201,6 @@ export interface EtcdSnapshot {
   readonly parts: AsyncIterable<Uint8Array>
 }
 
-/** Whose database a stopped server has. */
-export interface AsideSource {
-  readonly clusterId: string
-  readonly epoch: number
-  readonly secrets: K3sSecrets
-}
-
 /** Port: this node's backups, as far as a restore needs them. Both methods throw a `MusterError`. */
 export interface Backups {
   /**
@@ -221,7 +214,7 @@ export interface Backups {
    * this node, in any role or as removed.
    * @param snapshot with its trailing SHA-256
    */
-  sealAside(snapshot: AsyncIterable<Uint8Array>, about: AsideSource): Promise<Hash>
+  sealAside(snapshot: AsyncIterable<Uint8Array>, about: DataOrigin): Promise<Hash>
 }
 
 /** A Node object of Kubernetes: what the cluster knows of one machine. */

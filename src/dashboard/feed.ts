@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fingerprint } from '../client/admission.ts'
 import type { MusterClient } from '../client/client.ts'
 import type { RequestOptions } from '../client/types.ts'
+import { messageOf } from '../errors/index.ts'
 import { eventsShownMax, presentView, type SiteFacts } from '../site-view/present.ts'
 import type { Board } from './board.ts'
 
@@ -41,7 +42,7 @@ export async function feedSite(
       const cause: unknown = attempt.signal.reason ?? error
       attempt.abort()
       onFailure(cause)
-      board.updateSite(name, { error: cause instanceof Error ? cause.message : String(cause) })
+      board.updateSite(name, { error: messageOf(cause) })
     }
     await sleep(pauseMs, undefined, { signal }).catch(() => undefined)
     pauseMs = Math.min(pauseMs * 1.5, retryMs.max)

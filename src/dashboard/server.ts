@@ -2,7 +2,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { MusterError } from '../errors/index.ts'
+import { messageOf, MusterError } from '../errors/index.ts'
 import type { SiteView } from '../site-view/view.ts'
 import type { Board } from './board.ts'
 import type { Action, Message, Outcome } from './messages.ts'
@@ -85,7 +85,7 @@ export async function servePage(options: PageOptions, signal: AbortSignal): Prom
   server.on('request', (request, response) => {
     response.setHeaders(new Map(Object.entries(safetyHeaders)))
     route(request, response).catch((error: unknown) => {
-      const message = error instanceof Error ? error.message : String(error)
+      const message = messageOf(error)
       reply(response, error instanceof Refusal ? error.status : 409, { ok: false, message } satisfies Outcome)
     })
   })

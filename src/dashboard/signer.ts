@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fingerprint } from '../client/admission.ts'
 import type { MusterClient } from '../client/client.ts'
-import { isNodeId, usage } from '../client/input.ts'
+import { isNodeId } from '../client/input.ts'
 import { printable } from '../client/review.ts'
 import type { RequestOptions, SigningReview } from '../client/types.ts'
 import { addressesIn } from '../core/node/blocked-addresses.ts'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import type { Board } from './board.ts'
 import type { Action } from './messages.ts'
 

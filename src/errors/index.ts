@@ -892,5 +892,15 @@ export function unreadable(path: string, error: unknown): MusterError {
 export function errorText(error: unknown): string {
   if (error instanceof MusterError)
     return `${error.code}: ${error.message}${error.message.includes('\n') ? '\n' : ' '}${error.hint}`
+  return messageOf(error)
+}
+
+/** The error's message, without the hint that a command would print. */
+export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
+}
+
+/** ERR_USAGE: the caller's input is wrong. */
+export function usage(detail: string): MusterError {
+  return new MusterError('ERR_USAGE', { detail })
 }

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
+import { signal } from '../system/processes.ts'
 import { type Enclosure, runInside } from './namespaces.ts'
-import { descendantsOf, isAlive, pidChain, type ProcessReference, referenceTo, signal } from './processes.ts'
+import { descendantsOf, isAlive, pidChain, type ProcessReference, referenceTo } from './processes.ts'
 
 /** A program that runs in a lab until it ends, it is stopped, or its machine goes. */
 export class Background {

@@ -1,6 +1,6 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { MusterError } from '../errors/index.ts'
+import { usage } from '../errors/index.ts'
 import { embeddedText } from '../system/embedded-text.ts'
 import { writePodImages } from './pod-images.ts'
 import { providePodTools } from './pod-tools.ts'
@@ -28,9 +28,7 @@ export async function provideK3s(
   if (k3s !== undefined) return k3s === '' ? { kind: 'none' } : { kind: 'real', path: resolve(k3s) }
   const command = contractDouble()
   if (command === undefined) {
-    throw new MusterError('ERR_USAGE', {
-      detail: 'this installation does not include the k3s test double: pass a k3s binary with --k3s PATH',
-    })
+    throw usage('this installation does not include the k3s test double: pass a k3s binary with --k3s PATH')
   }
   return pods === true
     ? { kind: 'pods', command, kubernetes: await providePodTools(log) }

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
+import { signal } from '../system/processes.ts'
 import { startInBackground } from './background.ts'
 import { commandGroups, createHostGroups, removeGroups, settleFirstProcess } from './cgroups.ts'
 import { installedConfigOf, installHost } from './machine/disk.ts'
@@ -18,7 +19,6 @@ import {
   isStopped,
   type ProcessReference,
   referenceTo,
-  signal,
 } from './processes.ts'
 import { prepareForPods } from './pod-host.ts'
 import { wiringIn } from './routers.ts'

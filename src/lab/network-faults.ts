@@ -1,4 +1,4 @@
-import { MusterError } from '../errors/index.ts'
+import { usage } from '../errors/index.ts'
 import { hostDevice, macOf } from './addresses.ts'
 
 /**
@@ -31,13 +31,13 @@ export function parsePartition(words: readonly string[]): Partition {
   const left = namesIn(match?.[1] ?? '')
   const right = namesIn(match?.[3] ?? '')
   if (left.length === 0 || right.length === 0) {
-    throw new MusterError('ERR_USAGE', {
-      detail: `'${text}' is not a partition: use 'h1,h2 / h3,h4' for both directions or 'h1,h2 > h3' for one`,
-    })
+    throw usage(
+      `'${text}' is not a partition: use 'h1,h2 / h3,h4' for both directions or 'h1,h2 > h3' for one`,
+    )
   }
   const both = left.find((name) => right.includes(name))
   if (both !== undefined) {
-    throw new MusterError('ERR_USAGE', { detail: `${both} is on both sides of the partition` })
+    throw usage(`${both} is on both sides of the partition`)
   }
   return { left, right, direction: match?.[2] === '>' ? 'left-to-right' : 'both' }
 }

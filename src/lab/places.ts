@@ -1,4 +1,4 @@
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { labHostsMax, type PlacesMode } from './addresses.ts'
 
 // Who stands where in a lab with places, and which addresses follow from that. routers.ts builds it.
@@ -100,7 +100,7 @@ export function planPlaces(layout: readonly PlaceLayout[]): Place[] {
   }
   const names = places.flatMap((place) => [routerName(place), ...place.residents.map(({ name }) => name)])
   const twice = names.find((name, at) => names.indexOf(name) !== at)
-  if (twice !== undefined) throw new MusterError('ERR_USAGE', { detail: `two machines are named ${twice}` })
+  if (twice !== undefined) throw usage(`two machines are named ${twice}`)
   return places
 }
 
@@ -112,7 +112,7 @@ export function newPlace(number: number, layout: PlaceLayout, residents: readonl
 /** A public address that no router has had: first addresses have the number of their place. Throws ERR_USAGE. */
 export function freeAddress(places: readonly Place[]): string {
   const next = Math.max(labHostsMax, ...places.map(({ address }) => Number(address.split('.')[3]))) + 1
-  if (next >= 254) throw new MusterError('ERR_USAGE', { detail: 'the lab has no public address left' })
+  if (next >= 254) throw usage('the lab has no public address left')
   return `203.0.113.${next}`
 }
 

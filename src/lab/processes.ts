@@ -1,6 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
+import { readIfPossible } from '../system/files.ts'
+import { signal, statFields } from '../system/processes.ts'
 
 /** Identifies a process by its id and its start time (clock ticks since boot), because ids are reused. */
 export interface ProcessReference {
@@ -29,16 +31,6 @@ export function isStopped(pid: number): boolean {
   return statFields(pid)?.[0] === 'T'
 }
 
-/** Sends a signal. Returns false if the process no longer exists. */
-export function signal(pid: number, name: NodeJS.Signals): boolean {
-  try {
-    return process.kill(pid, name)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false
-    throw error
-  }
-}
-
 /** Kills a process and waits until it is gone. Throws ERR_LAB_COMMAND if it does not end. */
 export async function endProcess(reference: ProcessReference): Promise<void> {
   if (!isAlive(reference)) return
@@ -55,21 +47,13 @@ export async function endProcess(reference: ProcessReference): Promise<void> {
 
 /** Ids of a process in each pid namespace, from the one of the caller down to its own. */
 export function pidChain(pid: number): number[] {
-  try {
-    const line = readFileSync(`/proc/${pid}/status`, 'utf8').match(/^NSpid:\s+(.*)$/m)?.[1]
-    return line === undefined ? [] : line.split(/\s+/).map(Number)
-  } catch {
-    return []
-  }
+  const line = readIfPossible(`/proc/${pid}/status`)?.match(/^NSpid:\s+(.*)$/m)?.[1]
+  return line === undefined ? [] : line.split(/\s+/).map(Number)
 }
 
 /** Command line of a process; empty if it is gone or a zombie. */
 export function commandLineOf(pid: number): string[] {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').slice(0, -1)
-  } catch {
-    return []
-  }
+  return readIfPossible(`/proc/${pid}/cmdline`)?.split('\0').slice(0, -1) ?? []
 }
 
 /** All processes whose command line matches. */
@@ -85,20 +69,5 @@ export function descendantsOf(pid: number): number[] {
 }
 
 function childrenOf(pid: number): number[] {
-  try {
-    const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
-    return text.split(' ').filter(Boolean).map(Number)
-  } catch {
-    return []
-  }
-}
-
-/** Fields of /proc/PID/stat from `state` on. The command before them may contain any character, even `)`. */
-function statFields(pid: number): string[] | undefined {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    return text.slice(text.lastIndexOf(')') + 2).split(' ')
-  } catch {
-    return undefined
-  }
+  return readIfPossible(`/proc/${pid}/task/${pid}/children`)?.split(' ').filter(Boolean).map(Number) ?? []
 }

@@ -4,16 +4,20 @@ import type { Column } from '../terminal/table.ts'
 import { type HostObservation, situationOf } from './observe.ts'
 import type { Location } from './places.ts'
 
-/** Columns of `muster lab status`. */
-export const hostColumns: readonly Column<HostObservation>[] = [
-  { title: 'HOST', of: (host) => host.name },
-  { title: 'AGENT', of: (host) => host.agent },
-  { title: 'PHASE', of: (host) => host.status?.phase ?? '' },
+export const planColumns: readonly Column<Observed>[] = [
   { title: 'ROLE', of: (host) => host.status?.assignment?.role ?? '' },
   { title: 'ADDRESS', of: (host) => host.status?.assignment?.address4 ?? '' },
   { title: 'PLAN', of: (host) => planText(host.status) },
   { title: 'NODE', of: (host) => host.status?.nodeId ?? '', wide: true },
   { title: 'ADDRESS6', of: (host) => host.status?.assignment?.address6 ?? '', wide: true },
+]
+
+/** Columns of `muster lab status`. */
+export const hostColumns: readonly Column<HostObservation>[] = [
+  { title: 'HOST', of: (host) => host.name },
+  { title: 'AGENT', of: (host) => host.agent },
+  { title: 'PHASE', of: (host) => host.status?.phase ?? '' },
+  ...planColumns,
   { title: 'STATUS', of: situationOf },
 ]
 
@@ -108,16 +112,13 @@ export class ProgressView<Observation extends Observed> {
 /** One host in one line. */
 export function lineOf(host: HostObservation): string {
   const { status } = host
-  const assignment = status?.assignment
+  return progressLine(host, status?.phase ?? `agent ${host.agent}`, status ? situationOf(host) : '')
+}
+
+export function progressLine({ name, status }: Observed, phase: string, situation: string): string {
   const plan = planText(status)
-  const parts = [
-    host.name,
-    status?.phase ?? `agent ${host.agent}`,
-    plan === '' ? '' : `plan ${plan}`,
-    assignment === null || assignment === undefined ? '' : `${assignment.role} ${assignment.address4}`,
-    status === undefined ? '' : situationOf(host),
-  ]
-  return parts.filter((part) => part !== '').join('  ')
+  const role = status?.assignment ? `${status.assignment.role} ${status.assignment.address4}` : ''
+  return [name, phase, plan && `plan ${plan}`, role, situation].filter((part) => part !== '').join('  ')
 }
 
 /** How the hosts of a lab of namespaces are displayed. */

@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { replaceFileSync } from '../system/files.ts'
 import { isAlive, type ProcessReference, referenceTo } from './processes.ts'
 
@@ -107,9 +107,7 @@ export class StateHome<State extends NamedState> {
   /** Directory of one lab. Throws ERR_USAGE for an invalid name. */
   directoryOf(name: string): string {
     if (!namePattern.test(name)) {
-      throw new MusterError('ERR_USAGE', {
-        detail: `'${name}' is not a valid lab name: use up to 32 of a-z, 0-9 and -`,
-      })
+      throw usage(`'${name}' is not a valid lab name: use up to 32 of a-z, 0-9 and -`)
     }
     return join(this.directory(), name)
   }

@@ -1,4 +1,4 @@
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import type { NetworkMode } from './addresses.ts'
 import type { Fault } from './network-faults.ts'
 import { type Location, locationIn, type Place, placeOf } from './places.ts'
@@ -88,9 +88,7 @@ export function placeNamed({ places = [] }: LabState, name: string): LabPlace {
   const place = places.find((candidate) => candidate.name === name)
   if (place !== undefined) return place
   const names = places.map((each) => each.name).join(', ') || 'none'
-  throw new MusterError('ERR_USAGE', {
-    detail: `the lab has no place named ${name}; its places are: ${names}`,
-  })
+  throw usage(`the lab has no place named ${name}; its places are: ${names}`)
 }
 
 /** Changes a place in the state, and returns it. */

@@ -1,8 +1,10 @@
-import { accessSync, constants, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { installDebianPackages } from '../system/debian-packages.ts'
 import { MusterError } from '../errors/index.ts'
+import { scratchDirectory } from '../system/disposable.ts'
+import { isExecutable } from '../system/files.ts'
 import { run } from './run.ts'
 
 /** Programs that a Debian machine may lack, and the package that contains each. */
@@ -100,29 +102,16 @@ async function unpackPackages(packages: readonly string[], cache: string): Promi
   })
   if (simulated.code !== 0) return lastLine(simulated.stderr)
   const wanted = [...simulated.stdout.matchAll(/^Inst (\S+)/gm)].map((match) => match[1] ?? '')
-  const directory = mkdtempSync(join(tmpdir(), 'muster-tools-'))
-  try {
-    const script = 'cd "$1"; shift; exec apt-get download "$@"'
-    const download = await run(['sh', '-c', script, 'sh', directory, ...wanted], { timeoutMs: 600_000 })
-    if (download.code !== 0) return lastLine(download.stderr)
-    mkdirSync(cache, { recursive: true, mode: 0o755 })
-    const unpack = 'for file in "$1"/*.deb; do dpkg -x "$file" "$2" || exit 1; done'
-    const unpacked = await run(['sh', '-c', unpack, 'sh', directory, cache], { timeoutMs: 300_000 })
-    return unpacked.code === 0 ? '' : lastLine(unpacked.stderr)
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
-  }
+  using directory = scratchDirectory(join(tmpdir(), 'muster-tools-'))
+  const script = 'cd "$1"; shift; exec apt-get download "$@"'
+  const download = await run(['sh', '-c', script, 'sh', directory.path, ...wanted], { timeoutMs: 600_000 })
+  if (download.code !== 0) return lastLine(download.stderr)
+  mkdirSync(cache, { recursive: true, mode: 0o755 })
+  const unpack = 'for file in "$1"/*.deb; do dpkg -x "$file" "$2" || exit 1; done'
+  const unpacked = await run(['sh', '-c', unpack, 'sh', directory.path, cache], { timeoutMs: 300_000 })
+  return unpacked.code === 0 ? '' : lastLine(unpacked.stderr)
 }
 
 function lastLine(text: string): string {
   return text.trim().split('\n').at(-1) ?? ''
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
 }

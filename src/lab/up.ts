@@ -4,7 +4,7 @@ import { tokenOf } from '../client/admission.ts'
 import { newNetwork, relayKeyText } from '../client/operator.ts'
 import type { Admission } from '../core/model/access.ts'
 import { relayPortDefault } from '../core/model/relay.ts'
-import { MusterError } from '../errors/index.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { address4Of, address6Of, isPlacesMode, labHostsMax, type NetworkMode } from './addresses.ts'
 import { createLabGroups } from './cgroups.ts'
 import { labCloudConfig, withTokenAlone } from './cloud-config.ts'
@@ -98,7 +98,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const together = sizes.find((size) => size > 0) ?? nodes
   const controlPlane = options.controlPlane ?? Math.min(labDefaults.controlPlane, together)
   if (nodes < 1 || nodes > labHostsMax) {
-    throw new MusterError('ERR_USAGE', { detail: `a lab has 1 to ${labHostsMax} hosts, not ${nodes}` })
+    throw usage(`a lab has 1 to ${labHostsMax} hosts, not ${nodes}`)
   }
   const rootless = process.getuid?.() !== 0
   const runsPods = options.k3s === undefined ? options.pods === true : options.k3s !== ''
@@ -189,8 +189,7 @@ export async function addHost(name: string, { tokenAlone = false, place }: AddOp
   if (place !== undefined) placeNamed(state, place)
   const next = Math.max(0, ...state.hosts.map((host) => host.index)) + 1
   const index = labHome.addDirectory(state, 'h', next, labHostsMax)
-  if (index === undefined)
-    throw new MusterError('ERR_USAGE', { detail: `a lab has at most ${labHostsMax} hosts` })
+  if (index === undefined) throw usage(`a lab has at most ${labHostsMax} hosts`)
   const cloudConfig = readFileSync(join(state.directory, 'config.yaml'), 'utf8')
   const host = await makeHost(
     await settle(state, index, place),

@@ -1,4 +1,14 @@
-import { existsSync, readFile, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readFile,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs'
 import { chmod, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -32,7 +42,7 @@ export async function namesIn(path: string): Promise<readonly string[]> {
   return ((await unlessMissing(readdir(path))) ?? []).toSorted()
 }
 
-async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
+export async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work
   } catch (error) {
@@ -123,6 +133,31 @@ export function exposureOf(path: string): Exposure | undefined {
       if ((statSync(place).mode & 0o001) === 0) return undefined
     }
     return { readers: 'every user of this machine', remedy: `Run \`chmod 600 ${path}\`.` }
+  } catch {
+    return undefined
+  }
+}
+
+export function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+export async function isFile(path: string): Promise<boolean> {
+  return stat(path).then(
+    (status) => status.isFile(),
+    () => false,
+  )
+}
+
+/** The text of a file; undefined if it cannot be read for any reason, as is normal in /proc and /sys. */
+export function readIfPossible(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8')
   } catch {
     return undefined
   }

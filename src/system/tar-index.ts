@@ -1,7 +1,8 @@
 import { isUtf8 } from 'node:buffer'
-import { closeSync, openSync, readSync } from 'node:fs'
+import { readSync } from 'node:fs'
 import { blockBytes, paddingOf } from './tar.ts'
 import { DamagedInput, quoted } from './damaged.ts'
+import { openFile } from './disposable.ts'
 
 // Reads the headers of a tar archive. Nothing is unpacked: the content of a file stays where it is in the archive.
 
@@ -34,37 +35,33 @@ export interface TarEntry {
  * @param isVerified whether a digest proves that it is complete: some tools write no end marker after a layer
  */
 export function* indexTar(archive: FileRange, isVerified = false): Generator<TarEntry> {
-  const descriptor = openSync(archive.file, 'r')
+  using opened = openFile(archive.file, 'r')
   const read = (at: number, size: number): Buffer => {
     if (at + size > archive.size) throw truncated()
     const bytes = Buffer.alloc(size)
-    readSync(descriptor, bytes, 0, size, archive.offset + at)
+    readSync(opened.fd, bytes, 0, size, archive.offset + at)
     return bytes
   }
-  try {
-    let extended = new Map<string, Buffer>()
-    let at = 0
-    for (;;) {
-      if (isVerified && at >= archive.size) return
-      const header = read(at, blockBytes)
-      if (header.every((byte) => byte === 0)) return
-      checkSum(header, at)
-      const type = String.fromCharCode(header[156] ?? 0).replace(/[\0 7]/, '0')
-      const isExtension = 'xgLK'.includes(type)
-      const size = isExtension ? numberAt(header, 124, 12) : sizeOf(header, type, extended)
-      const offset = at + blockBytes
-      if (offset + size > archive.size) throw truncated()
-      at = offset + size + paddingOf(size)
-      if (isExtension) {
-        if (size > extendedBytesMax) throw new DamagedInput(`a tar header has ${size} bytes`)
-        for (const [key, value] of extensionsOf(type, read(offset, size))) extended.set(key, value)
-        continue
-      }
-      yield entryOf(header, type, extended, { file: archive.file, offset: archive.offset + offset, size })
-      extended = new Map()
+  let extended = new Map<string, Buffer>()
+  let at = 0
+  for (;;) {
+    if (isVerified && at >= archive.size) return
+    const header = read(at, blockBytes)
+    if (header.every((byte) => byte === 0)) return
+    checkSum(header, at)
+    const type = String.fromCharCode(header[156] ?? 0).replace(/[\0 7]/, '0')
+    const isExtension = 'xgLK'.includes(type)
+    const size = isExtension ? numberAt(header, 124, 12) : sizeOf(header, type, extended)
+    const offset = at + blockBytes
+    if (offset + size > archive.size) throw truncated()
+    at = offset + size + paddingOf(size)
+    if (isExtension) {
+      if (size > extendedBytesMax) throw new DamagedInput(`a tar header has ${size} bytes`)
+      for (const [key, value] of extensionsOf(type, read(offset, size))) extended.set(key, value)
+      continue
     }
-  } finally {
-    closeSync(descriptor)
+    yield entryOf(header, type, extended, { file: archive.file, offset: archive.offset + offset, size })
+    extended = new Map()
   }
 }
 

@@ -1,15 +1,10 @@
 import assert from 'node:assert/strict'
 import type { BootEntries } from '../os/ports.ts'
+import type { PortCase } from './port-case.ts'
 
 /** Opens the boot entries under test, each time on the same directory. */
 export interface BootEntriesHarness {
   open(): Promise<BootEntries>
-}
-
-/** One promise of the port: `for (const c of bootEntriesSuite) it(c.name, () => c.run(harness))`. */
-export interface BootEntriesCase {
-  readonly name: string
-  run(harness: BootEntriesHarness): Promise<void>
 }
 
 async function* chunks(...parts: readonly string[]): AsyncGenerator<Uint8Array> {
@@ -30,7 +25,7 @@ async function textOf(
 }
 
 /** Everything that port `BootEntries` promises, except for what a power loss leaves. */
-export const bootEntriesSuite: readonly BootEntriesCase[] = [
+export const bootEntriesSuite: readonly PortCase<BootEntriesHarness>[] = [
   {
     name: 'is empty at first, and has room',
     async run(harness) {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
-import { createHash } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Hash, NodeId } from '../core/model/ids.ts'
+import type { NodeId } from '../core/model/ids.ts'
 import type { ChunkExchange } from '../core/ports.ts'
+import { sha256 } from '../system/sha256.ts'
+import type { PortCase } from './port-case.ts'
 
 /** A machine of a case. */
 export interface ChunkMachine {
@@ -19,40 +20,33 @@ export interface ChunkExchangeHarness {
   start(machines: number, strangers: number): Promise<readonly ChunkMachine[]>
 }
 
-/** One promise of the port: `for (const c of chunkExchangeSuite) it(c.name, () => c.run(harness))`. */
-export interface ChunkExchangeCase {
-  readonly name: string
-  run(harness: ChunkExchangeHarness): Promise<void>
-}
-
 const content = (text: string): Uint8Array => Buffer.from(text.repeat(10_000))
-const idOf = (bytes: Uint8Array): Hash => createHash('sha256').update(bytes).digest('hex')
 const signal = new AbortController().signal
 
 /** Serves these chunks. */
 function serve({ chunks }: ChunkMachine, ...served: readonly Uint8Array[]): void {
-  const known = new Map(served.map((bytes) => [idOf(bytes), bytes]))
+  const known = new Map(served.map((bytes) => [sha256(bytes), bytes]))
   chunks.serve(async (chunk) => known.get(chunk))
 }
 
 function same(answer: Uint8Array | string, expected: Uint8Array): void {
   assert.ok(typeof answer !== 'string', `it answers ${String(answer)}`)
-  assert.equal(idOf(answer), idOf(expected))
+  assert.equal(sha256(answer), sha256(expected))
 }
 
 /** Everything that port `ChunkExchange` promises. */
-export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
+export const chunkExchangeSuite: readonly PortCase<ChunkExchangeHarness>[] = [
   {
     name: 'hands out the chunks that a machine has, several at once, and says which it does not have',
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const all = ['one', 'two', 'three', 'four'].map(content)
-      assert.equal(await b.chunks.fetch(a.id, idOf(all[0]!), signal), 'absent')
+      assert.equal(await b.chunks.fetch(a.id, sha256(all[0]!), signal), 'absent')
       serve(a, ...all)
-      const answers = await Promise.all(all.map((bytes) => b.chunks.fetch(a.id, idOf(bytes), signal)))
+      const answers = await Promise.all(all.map((bytes) => b.chunks.fetch(a.id, sha256(bytes), signal)))
       for (const [index, answer] of answers.entries()) same(answer, all[index]!)
-      assert.equal(await b.chunks.fetch(a.id, idOf(content('five')), signal), 'absent')
-      same(await b.chunks.fetch(a.id, idOf(all[3]!), signal), all[3]!)
+      assert.equal(await b.chunks.fetch(a.id, sha256(content('five')), signal), 'absent')
+      same(await b.chunks.fetch(a.id, sha256(all[3]!), signal), all[3]!)
     },
   },
   {
@@ -61,12 +55,12 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       const [soon, never] = [content('soon'), content('never')]
       a.chunks.serve(async (chunk) => {
-        if (chunk === idOf(never)) return new Promise(() => undefined)
+        if (chunk === sha256(never)) return new Promise(() => undefined)
         await pause(100)
         return soon
       })
-      same(await b.chunks.fetch(a.id, idOf(soon), signal), soon)
-      assert.equal(await b.chunks.fetch(a.id, idOf(never), signal), 'absent')
+      same(await b.chunks.fetch(a.id, sha256(soon), signal), soon)
+      assert.equal(await b.chunks.fetch(a.id, sha256(never), signal), 'absent')
     },
   },
   {
@@ -75,8 +69,8 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, b, stranger] = (await harness.start(3, 1)) as [ChunkMachine, ChunkMachine, ChunkMachine]
       const secret = content('secret')
       serve(a, secret)
-      await assert.rejects(stranger.chunks.fetch(a.id, idOf(secret), signal))
-      same(await b.chunks.fetch(a.id, idOf(secret), signal), secret)
+      await assert.rejects(stranger.chunks.fetch(a.id, sha256(secret), signal))
+      same(await b.chunks.fetch(a.id, sha256(secret), signal), secret)
     },
   },
   {
@@ -84,9 +78,9 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
     async run(harness) {
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       a.chunks.serve(async () => content('forged'))
-      await assert.rejects(b.chunks.fetch(a.id, idOf(content('true')), signal))
+      await assert.rejects(b.chunks.fetch(a.id, sha256(content('true')), signal))
       serve(a, content('true'))
-      same(await b.chunks.fetch(a.id, idOf(content('true')), signal), content('true'))
+      same(await b.chunks.fetch(a.id, sha256(content('true')), signal), content('true'))
     },
   },
   {
@@ -95,11 +89,11 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
       a.chunks.serve(() => new Promise(() => undefined))
       const ending = new AbortController()
-      const fetched = b.chunks.fetch(a.id, idOf(content('a')), ending.signal)
+      const fetched = b.chunks.fetch(a.id, sha256(content('a')), ending.signal)
       ending.abort(new Error('told to'))
       await assert.rejects(fetched, /told to/)
-      await assert.rejects(b.chunks.fetch(a.id, idOf(content('a')), ending.signal), /told to/)
-      await assert.rejects(b.chunks.fetch('nobody', idOf(content('a')), signal))
+      await assert.rejects(b.chunks.fetch(a.id, sha256(content('a')), ending.signal), /told to/)
+      await assert.rejects(b.chunks.fetch('nobody', sha256(content('a')), signal))
     },
   },
   {
@@ -109,7 +103,7 @@ export const chunkExchangeSuite: readonly ChunkExchangeCase[] = [
       const bytes = content('wanted')
       serve(a, bytes)
       const ask = ({ chunks }: ChunkMachine): Promise<Uint8Array | 'absent' | 'busy'> =>
-        chunks.fetch(a.id, idOf(bytes), signal)
+        chunks.fetch(a.id, sha256(bytes), signal)
       const [first, second, third] = others as [ChunkMachine, ChunkMachine, ChunkMachine]
       same(await ask(first), bytes)
       same(await ask(second), bytes)

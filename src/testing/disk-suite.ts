@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { DiskTarget } from '../os/ports.ts'
+import type { PortCase } from './port-case.ts'
 
 /** Opens the disk under test, each time with the same content. */
 export interface DiskHarness {
@@ -7,17 +8,11 @@ export interface DiskHarness {
   open(): Promise<DiskTarget>
 }
 
-/** One promise of the port: `for (const c of diskSuite) it(c.name, () => c.run(harness))`. */
-export interface DiskCase {
-  readonly name: string
-  run(harness: DiskHarness): Promise<void>
-}
-
 const pattern = (bytes: number, seed: number): Uint8Array =>
   Uint8Array.from({ length: bytes }, (_, index) => (index * 31 + seed) % 256)
 
 /** Everything that port `DiskTarget` promises, except for what a power loss leaves. */
-export const diskSuite: readonly DiskCase[] = [
+export const diskSuite: readonly PortCase<DiskHarness>[] = [
   {
     name: 'reads what was written, before and after a flush and by the next who opens it',
     async run(harness) {

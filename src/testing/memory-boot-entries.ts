@@ -1,7 +1,10 @@
+import { concat } from '../core/model/bytes.ts'
 import { invariant } from '../core/model/invariant.ts'
 import type { BootEntries, EntryFile, TextFile } from '../os/ports.ts'
 import type { WriteLoss, PoweredDevice } from './power.ts'
 import { Power } from './power.ts'
+
+const capacityBytes = 2 ** 24
 
 /** Clusters of a file. After an interrupted rename, two names may share them. */
 interface Chain {
@@ -17,10 +20,8 @@ type Change =
 
 export interface MemoryBootEntriesInit {
   readonly power?: Power
-  readonly capacityBytes?: number
   /** Files from before a power loss. Names with the same array share their clusters. */
   readonly content?: ReadonlyMap<string, Uint8Array>
-  readonly newFullError?: () => Error
 }
 
 /**
@@ -29,21 +30,12 @@ export interface MemoryBootEntriesInit {
  */
 export class MemoryBootEntries implements BootEntries, PoweredDevice {
   readonly #power: Power
-  readonly #capacityBytes: number
-  readonly #newFullError: () => Error
   #durable: Names
   #current: Names
   #pending: Change[] = []
 
-  constructor({
-    power = new Power(),
-    capacityBytes = 2 ** 24,
-    content = new Map(),
-    newFullError,
-  }: MemoryBootEntriesInit = {}) {
+  constructor({ power = new Power(), content = new Map() }: MemoryBootEntriesInit = {}) {
     this.#power = power
-    this.#capacityBytes = capacityBytes
-    this.#newFullError = newFullError ?? ((): Error => new Error('the ESP is full'))
     const chains = new Map<Uint8Array, Chain>()
     this.#durable = new Map(
       [...content].map(([name, bytes]) => {
@@ -69,7 +61,7 @@ export class MemoryBootEntries implements BootEntries, PoweredDevice {
   async freeBytes(): Promise<number> {
     this.#power.check()
     const used = new Set(this.#current.values())
-    return this.#capacityBytes - [...used].reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
+    return capacityBytes - [...used].reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
   }
 
   async read(name: string, bytesMax = Number.MAX_SAFE_INTEGER, offset = 0): Promise<Uint8Array> {
@@ -83,8 +75,8 @@ export class MemoryBootEntries implements BootEntries, PoweredDevice {
     this.#power.check()
     let bytes = new Uint8Array(0)
     for await (const part of content) {
-      bytes = joined(bytes, part)
-      if (part.byteLength > (await this.freeBytes())) throw this.#newFullError()
+      bytes = concat(bytes, part)
+      if (part.byteLength > (await this.freeBytes())) throw new Error('the ESP is full')
       this.#do({ kind: 'write', name, bytes })
     }
   }
@@ -206,11 +198,4 @@ function torn(chain: Chain | undefined): Chain | undefined {
   return chain === undefined
     ? undefined
     : { bytes: new Uint8Array(chain.bytes).fill(0, Math.ceil(chain.bytes.byteLength / 2)) }
-}
-
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array<ArrayBuffer> {
-  const out = new Uint8Array(a.byteLength + b.byteLength)
-  out.set(a)
-  out.set(b, a.byteLength)
-  return out
 }

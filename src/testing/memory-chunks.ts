@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
 import { setTimeout as timer } from 'node:timers/promises'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ChunkExchange } from '../core/ports.ts'
+import { sha256 } from '../system/sha256.ts'
 
 /** How many others a machine serves at once, and how long each keeps its place. */
 const askersMax = 2
@@ -89,7 +89,7 @@ class MemoryChunkExchange implements ChunkExchange {
     signal.removeEventListener('abort', abort)
     if (this.#medium.find(from) !== source) throw new Error(`${from} has gone`)
     if (typeof answer === 'string') return answer
-    if (createHash('sha256').update(answer).digest('hex') === chunk) return answer
+    if (sha256(answer) === chunk) return answer
     throw new Error(`${from} sent other bytes`)
   }
 

@@ -1,3 +1,4 @@
+import { hex } from '../core/model/bytes.ts'
 import type { NodeId } from '../core/model/ids.ts'
 import type { Message } from '../core/model/message.ts'
 import { decodeMessage, encodeMessage } from '../core/model/wire.ts'
@@ -95,7 +96,7 @@ class MemoryNetwork implements Network {
     this.#medium = medium
     this.init = init
     this.self = init.id
-    this.#secrets = init.secrets.map(textOf)
+    this.#secrets = init.secrets.map(hex)
   }
 
   async start(onEvent: (event: NetworkEvent) => void): Promise<void> {
@@ -148,7 +149,7 @@ class MemoryNetwork implements Network {
 
   setSecrets(secrets: readonly Uint8Array[]): void {
     for (const secret of this.#secrets) this.#previous.add(secret)
-    this.#secrets = secrets.map(textOf)
+    this.#secrets = secrets.map(hex)
     this.#clearOut()
   }
 
@@ -286,10 +287,6 @@ class MemoryNetwork implements Network {
     }
     this.#events = []
   }
-}
-
-function textOf(secret: Uint8Array): string {
-  return Buffer.from(secret).toString('hex')
 }
 
 function isBanned(peer: NodeId, { banned }: AccessList): boolean {

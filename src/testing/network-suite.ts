@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Message } from '../core/model/message.ts'
 import type { AccessList, Network, NetworkEvent } from '../core/ports.ts'
+import type { PortCase } from './port-case.ts'
 
 /** Creates the networks of one case. All are on one link, where members discover each other. */
 export interface NetworkHarness {
@@ -18,12 +19,6 @@ export function secretNamed(name: string): Uint8Array {
   const secret = new Uint8Array(32)
   new TextEncoder().encodeInto(name, secret)
   return secret
-}
-
-/** One promise of the port, to be run in any test runner: `for (const c of networkSuite) it(c.name, …)`. */
-export interface NetworkCase {
-  readonly name: string
-  run(harness: NetworkHarness): Promise<void>
 }
 
 type EventOf<K extends NetworkEvent['kind']> = Extract<NetworkEvent, { readonly kind: K }>
@@ -106,7 +101,7 @@ async function withPair(
 }
 
 /** Everything that port `Network` promises, for all implementations. */
-export const networkSuite: readonly NetworkCase[] = [
+export const networkSuite: readonly PortCase<NetworkHarness>[] = [
   {
     name: 'is named by its identity',
     async run({ make }) {

@@ -1,15 +1,10 @@
 import assert from 'node:assert/strict'
 import type { Store, Write } from '../core/ports.ts'
+import type { PortCase } from './port-case.ts'
 
 /** Opens the store under test, each time with the same state, as after a restart of the agent. */
 export interface StoreHarness {
   open(): Promise<Store>
-}
-
-/** One promise of the port, to be run in any test runner: `for (const c of storeSuite) it(c.name, …)`. */
-export interface StoreCase {
-  readonly name: string
-  run(harness: StoreHarness): Promise<void>
 }
 
 const put = (key: Extract<Write, { op: 'put' }>['key'], value: object): Write => ({ op: 'put', key, value })
@@ -30,7 +25,7 @@ async function afterRestart(
 }
 
 /** Everything that port `Store` promises, except for crashes, which only a store on a disk can have. */
-export const storeSuite: readonly StoreCase[] = [
+export const storeSuite: readonly PortCase<StoreHarness>[] = [
   {
     name: 'is empty at first',
     async run(harness) {

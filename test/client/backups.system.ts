@@ -10,13 +10,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { SealInput } from '../../src/adapters/backups/seal.ts'
 import { ApiServer, type Handlers } from '../../src/agent/api/server.ts'
 import { backupRoutes } from '../../src/agent/features/backups/index.ts'
-import {
-  downloadBackup,
-  listBackups,
-  openBackup,
-  takeBackup,
-  uploadBackup,
-} from '../../src/client/backups.ts'
+import { listBackups, openBackup, saveBackup, takeBackup, uploadBackup } from '../../src/client/backups.ts'
 import { KeyFile, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import { Session } from '../../src/client/session.ts'
 import { readDestination } from '../../src/client/ssh/destination.ts'
@@ -49,7 +43,7 @@ beforeAll(async () => {
     }
   }
   ;({ id } = await site.serving(takeBackup(sessionOf(socketOf(site, 1)))))
-  await downloadBackup(sessionOf(socketOf(site, 1)), id, file)
+  await saveBackup(sessionOf(socketOf(site, 1)), file, id)
 })
 
 afterAll(async () => {

@@ -1,5 +1,3 @@
-import { createHash } from 'node:crypto'
-import { accessSync, constants } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +9,8 @@ import type {
   ServiceManager,
 } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
-import { replaceFile } from '../../system/files.ts'
+import { isExecutable, replaceFile } from '../../system/files.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { findOtherDevice } from './conflict.ts'
 import { deviceFor, placeOf } from './device.ts'
 import { cidrOf, keepalivedConfig, vrrpIdOf } from './keepalived-config.ts'
@@ -207,7 +206,7 @@ class Keepalived implements ApiAddress {
         `--pid=${this.#path('keepalived.pid')}`,
         `--vrrp_pid=${this.#path('vrrp.pid')}`,
         // Unused by keepalived, but a service is only restarted if its command changes.
-        `--config-id=${createHash('sha256').update(text).digest('hex').slice(0, 16)}`,
+        `--config-id=${sha256(text).slice(0, 16)}`,
       ],
       environment: {},
     })
@@ -245,12 +244,5 @@ function findProgram(name: string): string | undefined {
   return directories
     .filter((directory) => directory.startsWith('/'))
     .map((directory) => join(directory, name))
-    .find((path) => {
-      try {
-        accessSync(path, constants.X_OK)
-        return true
-      } catch {
-        return false
-      }
-    })
+    .find(isExecutable)
 }

@@ -4,7 +4,7 @@ import { bech32 } from '@scure/base'
 import { Decrypter, Encrypter } from 'age-encryption'
 import { publicKeyOf } from '../../core/identity/peer-id.ts'
 import type { NodeId } from '../../core/model/ids.ts'
-import { MusterError } from '../../errors/index.ts'
+import { usage } from '../../errors/index.ts'
 
 // Operators and nodes have Ed25519 keys. age needs X25519, which is the same curve in another form.
 
@@ -21,7 +21,7 @@ export function ageIdentity(seed: Uint8Array): string {
 /** Encrypts the key of one backup to a node: 432 hexadecimal digits. Throws ERR_USAGE. */
 export async function wrapFileKey(fileKey: Uint8Array, node: NodeId): Promise<string> {
   const publicKey = publicKeyOf(node)
-  if (publicKey === undefined) throw new MusterError('ERR_USAGE', { detail: `${node} is not a node id` })
+  if (publicKey === undefined) throw usage(`${node} is not a node id`)
   const encrypter = new Encrypter()
   encrypter.addRecipient(ageRecipient(publicKey))
   return Buffer.from(await encrypter.encrypt(fileKey)).toString('hex')

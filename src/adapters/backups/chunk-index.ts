@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import type { Hash } from '../../core/model/ids.ts'
 
 // A backup travels in chunks of equal size. Its index lists their hashes, and is a chunk itself, whose hash is the
@@ -9,10 +8,6 @@ export const backupChunkBytes: number = 256 * 1_024
 
 const hashBytes = 32
 const mark = Buffer.from('muster/backup-index/1'.padEnd(hashBytes))
-
-export function sha256(bytes: Uint8Array): Hash {
-  return createHash('sha256').update(bytes).digest('hex')
-}
 
 export function indexOf(chunks: readonly Hash[]): Buffer {
   return Buffer.concat([mark, Buffer.from(chunks.join(''), 'hex')])

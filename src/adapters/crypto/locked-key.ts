@@ -101,6 +101,6 @@ function checkOf(sealed: Uint8Array): Buffer {
   return Buffer.from(hash.subarray(0, checkBytes))
 }
 
-function refused(detail: string): MusterError {
-  return new MusterError('ERR_OPERATOR_KEY', { detail })
+export function refused(detail: string, cause?: unknown): MusterError {
+  return new MusterError('ERR_OPERATOR_KEY', { detail }, cause === undefined ? {} : { cause })
 }

@@ -9,7 +9,7 @@ import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
 import { kindOf, pastedOwnWord, strangerIn } from '../../core/token/pasted.ts'
 import { signedBytes, tokenPrimitives } from '../crypto.ts'
 import { privateKeyFromSeed, rawPublicKey, seedBytes } from './identity.ts'
-import { lockedPrefix, lockedText, parseLockedKey } from './locked-key.ts'
+import { lockedPrefix, lockedText, parseLockedKey, refused } from './locked-key.ts'
 
 const prefix = 'muster-operator1-'
 const checkBytes = 5
@@ -137,10 +137,6 @@ function checkOf(seed: Uint8Array): Buffer {
   return Buffer.from(
     tokenPrimitives.sha256(Buffer.concat([Buffer.from(prefix), seed])).subarray(0, checkBytes),
   )
-}
-
-function refused(detail: string, cause?: unknown): MusterError {
-  return new MusterError('ERR_OPERATOR_KEY', { detail }, cause === undefined ? {} : { cause })
 }
 
 function reasonOf(error: unknown): string {

@@ -1,3 +1,5 @@
+import { orElse } from '../../core/model/or-else.ts'
+
 /** A log entry's message or error, in quotes with escapes if it has spaces. */
 const value = String.raw`("(?:[^"\\]|\\.)*"|\S+)`
 
@@ -50,11 +52,7 @@ export function complaintIn(run: string): string {
 /** Without quotes and escapes, as Go writes them. */
 function plain(text: string): string {
   if (!text.startsWith('"')) return text
-  try {
-    return String(JSON.parse(text))
-  } catch {
-    return text.slice(1, -1)
-  }
+  return orElse(() => String(JSON.parse(text)), text.slice(1, -1))
 }
 
 function shorten(text: string): string {

@@ -1,7 +1,7 @@
 import { accessKeyOf, shortName } from '../../core/k3s/files.ts'
 import type { AccessRule } from '../../core/k3s/types.ts'
 import type { RunProgram } from '../../core/ports.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import type { ApiSources } from './firewall-rules.ts'
 import { forwardRules, inputRules, preroutingRules } from './firewall-rules.ts'
 import type { FirewallWatch } from './firewall-watch.ts'
@@ -117,7 +117,7 @@ async function runNft(exec: RunProgram, args: readonly string[], input: string):
   try {
     return await exec(['nft', ...args], { input, timeoutMs: 10_000 })
   } catch (cause) {
-    const detail = cause instanceof Error ? cause.message : String(cause)
+    const detail = messageOf(cause)
     throw new MusterError('ERR_API_GUARD', { detail }, { cause })
   }
 }

@@ -18,7 +18,7 @@ import type {
   ServiceState,
   ServiceUnit,
 } from '../../core/ports.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import { exists, readIfThere, writeDurably } from '../../system/files.ts'
 import { hashOfCa, makeAuthority } from './authority.ts'
 import { cleanBackups } from './backups.ts'
@@ -152,7 +152,7 @@ class K3sDriver implements Distribution {
       return await this.#runStep(step)
     } catch (error) {
       const hint = error instanceof MusterError ? ` ${error.hint}` : ''
-      const detail = `${error instanceof Error ? error.message : String(error)}${hint}`
+      const detail = `${messageOf(error)}${hint}`
       return { kind: 'failed', step: step.kind, detail }
     }
   }

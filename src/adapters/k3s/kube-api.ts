@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { apiPort } from '../../core/k3s/files.ts'
+import { parseJson } from '../../core/model/json.ts'
 import { exists, readIfThere } from '../../system/files.ts'
 import type { K3sLayout } from './layout.ts'
 import { askLocal } from './local-https.ts'
@@ -92,14 +93,6 @@ export class KubeApi {
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ...(method === 'PATCH' ? { contentType: 'application/merge-patch+json' } : {}),
     })
-    return answer === undefined ? undefined : { status: answer.status, body: parsed(answer.body) }
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
+    return answer === undefined ? undefined : { status: answer.status, body: parseJson(answer.body) }
   }
 }

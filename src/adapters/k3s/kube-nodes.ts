@@ -165,7 +165,7 @@ class KubeNodesOfK3s implements KubeNodes {
 }
 
 /** @param name as a plan or the API says it */
-function nodePath(name: string, part = ''): string {
+export function nodePath(name: string, part = ''): string {
   return `/api/v1/nodes/${encodeURIComponent(name)}${part}`
 }
 

@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
 import { readFile, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { namesIn } from '../../system/files.ts'
+import { sha256 } from '../../system/sha256.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { K3sLayout } from './layout.ts'
 
@@ -73,7 +73,5 @@ export class Manifests {
 }
 
 async function checksumOf(file: string): Promise<string> {
-  return createHash('sha256')
-    .update(await readFile(file))
-    .digest('hex')
+  return sha256(await readFile(file))
 }

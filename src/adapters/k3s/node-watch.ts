@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
 import { exists, readIfThere } from '../../system/files.ts'
 import type { KubeApi, KubeAnswer } from './kube-api.ts'
 import type { K3sLayout } from './layout.ts'
@@ -76,12 +77,11 @@ export class NodeWatch {
   /** The name under which k3s registers, whatever it was configured with: servers write it into this certificate. */
   async #nodeName(): Promise<string | undefined> {
     const text = await readIfThere(join(this.#layout.agent, 'client-kubelet.crt'))
-    try {
-      return /^CN=system:node:(.+)$/m.exec(new X509Certificate(text ?? '').subject)?.[1]
-    } catch {
-      // There is none yet, or k3s is writing it.
-      return undefined
-    }
+    // There is none yet, or k3s is writing it.
+    return orElse(
+      () => /^CN=system:node:(.+)$/m.exec(new X509Certificate(text ?? '').subject)?.[1],
+      undefined,
+    )
   }
 }
 

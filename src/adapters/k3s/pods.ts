@@ -2,6 +2,7 @@ import type { Dirent } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { signal } from '../../system/processes.ts'
 
 /** Groups in which the kubelet keeps the pods, one for each of its two drivers. */
 const podGroups = ['kubepods.slice', 'kubepods']
@@ -50,19 +51,9 @@ async function endGroup(group: string): Promise<void> {
 
 async function endEach(group: string): Promise<void> {
   for (let round = 0; round < roundsMax; round++) {
-    const alive = (await processesBelow(group)).filter(kill)
+    const alive = (await processesBelow(group)).filter((pid) => signal(pid, 'SIGKILL'))
     if (alive.length === 0) return
     await delay(roundMs)
-  }
-}
-
-/** Ends a process. Returns whether it was there. */
-function kill(pid: number): boolean {
-  try {
-    return process.kill(pid, 'SIGKILL')
-  } catch (error) {
-    if (codeOf(error) === 'ESRCH') return false
-    throw error
   }
 }
 

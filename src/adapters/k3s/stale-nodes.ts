@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises'
 import type { K3sStep } from '../../core/k3s/types.ts'
 import type { KubeNode, KubeNodes } from '../../core/ports.ts'
 import type { KubeApi } from './kube-api.ts'
+import { nodePath } from './kube-nodes.ts'
 import type { K3sLayout } from './layout.ts'
 
 const system = '/api/v1/namespaces/kube-system'
@@ -41,7 +42,7 @@ export async function pruneNodes(
 async function deleteAtOnce(node: KubeNode, api: KubeApi, nodes: KubeNodes): Promise<void> {
   if (await nodes.delete(node))
     await api.ask('server', {
-      path: pathOf(node.name),
+      path: nodePath(node.name),
       method: 'PATCH',
       body: { metadata: { finalizers: null } },
     })
@@ -52,7 +53,7 @@ async function deleteAtOnce(node: KubeNode, api: KubeApi, nodes: KubeNodes): Pro
  * The kubelet fills in an empty list immediately.
  */
 async function forgetAddresses(name: string, address: string, api: KubeApi): Promise<boolean> {
-  const path = pathOf(name)
+  const path = nodePath(name)
   const answer = await api.ask('server', { path })
   const { metadata } = (answer?.body ?? {}) as {
     readonly metadata?: { readonly annotations?: Readonly<Record<string, string>> }
@@ -67,8 +68,4 @@ async function forgetAddresses(name: string, address: string, api: KubeApi): Pro
   )
     return false
   return patch('/status', { status: { addresses: null } })
-}
-
-function pathOf(name: string): string {
-  return `/api/v1/nodes/${encodeURIComponent(name)}`
 }

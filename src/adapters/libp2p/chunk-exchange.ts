@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
 import type { Stream } from '@libp2p/interface'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
+import { sha256 } from '../../system/sha256.ts'
 import type { Answer } from './chunk-frames.ts'
 import { ChunkFrames, chunksProtocol } from './chunk-frames.ts'
 import { ChunkRateLimit } from './chunk-rate-limit.ts'
@@ -44,7 +44,7 @@ export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
     if (typeof answer === 'string') return answer
     // This delays the next request.
     await this.#rateLimit.take(answer.byteLength)
-    if (createHash('sha256').update(answer).digest('hex') === chunk) return answer
+    if (sha256(answer) === chunk) return answer
     const fault = new Error(`${from} sent a chunk that does not match its hash`)
     void this.#streams.get(from)?.then((stream) => stream.end(fault))
     throw fault

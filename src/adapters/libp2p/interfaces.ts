@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { BlockList, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -6,6 +5,7 @@ import { endpointsMax, localNetworksMax } from '../../core/model/limits.ts'
 import { isContainerLink } from '../../core/overlay/container-links.ts'
 import { sameIp } from '../../core/overlay/ip-bytes.ts'
 import type { NetworkEvent } from '../../core/ports.ts'
+import { readIfPossible } from '../../system/files.ts'
 import type { NetworkInit } from './settings.ts'
 
 /** One address of a device. */
@@ -104,11 +104,7 @@ function hasCarrier(device: string): boolean {
 }
 
 function readDevice(device: string, name: 'carrier' | 'ifindex'): string | undefined {
-  try {
-    return readFileSync(`/sys/class/net/${device}/${name}`, 'utf8').trim()
-  } catch {
-    return undefined
-  }
+  return readIfPossible(`/sys/class/net/${device}/${name}`)?.trim()
 }
 
 function byText(a: InterfaceAddress, b: InterfaceAddress): number {

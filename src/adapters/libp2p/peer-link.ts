@@ -8,6 +8,7 @@ import type { Message } from '../../core/model/message.ts'
 import type { TokenBuckets } from '../../core/model/token-bucket.ts'
 import { decodeMessage } from '../../core/model/wire.ts'
 import type { LinkPath, RefusalCode } from '../../core/ports.ts'
+import { messageOf } from '../../errors/index.ts'
 import type { FrameStream } from './admission.ts'
 import type { AddressReport } from './link-path.ts'
 import type { SendQueue } from './send-queue.ts'
@@ -436,5 +437,5 @@ export async function closeQuietly(connection: Connection): Promise<void> {
 export function describe(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0)
     return [...new Set(error.errors.map(describe))].slice(0, 3).join('; ')
-  return error instanceof Error ? error.message : String(error)
+  return messageOf(error)
 }

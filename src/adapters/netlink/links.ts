@@ -7,7 +7,7 @@ import type { LinkAddress, LinkState } from './link-plan.ts'
 import { planLinkChanges, queuePackets } from './link-plan.ts'
 
 /** The output of `ip -json`, as far as we read it. In older versions any field may be missing. */
-interface IpLink {
+export interface IpLink {
   readonly ifname?: string
   readonly flags?: readonly string[]
   readonly mtu?: number

@@ -1,14 +1,7 @@
 import { isContainerLink } from '../../core/overlay/container-links.ts'
 import { overlayMtu } from '../../core/overlay/mtu.ts'
 import type { RunProgram } from '../../core/ports.ts'
-import { failure } from './links.ts'
-
-/** What `ip -json link` prints, as far as we read it. */
-interface IpLink {
-  readonly ifname?: string
-  readonly flags?: readonly string[]
-  readonly mtu?: number
-}
+import { failure, type IpLink } from './links.ts'
 
 /**
  * The MTU, in bytes, that the overlay device should have now; undefined if no link leads to other machines. Only links

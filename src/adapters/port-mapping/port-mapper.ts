@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../errors/index.ts'
 import { backoffMs } from '../../system/backoff.ts'
 import { findGateway, type Gateway } from './gateway.ts'
 import { externalAddressOf, isUnreachable, searchRouter } from './probe.ts'
@@ -134,8 +135,4 @@ export class PortMapper {
     this.#reported = text
     this.#init.onChange(state)
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs'
+import { orElse } from '../../core/model/or-else.ts'
+import { statFields } from '../../system/processes.ts'
 
 /**
  * Identifies one process of this boot. Pids are reused, but not with the same start time (field 22 of /proc/<pid>/stat,
@@ -13,17 +15,9 @@ export interface ProcessMark {
 
 /** The mark of a live process; undefined if it is not there, or is only waiting to be reaped. */
 export async function markOf(pid: number): Promise<ProcessMark | undefined> {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // The second field is the program's name in parentheses and may hold anything, so count from its end.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    const [state] = fields
-    const startTime = fields[19]
-    if (state === undefined || state === 'Z' || state === 'X' || startTime === undefined) return undefined
-    return { pid, startTime, boot: currentBootId() }
-  } catch {
-    return undefined
-  }
+  const { 0: state, 19: startTime } = statFields(pid) ?? []
+  if (state === 'Z' || state === 'X' || startTime === undefined) return undefined
+  return orElse(() => ({ pid, startTime, boot: currentBootId() }), undefined)
 }
 
 /** Whether a mark was made before the last reboot. */

@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process'
-import { closeSync, openSync, writeSync } from 'node:fs'
+import { writeSync } from 'node:fs'
 import { copyFile, mkdir, open, readFile, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { fieldsOf, parseJson } from '../../core/model/json.ts'
 import type { ServiceManager, ServiceState, ServiceUnit } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { openFile } from '../../system/disposable.ts'
 import { exists, writeDurably } from '../../system/files.ts'
 import type { ProcessMark } from './process-table.ts'
 import { isAlive, isOfEarlierBoot, markOf } from './process-table.ts'
@@ -154,36 +156,28 @@ class PlainSupervisor implements ProcessServices {
       return
     }
     const [program = '', ...args] = unit.command
-    const log = openSync(join(directory, 'log'), 'a', 0o600)
-    try {
-      writeSync(log, startLine(unit))
-      const child = spawn(program, args, {
-        detached: true,
-        stdio: ['ignore', log, log],
-        env: {
-          ...process.env,
-          ...unit.environment,
-          MUSTER_HOST: this.#init.host,
-          MUSTER_SERVICE: unit.name,
-        },
-      })
-      const failed = await new Promise<Error | undefined>((resolve) => {
-        child.once('spawn', () => resolve(undefined))
-        child.once('error', resolve)
-      })
-      child.unref()
-      const mark = child.pid === undefined ? undefined : await markOf(child.pid)
-      const detail = failed?.message ?? ''
-      await this.#write(unit.name, { ...entry, mark: mark ?? null, detail })
-      if (failed !== undefined) {
-        throw new MusterError(
-          'ERR_SERVICE',
-          { name: unit.name, action: 'started', detail },
-          { cause: failed },
-        )
-      }
-    } finally {
-      closeSync(log)
+    using log = openFile(join(directory, 'log'), 'a', 0o600)
+    writeSync(log.fd, startLine(unit))
+    const child = spawn(program, args, {
+      detached: true,
+      stdio: ['ignore', log.fd, log.fd],
+      env: {
+        ...process.env,
+        ...unit.environment,
+        MUSTER_HOST: this.#init.host,
+        MUSTER_SERVICE: unit.name,
+      },
+    })
+    const failed = await new Promise<Error | undefined>((resolve) => {
+      child.once('spawn', () => resolve(undefined))
+      child.once('error', resolve)
+    })
+    child.unref()
+    const mark = child.pid === undefined ? undefined : await markOf(child.pid)
+    const detail = failed?.message ?? ''
+    await this.#write(unit.name, { ...entry, mark: mark ?? null, detail })
+    if (failed !== undefined) {
+      throw new MusterError('ERR_SERVICE', { name: unit.name, action: 'started', detail }, { cause: failed })
     }
   }
 
@@ -270,11 +264,7 @@ function signal(pid: number, name: NodeJS.Signals): void {
 /** The message of a line that is JSON, as etcd writes them, with its error; any other line as it is. */
 function plainLine(line: string): string {
   if (!line.startsWith('{')) return line
-  try {
-    const { msg, error } = JSON.parse(line) as { readonly msg?: unknown; readonly error?: unknown }
-    if (typeof msg !== 'string') return line
-    return typeof error === 'string' ? `${msg}: ${error}` : msg
-  } catch {
-    return line
-  }
+  const { msg, error } = fieldsOf(parseJson(line))
+  if (typeof msg !== 'string') return line
+  return typeof error === 'string' ? `${msg}: ${error}` : msg
 }

@@ -2,7 +2,7 @@ import { overlayDeviceName } from '../../core/k3s/files.ts'
 import type { Instant } from '../../core/model/ids.ts'
 import type { OverlayIntent } from '../../core/overlay/intent.ts'
 import type { LinkIntent, Links, NetworkBehind } from '../../core/overlay/links.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 
 /** Time between two quick checks that the link still has its addresses. Each is one system call. */
 export const watchIntervalMs = 2_000
@@ -172,7 +172,7 @@ export class LinkController {
       if (problems.length > 0 && hasChanged)
         this.#emit('warn', 'OverlayDegraded', `${intent.device}: ${problems.join('; ')}`)
     } catch (error) {
-      this.#fail(error instanceof Error ? error.message : String(error))
+      this.#fail(messageOf(error))
       throw error
     }
   }

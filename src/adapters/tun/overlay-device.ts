@@ -7,6 +7,7 @@ import type { OverlayIntent, OverlayState } from '../../core/overlay/intent.ts'
 import type { Links, NetworkBehind } from '../../core/overlay/links.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import type { OverlayDevice } from '../../core/ports.ts'
+import { messageOf } from '../../errors/index.ts'
 import type { FrameSocket } from './channel.ts'
 import type { DropCounts, PacketFile } from './forwarder.ts'
 import { Forwarder } from './forwarder.ts'
@@ -157,7 +158,7 @@ class TunOverlay implements UserspaceOverlay {
       mkdirSync(memory, { recursive: true })
       return SessionMemory.open(join(memory, 'overlay-sessions'))
     } catch (error) {
-      const detail = error instanceof Error ? error.message : String(error)
+      const detail = messageOf(error)
       const message = `cannot save the overlay's sessions, so restarting the agent will interrupt the overlay for a few seconds: ${detail}`
       onEvent?.({ level: 'warn', reason: 'OverlayForgets', message })
       return SessionMemory.open()

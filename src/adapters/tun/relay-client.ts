@@ -4,6 +4,7 @@ import type { Instant } from '../../core/model/ids.ts'
 import type { RelayState } from '../../core/overlay/intent.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import { isSameEndpoint } from '../../core/overlay/path.ts'
+import { messageOf } from '../../errors/index.ts'
 import { backoffMs, nextBackoffMs } from '../../system/backoff.ts'
 import type { Carrier, Channel, FrameSocket } from './channel.ts'
 import { sendCopy, sendOn } from './channel.ts'
@@ -269,7 +270,7 @@ export class RelayClient implements Carrier {
       this.#byStream = attempt
       if (this.#stopped.signal.aborted || this.#chosen !== undefined) this.#closeStream()
     } catch (error) {
-      const detail = error instanceof Error ? error.message : String(error)
+      const detail = messageOf(error)
       if (this.#chosen === undefined) this.#error = `no answer by UDP, and TCP failed: ${detail}`
       retryLater()
     }

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
-import { closeSync, ftruncateSync, openSync } from 'node:fs'
+import { ftruncateSync } from 'node:fs'
 import koffi from 'koffi'
 import type { WindowMemory } from '../../core/overlay/replay-window.ts'
 import { replayWindowWords } from '../../core/overlay/replay-window.ts'
+import { openFile } from '../../system/disposable.ts'
 import { libc } from './libc.ts'
 
 // One page for the key, then the sessions. Numbers are those of this machine: the file never leaves it.
@@ -133,14 +134,10 @@ function digestOf(name: string): Buffer {
 
 /** Maps a file into memory, for root alone. What is written there is in the file even if the process is killed. */
 function map(path: string, isNew = false): ArrayBuffer {
-  const descriptor = openSync(path, 'a+', 0o600)
-  try {
-    if (isNew) ftruncateSync(descriptor, 0)
-    ftruncateSync(descriptor, totalBytes)
-    const address = libc().mmap(0, totalBytes, readAndWrite, shared, descriptor, 0)
-    if (address <= 0) throw new Error(`cannot map ${path} into memory`)
-    return koffi.view(BigInt(address), totalBytes)
-  } finally {
-    closeSync(descriptor)
-  }
+  using descriptor = openFile(path, 'a+', 0o600)
+  if (isNew) ftruncateSync(descriptor.fd, 0)
+  ftruncateSync(descriptor.fd, totalBytes)
+  const address = libc().mmap(0, totalBytes, readAndWrite, shared, descriptor.fd, 0)
+  if (address <= 0) throw new Error(`cannot map ${path} into memory`)
+  return koffi.view(BigInt(address), totalBytes)
 }

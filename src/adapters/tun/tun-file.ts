@@ -3,7 +3,7 @@ import koffi from 'koffi'
 import { offloadHeaderBytes } from '../../core/overlay/offload.ts'
 import type { Joining } from '../../core/overlay/packet-joiner.ts'
 import { PacketJoiner } from '../../core/overlay/packet-joiner.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import { errnoName, isRetry, lastError, libc } from './libc.ts'
 import type { NativeBytes } from './native-bytes.ts'
 import { nativeBytes } from './native-bytes.ts'
@@ -83,7 +83,7 @@ export class TunFile {
     try {
       this.#fd = openSync('/dev/net/tun', 'r+')
     } catch (cause) {
-      throw deviceError(device, cause instanceof Error ? cause.message : String(cause), cause)
+      throw deviceError(device, messageOf(cause), cause)
     }
     try {
       this.canOffload = wantsOffload && this.#attach(iffOffload)

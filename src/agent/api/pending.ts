@@ -1,4 +1,4 @@
-import { hexOf } from '../../core/model/access.ts'
+import { hex } from '../../core/model/bytes.ts'
 import { encodeCanonical } from '../../core/model/codec.ts'
 import type { SettingsRequest } from '../../core/model/settings.ts'
 import { isSettingsRequest } from '../../core/model/settings.ts'
@@ -24,5 +24,5 @@ export function pendingRequest<Kind extends SettingsRequest['kind']>(
     .toSorted((a, b) => serialOf(b) - serialOf(a))
   if (newest === undefined) return undefined
   const statement = newest.statement as PendingRequest<Kind>['statement']
-  return { statement, signed: hexOf(encodeCanonical(newest)) }
+  return { statement, signed: hex(encodeCanonical(newest)) }
 }

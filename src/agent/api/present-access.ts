@@ -4,13 +4,13 @@ import { levelOf } from '../../core/model/level.ts'
 import { assignmentOf } from '../../core/model/plan.ts'
 import type { NodeView } from '../../core/node.ts'
 import { rotated } from '../../core/token/key-schedule.ts'
-import { fromHex } from '../../core/token/primitives.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
 import { trustOf } from '../../core/model/trust.ts'
 import { pendingRequest } from './pending.ts'
 import type { AccessResource, TokenResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
+import { fromHex } from '../../core/model/bytes.ts'
 
 /** Who may join the cluster, and which nodes are pending. */
 export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): AccessResource {

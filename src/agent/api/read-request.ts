@@ -6,10 +6,11 @@ import type { RequestOf, Route } from '../../api/routes.ts'
 import type { EventQuery } from '../../api/site-resources.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { CodecError, decodeStrict, nullable, structWith, text } from '../../core/model/codec.ts'
+import { parseJson } from '../../core/model/json.ts'
 import { charterListMax, chunkBytesMax, textBytesMax } from '../../core/model/limits.ts'
 import type { SignedStatement } from '../../core/model/statement.ts'
 import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
-import { MusterError } from '../../errors/index.ts'
+import { usage } from '../../errors/index.ts'
 import { readBody } from '../../system/http.ts'
 import { damagedChunk } from '../features/releases/intake.ts'
 
@@ -114,7 +115,7 @@ export function decodeSigned(hex: string): SignedStatement {
 function backupIdOf({ searchParams }: URL): string {
   const id = searchParams.get('id') ?? ''
   if (/^[0-9a-f]{64}$/.test(id)) return id
-  throw new MusterError('ERR_USAGE', { detail: 'a backup id has 64 hexadecimal digits' })
+  throw usage('a backup id has 64 hexadecimal digits')
 }
 
 const eventQuery = z.strictObject({
@@ -126,15 +127,13 @@ const eventQuery = z.strictObject({
 function eventQueryOf({ searchParams }: URL): EventQuery {
   const query = eventQuery.safeParse(Object.fromEntries(searchParams))
   if (query.success) return query.data
-  throw new MusterError('ERR_USAGE', {
-    detail: 'the query must look like sinceMs=3600000&limit=100&after=CURSOR',
-  })
+  throw usage('the query must look like sinceMs=3600000&limit=100&after=CURSOR')
 }
 
 function json<Request>(schema: z.ZodType<Request>, example: string): Reader<Request> {
   return async (incoming) => {
     const body = schema.safeParse(await readJson(incoming))
-    if (!body.success) throw new MusterError('ERR_USAGE', { detail: `the body must look like ${example}` })
+    if (!body.success) throw usage(`the body must look like ${example}`)
     return body.data
   }
 }
@@ -144,17 +143,13 @@ function decoded<T>(what: string, decode: () => T): T {
     return decode()
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    throw new MusterError('ERR_USAGE', { detail: `invalid ${what}: ${error.message}` })
+    throw usage(`invalid ${what}: ${error.message}`)
   }
 }
 
 /** Undefined if the body is not JSON. */
 async function readJson(incoming: IncomingMessage): Promise<unknown> {
   const body = await readBody(incoming, bodyBytesMax)
-  if (body === undefined) throw new MusterError('ERR_USAGE', { detail: 'the body is too long' })
-  try {
-    return JSON.parse(body.toString())
-  } catch {
-    return undefined
-  }
+  if (body === undefined) throw usage('the body is too long')
+  return parseJson(body.toString())
 }

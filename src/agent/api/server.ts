@@ -5,7 +5,7 @@ import { connect } from 'node:net'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import type { ErrorCode } from '../../errors/index.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { readRequest } from './read-request.ts'
 import type { RequestOf, ResponseOf, Route, StreamRoute } from '../../api/routes.ts'
 import { errorResource } from './respond.ts'
@@ -69,8 +69,7 @@ export class ApiServer {
     const name = `${incoming.method} ${url.pathname}`
     const route = name.replace(/^(POST \/v1\/releases\/)[0-9a-f]{64}$/, '$1{piece}')
     // Clients recognise a route that an older agent does not have by this code.
-    if (!this.#isRoute(route))
-      throw new MusterError('ERR_USAGE', { detail: `the agent has no route ${name}` })
+    if (!this.#isRoute(route)) throw usage(`the agent has no route ${name}`)
     const body = await this.#handle(route, await readRequest(route, incoming, url), response)
     if (body !== undefined) send(response, response.statusCode, body)
   }

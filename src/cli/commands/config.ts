@@ -1,5 +1,6 @@
 import { apiVersion } from '../../api/resources.ts'
 import type { AgentConfig, ConfigReading, Rule } from '../../config/index.ts'
+import { orElse } from '../../core/model/or-else.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { readGivenBytes, savedText } from '../../system/saved-text.ts'
 import { formatTable } from '../../terminal/table.ts'
@@ -171,11 +172,7 @@ async function withToken(config: AgentConfig, root: string): Promise<AgentConfig
 /** The key of the files that is ignored, because the token decides how the cluster is bootstrapped. */
 async function overruledByToken(config: AgentConfig, root: string): Promise<string | undefined> {
   const { loadToken } = await import('../../agent/token-config.ts')
-  try {
-    return loadToken(config, root).bootstrap && config.saidBy.bootstrap
-  } catch {
-    return undefined
-  }
+  return orElse(() => loadToken(config, root).bootstrap && config.saidBy.bootstrap, undefined)
 }
 
 async function read(

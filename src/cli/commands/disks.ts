@@ -3,7 +3,7 @@ import { apiVersion } from '../../api/resources.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
 import { systemPaths } from '../../os/model/layout.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
-import { type ExitCode, MusterError } from '../../errors/index.ts'
+import { type ExitCode, messageOf, MusterError } from '../../errors/index.ts'
 import { keepHeapSmall } from '../../system/small-heap.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
@@ -277,7 +277,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
       await applyStage(openMachine(root, say), stage)
     },
   }).catch((error: unknown) => {
-    screen?.failed(error instanceof Error ? error.message : String(error))
+    screen?.failed(messageOf(error))
     throw error
   })
   if (report.kind === 'skipped') say(report.reason)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { apiVersion } from '../../api/resources.ts'
 import type { ImageDiff, ImageSummary, PackageChange } from '../../os/image/diff.ts'
+import { closing } from '../../system/disposable.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -30,12 +31,8 @@ async function summaryOf(reference: string, { signal, terminal }: Invocation): P
   }
   const { openSource } = await import('../../os/install/open-source.ts')
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
-  const source = await openSource(reference, { root: '', signal, say })
-  try {
-    return await summarise(source)
-  } finally {
-    await source.close()
-  }
+  await using source = closing(await openSource(reference, { root: '', signal, say }))
+  return await summarise(source)
 }
 
 function describe({ from, to, kernelArguments: { added, removed }, packages }: ImageDiff): string {

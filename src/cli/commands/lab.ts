@@ -1,4 +1,4 @@
-import { accessSync, constants, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { apiVersion } from '../../api/resources.ts'
@@ -8,6 +8,7 @@ import type { Admission } from '../../core/model/access.ts'
 import type { Lab } from '../../lab/lab.ts'
 import type { LabGoal } from '../../lab/observe.ts'
 import type { LabOptions } from '../../lab/up.ts'
+import { isExecutable } from '../../system/files.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
@@ -199,7 +200,8 @@ async function up(invocation: Invocation): Promise<ExitCode> {
     ...(config === undefined ? {} : { config: await checkedConfig(config, terminal, 'agent') }),
   }
   const goal = flags.text('wait') ?? 'active'
-  if (k3s !== undefined && !isProgram(k3s)) throw usage(`--k3s: ${k3s} is not an executable file`)
+  if (k3s !== undefined && !(isExecutable(k3s) && statSync(k3s).isFile()))
+    throw usage(`--k3s: ${k3s} is not an executable file`)
   if (goal !== 'none' && (options.expect ?? 0) > nodes)
     throw usage(
       `--expect ${expect}: ${nodes} hosts would wait forever; pass \`--wait none\` if that is intended`,
@@ -239,13 +241,4 @@ async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): P
     hints: () => labHints(lab.state, result.hosts),
     logTail: (name) => lab.log(name, 5),
   })
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
 }

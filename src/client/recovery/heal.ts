@@ -1,6 +1,6 @@
 import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
+import { usage } from '../../errors/index.ts'
 import { ticketsFor } from '../access.ts'
-import { usage } from '../input.ts'
 import { namedNode } from '../review.ts'
 import type { Session } from '../session.ts'
 import type { HealOptions, HealResult } from '../types.ts'

@@ -1,8 +1,7 @@
 import type { RecoveryNode, RecoveryResource } from '../../api/resources.ts'
 import { majorityOf } from '../../core/model/majority.ts'
 import { listed } from '../../core/status/phrases.ts'
-import { MusterError } from '../../errors/index.ts'
-import { usage } from '../input.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { requireOperator, type Session } from '../session.ts'
 
 // What the node reports of a site after a disaster, and what follows from it.

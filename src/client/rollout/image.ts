@@ -1,8 +1,7 @@
 import { checkImage } from '../../api/check-image.ts'
 import { apiVersion, type RegistryImageResource, type RolloutResource } from '../../api/resources.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
-import { usage } from '../input.ts'
 import type { Session } from '../session.ts'
 import type {
   ImagePreviewOptions,

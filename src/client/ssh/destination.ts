@@ -1,5 +1,5 @@
+import { usage } from '../../errors/index.ts'
 import { connectDirectoryFor, proxyCommand } from '../connect/local-socket.ts'
-import { usage } from '../input.ts'
 
 /** A remote machine, as `--host` names it. */
 export interface Destination {

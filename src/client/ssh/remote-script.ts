@@ -1,6 +1,7 @@
 import { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { MusterError } from '../../errors/index.ts'
+import { isCode } from '../../system/files.ts'
 import type { Destination } from './destination.ts'
 import { rootCommand } from './scripts.ts'
 import { Ssh } from './ssh.ts'
@@ -53,8 +54,7 @@ export async function runRemoteScript(
 }
 
 function isBrokenPipe(error: unknown): boolean {
-  const code = error instanceof Error && 'code' in error ? error.code : ''
-  return code === 'EPIPE' || code === 'ERR_STREAM_PREMATURE_CLOSE' || code === 'ECONNRESET'
+  return isCode(error, 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE', 'ECONNRESET')
 }
 
 /** Longest text that is kept; what follows is dropped. */

@@ -2,17 +2,10 @@ import { z } from 'zod'
 import { anything, oneOf, text, texts, variables } from './fields.ts'
 import type { Variables } from './fields.ts'
 import { fileEncodings, userFields } from './system.ts'
-import type { FileEncoding, User } from './system.ts'
+import type { FileEncoding, User, WriteFile } from './system.ts'
 
 /** A file as a step of a stage writes it. */
-export interface StepFile {
-  path: string
-  content?: string | undefined
-  permissions?: string | number | undefined
-  owner?: string | number | undefined
-  group?: string | number | undefined
-  owner_string?: string | undefined
-  ownerstring?: string | undefined
+export interface StepFile extends Omit<WriteFile, 'encoding' | 'append' | 'defer'> {
   encoding?: FileEncoding | '' | undefined
 }
 

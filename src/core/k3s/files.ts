@@ -1,5 +1,6 @@
 import { Memo } from '../model/memo.ts'
 import { invariant } from '../model/invariant.ts'
+import { canonicalJson } from '../model/json.ts'
 import type { NodeAssignment } from '../model/plan.ts'
 import type { K3sSpec } from '../model/spec.ts'
 import type { AccessRule, FileIntent, K3sRole, K3sSecrets } from './types.ts'
@@ -226,11 +227,7 @@ export function accessKeyOf({ allow, barred }: AccessRule): string {
 
 /** A short key for a plain value: equal values have equal keys, whatever the order of their fields. */
 export function shortName(value: object): string {
-  const text = JSON.stringify(value, (_, inner: unknown) =>
-    typeof inner === 'object' && inner !== null && !Array.isArray(inner)
-      ? Object.fromEntries(Object.entries(inner).toSorted(([a], [b]) => (a < b ? -1 : 1)))
-      : inner,
-  )
+  const text = canonicalJson(value)
   return fnv(text, 0x811c9dc5) + fnv(text, 0x01000193)
 }
 

@@ -1,3 +1,4 @@
+import { equal } from '../model/bytes.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { SignedRecord } from '../model/member.ts'
 import { compareRecords } from '../model/member.ts'
@@ -20,7 +21,7 @@ export type Comparison =
 export function compareOffer(held: SignedRecord | undefined, offered: SignedRecord): Comparison {
   if (held === undefined) return 'newer'
   const order = compareRecords(offered.record, held.record)
-  if (order === 0 && equalBytes(offered.signature, held.signature)) return 'same'
+  if (order === 0 && equal(offered.signature, held.signature)) return 'same'
   const sameStart = offered.record.bootNonce === held.record.bootNonce
   if (order === 0 || (offered.record.incarnation === held.record.incarnation && !sameStart)) return 'conflict'
   return order > 0 ? 'newer' : 'older'
@@ -39,8 +40,4 @@ export function mergeRecords(a: SignedRecord, b: SignedRecord, crypto: Digester)
 /** Digest of what a record says, to tell two contents of one version apart. */
 export function contentDigest(signed: SignedRecord, crypto: Digester): string {
   return crypto.digest('muster/record/1', signed.record)
-}
-
-function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, index) => byte === b[index])
 }

@@ -1,3 +1,4 @@
+import { fromHex, hex } from './bytes.ts'
 import type { Crypto } from './crypto.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { MemberRecord } from './member.ts'
@@ -153,10 +154,10 @@ const voucherForm = /^(\d{1,4})\.(\d{1,12})\.(\d{1,16})\.([0-9a-f]{64})\.([0-9a-
 /** The pass as texts for `specKeys`. */
 export function writeTicket({ pass, voucher }: PresentedTicket): Readonly<Record<string, string>> {
   const { serial, signer, signature } = pass
-  const texts = { pass: [serial, signer, hexOf(signature)].join('.') }
+  const texts = { pass: [serial, signer, hex(signature)].join('.') }
   if (voucher === undefined) return texts
   const { machines, until, key } = voucher
-  return { ...texts, voucher: [machines, until, voucher.serial, key, hexOf(voucher.signature)].join('.') }
+  return { ...texts, voucher: [machines, until, voucher.serial, key, hex(voucher.signature)].join('.') }
 }
 
 const read = new WeakMap<object, PresentedTicket | undefined>()
@@ -173,7 +174,7 @@ export function presentedTicket({
 function readTicket(nodeId: NodeId, specKeys: MemberRecord['specKeys']): PresentedTicket | undefined {
   const [, serial, signer, signature] = ticketForm.exec(specKeys['pass'] ?? '') ?? []
   if (serial === undefined || signer === undefined || signature === undefined) return undefined
-  const pass = { nodeId, serial: Number(serial), signer, signature: bytesOf(signature) }
+  const pass = { nodeId, serial: Number(serial), signer, signature: fromHex(signature) }
   const [, machines, until, signedAt, key, grant] = voucherForm.exec(specKeys['voucher'] ?? '') ?? []
   if (key === undefined || grant === undefined) return { pass, voucher: undefined }
   return {
@@ -183,16 +184,7 @@ function readTicket(nodeId: NodeId, specKeys: MemberRecord['specKeys']): Present
       machines: Number(machines),
       until: Number(until),
       serial: Number(signedAt),
-      signature: bytesOf(grant),
+      signature: fromHex(grant),
     },
   }
-}
-
-/** Bytes as lower-case hexadecimal text. */
-export function hexOf(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
-}
-
-function bytesOf(hex: string): Uint8Array {
-  return Uint8Array.from(hex.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16))
 }

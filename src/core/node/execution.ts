@@ -26,7 +26,7 @@ import type { InitialisedStatement } from '../model/statement.ts'
 import { Memo } from '../model/memo.ts'
 import type { Write } from '../ports.ts'
 import { Newcomer } from './newcomer.ts'
-import { type Noticed, Notices } from './noticed.ts'
+import { type Noticed, Notices, type Seen } from './noticed.ts'
 import { StepRetry } from './step-retry.ts'
 
 /** After its record first shows that k3s must renew its certificates, a node waits this long with the restart. */
@@ -51,17 +51,12 @@ const joinAgainMs = 60_000
 const askAgainMs = 2_000
 
 /** What execution reads of the rest of the node, at the moment of use. */
-export interface ExecutionSurroundings {
-  readonly self: NodeId
-  readonly chain: Chain
-  readonly view: MembershipView
+export interface ExecutionSurroundings extends Seen {
   /** This node's own record. */
   readonly own: MemberRecord
   readonly overlayUp: boolean
   /** The signed statement of the newest initialiser. */
   readonly initialised: InitialisedStatement | undefined
-  /** Connected peers, sorted. */
-  readonly connected: readonly NodeId[]
   /** Underlay addresses of banned machines, sorted. */
   readonly barred: readonly string[]
 }

@@ -1,6 +1,5 @@
-import type { Chain } from '../consensus/chain.ts'
+import type { Chain, Extension } from '../consensus/chain.ts'
 import { emptyChain, extendChain } from '../consensus/chain.ts'
-import type { Extension } from '../consensus/chain.ts'
 import type { Violation } from '../planner/judge-rule.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
@@ -9,6 +8,7 @@ import { majorityOf } from '../model/majority.ts'
 import type { PlanAnnounceMessage, PlanChainMessage } from '../model/message.ts'
 import type { CertifiedHeader, CertifiedPlan } from '../model/plan.ts'
 import { planHash } from '../model/plan-hash.ts'
+import type { HeardCluster } from '../status/types.ts'
 
 /** Most clusters of one network that are remembered. More than two means that they are forged. */
 export const candidatesMax = 8
@@ -16,21 +16,12 @@ export const candidatesMax = 8
 /** Peers that may be in the middle of sending a long chain; beyond it, the first is forgotten and asked anew. */
 const begunMax = 16
 
-const noneWaits: readonly FollowWaiting[] = []
+const noneWaits: readonly HeardCluster[] = []
 
 interface Candidate {
   readonly chain: Chain
   /** This node bootstrapped the cluster: the charter names it as a voter, or its own vote is in the certificate. */
   readonly isOwn: boolean
-}
-
-/** What a node that has no plan yet waits for before it follows one. */
-export interface FollowWaiting {
-  readonly clusterId: string
-  readonly generation: number
-  readonly have: readonly NodeId[]
-  readonly need: number
-  readonly missing: readonly NodeId[]
 }
 
 /** What `Follow` asks the rest of the node. */
@@ -145,7 +136,7 @@ export class Follow {
   }
 
   /** The confirmations that each candidate still needs. */
-  waiting(): readonly FollowWaiting[] {
+  waiting(): readonly HeardCluster[] {
     if (this.#candidates.size === 0) return noneWaits
     return [...this.#candidates.keys()]
       .toSorted()
@@ -158,7 +149,7 @@ export class Follow {
     this.#heardOfPlan = false
   }
 
-  #waiting({ chain, isOwn }: Candidate): FollowWaiting | undefined {
+  #waiting({ chain, isOwn }: Candidate): HeardCluster | undefined {
     const header = chain.newest?.plan.header
     if (header === undefined || isOwn) return undefined
     const { clusterId, generation, voters } = header

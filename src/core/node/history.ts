@@ -22,9 +22,9 @@ import { planHash } from '../model/plan-hash.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../model/wire.ts'
 import type { StoredState } from '../ports.ts'
-import type { FollowSources, FollowWaiting, Offered } from './follow.ts'
+import type { FollowSources, Offered } from './follow.ts'
 import { candidatesMax, Follow } from './follow.ts'
-import type { RefusedPlan } from '../status/types.ts'
+import type { HeardCluster, RefusedPlan } from '../status/types.ts'
 import type { ForkReport } from './node-view.ts'
 import type { NodeContext } from './outbox.ts'
 import { Rivals } from './rivals.ts'
@@ -154,7 +154,7 @@ export class History {
   }
 
   /** The confirmations that a node without a plan still needs before it follows one. */
-  get following(): readonly FollowWaiting[] {
+  get following(): readonly HeardCluster[] {
     return this.plan === undefined ? this.#follow.waiting() : []
   }
 

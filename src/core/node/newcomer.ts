@@ -5,7 +5,7 @@ import type { Chain } from '../consensus/chain.ts'
 import { isUntried, sparesIn } from '../planner/spares.ts'
 
 /** Where a node stands: its plan, and the others. */
-interface Place {
+export interface Place {
   readonly self: NodeId
   readonly chain: Chain
   readonly view: MembershipView

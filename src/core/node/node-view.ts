@@ -12,11 +12,10 @@ import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { SystemReport } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { Wait } from '../planner/notes.ts'
-import type { AdmissionView, RefusedPlan } from '../status/types.ts'
+import type { AdmissionView, HeardCluster, RefusedPlan } from '../status/types.ts'
 import type { OverlayState } from '../overlay/intent.ts'
 import type { StoredState } from '../ports.ts'
 import type { BootstrapOffer } from './bootstrap.ts'
-import type { FollowWaiting } from './follow.ts'
 import type { Refusal } from './refusals.ts'
 
 /** Everything that a `ClusterNode` starts from. */
@@ -106,7 +105,7 @@ export interface NodeView {
     | { readonly reason: string; readonly message: string; readonly hint: string }
     | undefined
   readonly planning: readonly Wait[]
-  readonly following: readonly FollowWaiting[]
+  readonly following: readonly HeardCluster[]
   /** This node has voted for its newest plan, and knows of no other node that holds the certificate. */
   readonly isOnlyHolder: boolean
   readonly forks: readonly ForkReport[]

@@ -1,14 +1,14 @@
-import type { Chain } from '../consensus/chain.ts'
 import type { EtcdMemberList } from '../k3s/decision.ts'
 import { serversOfPlan } from '../k3s/unit.ts'
 import { accessOf } from '../model/access.ts'
 import { historyOf } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
-import type { MembershipView, MemberView } from '../model/member.ts'
+import type { MemberView } from '../model/member.ts'
 import { isWitness } from '../model/member.ts'
 import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
+import type { Place } from './newcomer.ts'
 
 /** What the local k3s depends on, of the records of others and the connections to them. */
 export interface Noticed {
@@ -25,10 +25,7 @@ export interface Noticed {
 }
 
 /** What a node knows of the others. */
-interface Seen {
-  readonly self: NodeId
-  readonly chain: Chain
-  readonly view: MembershipView
+export interface Seen extends Place {
   /** Connected peers, sorted. */
   readonly connected: readonly NodeId[]
 }

@@ -1,4 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
+import type { LinkIntent } from './links.ts'
 import type { UdpEndpoint } from './path.ts'
 
 /** One other node of the overlay. */
@@ -15,19 +16,11 @@ export interface OverlayPeer {
 }
 
 /** The overlay that this node should have. */
-export interface OverlayIntent {
-  readonly device: string
-  readonly address4: string
-  /** Bits of the cluster's IPv4 prefix. */
-  readonly prefix4: number
-  readonly address6: string
-  readonly prefix6: number
+export interface OverlayIntent extends LinkIntent {
   /** Used if the links' MTU is not known. Never under 1280, IPv6's minimum. */
   readonly mtu: number
   /** Smallest MTU of the device, whatever the links have. */
   readonly mtuMin: number
-  /** The networks of Kubernetes' services, which this machine reaches through the device. */
-  readonly serviceNetworks: readonly string[]
   /** Sorted by id, without this node. */
   readonly peers: readonly OverlayPeer[]
 }

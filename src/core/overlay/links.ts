@@ -2,6 +2,7 @@
 export interface LinkIntent {
   readonly device: string
   readonly address4: string
+  /** Bits of the cluster's IPv4 prefix. */
   readonly prefix4: number
   readonly address6: string
   readonly prefix6: number

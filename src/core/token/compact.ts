@@ -1,8 +1,8 @@
+import { concat, equal, fromHex, hex } from '../model/bytes.ts'
 import { CodecError, decodeStrict, dictionary, encodeCanonical } from '../model/codec.ts'
 import { defaultSpec } from '../model/spec.ts'
 import { documentCodec } from './document.ts'
 import { formatPrefix6, prefix6Bytes } from './key-schedule.ts'
-import { concat, equal, fromHex, hex } from './primitives.ts'
 import type { NetworkOrigin, NetworkToken } from './token.ts'
 
 // The document of a `muster2-` token: a map with one letter for each field, without those that have their usual value.

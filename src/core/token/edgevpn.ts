@@ -1,4 +1,5 @@
 import { encodeCanonical } from '../model/codec.ts'
+import { orElse } from '../model/or-else.ts'
 import { defaultSpec } from '../model/spec.ts'
 import { base64, decodeBase } from './base-n.ts'
 import type { TokenPrimitives } from './primitives.ts'
@@ -82,11 +83,7 @@ function decodeText(line: string): string | undefined {
   for (let length = unpadded.length; length > unpadded.length - 4 && length > 0; length -= 1) {
     const bytes = decodeBase(base64, unpadded.slice(0, length))
     if (bytes === undefined) continue
-    try {
-      return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-    } catch {
-      return undefined
-    }
+    return orElse(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes), undefined)
   }
   return undefined
 }

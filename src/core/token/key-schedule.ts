@@ -1,6 +1,7 @@
+import { fromHex, hex } from '../model/bytes.ts'
 import type { Hash } from '../model/ids.ts'
 import type { TokenPrimitives } from './primitives.ts'
-import { fromHex, hex, utf8 } from './primitives.ts'
+import { utf8 } from './primitives.ts'
 import type { NetworkToken } from './token.ts'
 
 /**

@@ -1,3 +1,4 @@
+import { concat, equal } from '../model/bytes.ts'
 import { CodecError, decodeStrict } from '../model/codec.ts'
 import { base32, decodeBase, encodeBase, encodedLength } from './base-n.ts'
 import { decodeCompact, encodeCompact } from './compact.ts'
@@ -5,7 +6,7 @@ import { documentCodec, encodeDocument } from './document.ts'
 import { parseEdgevpnToken } from './edgevpn.ts'
 import { kindOf, pastedOwnWord, pastedWord, strangerIn } from './pasted.ts'
 import type { TokenPrimitives } from './primitives.ts'
-import { concat, equal, utf8 } from './primitives.ts'
+import { utf8 } from './primitives.ts'
 import {
   type NetworkToken,
   type OwnFormat,

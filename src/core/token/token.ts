@@ -1,7 +1,8 @@
+import { hex } from '../model/bytes.ts'
 import type { Hash } from '../model/ids.ts'
 import type { BootstrapSetting } from '../model/spec.ts'
 import type { TokenPrimitives } from './primitives.ts'
-import { hex, utf8 } from './primitives.ts'
+import { utf8 } from './primitives.ts'
 
 /** What a network keeps from its first secret across all rotations. */
 export interface NetworkOrigin {

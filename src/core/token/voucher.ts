@@ -1,8 +1,9 @@
 import type { Voucher } from '../model/access.ts'
+import { concat, hex } from '../model/bytes.ts'
 import { base32, decodeBase, encodeBase } from './base-n.ts'
 import { kindOf, pastedOwnWord, strangerIn } from './pasted.ts'
 import type { TokenPrimitives } from './primitives.ts'
-import { concat, hex, utf8 } from './primitives.ts'
+import { utf8 } from './primitives.ts'
 
 // muster-voucher1-<document, check>, in base32. The document has a fixed length:
 //   machines (2 bytes) | until, in seconds (5) | serial, in milliseconds (6) | seed of the key (32) | signature (64)

@@ -1,15 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import {
-  closeSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  readSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs'
+import { ftruncateSync, mkdirSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { entryName } from '../../os/model/entry-name.ts'
 import type { DiskGeometry, GptPartition } from '../../os/model/gpt.ts'
@@ -17,6 +7,7 @@ import { decodeGpt, encodeGpt, primaryTable } from '../../os/model/gpt.ts'
 import { configPaths, espPaths, partitionNames, partitionTypes, systemPaths } from '../../os/model/layout.ts'
 import { encodeRecords, noRecords } from '../../os/model/records.ts'
 import type { UkiFacts } from '../../os/model/uki.ts'
+import { openFile } from '../../system/disposable.ts'
 import { labImageKey, readLabImage } from './lab-image.ts'
 import { restartProgram } from './power.ts'
 import { verifiesFully } from './small-image.ts'
@@ -85,16 +76,12 @@ function makeDisk(path: string, slotBytes: number, slot: Uint8Array): void {
     return { name, type, id: randomUUID(), firstLba, lastLba: next - 1 }
   })
   const disk: DiskGeometry = { sizeBytes: next * sectorBytes + mebibyte, sectorBytes }
-  const file = openSync(path, 'w', 0o600)
-  try {
-    ftruncateSync(file, disk.sizeBytes)
-    for (const { offset, bytes } of Object.values(encodeGpt({ diskId: randomUUID(), partitions }, disk)))
-      writeSync(file, bytes, 0, bytes.length, offset)
-    const [, first] = partitions
-    writeSync(file, slot, 0, slot.length, first!.firstLba * sectorBytes)
-  } finally {
-    closeSync(file)
-  }
+  using file = openFile(path, 'w', 0o600)
+  ftruncateSync(file.fd, disk.sizeBytes)
+  for (const { offset, bytes } of Object.values(encodeGpt({ diskId: randomUUID(), partitions }, disk)))
+    writeSync(file.fd, bytes, 0, bytes.length, offset)
+  const [, first] = partitions
+  writeSync(file.fd, slot, 0, slot.length, first!.firstLba * sectorBytes)
 }
 
 /** Finds the slot with an image, and checks all of it, as the kernel does. Undefined: none has it whole. */
@@ -102,22 +89,18 @@ export function findSlot(
   root: string,
   image: Pick<UkiFacts, 'imageId' | 'blocks' | 'salt'>,
 ): { readonly partition: string; readonly content: Uint8Array } | undefined {
-  const file = openSync(join(root, diskPath), 'r')
-  try {
-    const read = (offset: number, bytes: number): Buffer => {
-      const buffer = Buffer.alloc(bytes)
-      readSync(file, buffer, 0, bytes, offset)
-      return buffer
-    }
-    const { header, entries } = primaryTable({ sizeBytes: 0, sectorBytes })
-    const table = decodeGpt(read(header.offset, header.bytes), read(entries.offset, entries.bytes), 1)
-    for (const { name, firstLba, lastLba } of table?.partitions ?? []) {
-      if (name !== partitionNames.slotA && name !== partitionNames.slotB) continue
-      const content = read(firstLba * sectorBytes, (lastLba - firstLba + 1) * sectorBytes)
-      if (verifiesFully(content, image)) return { partition: name, content }
-    }
-    return undefined
-  } finally {
-    closeSync(file)
+  using file = openFile(join(root, diskPath), 'r')
+  const read = (offset: number, bytes: number): Buffer => {
+    const buffer = Buffer.alloc(bytes)
+    readSync(file.fd, buffer, 0, bytes, offset)
+    return buffer
   }
+  const { header, entries } = primaryTable({ sizeBytes: 0, sectorBytes })
+  const table = decodeGpt(read(header.offset, header.bytes), read(entries.offset, entries.bytes), 1)
+  for (const { name, firstLba, lastLba } of table?.partitions ?? []) {
+    if (name !== partitionNames.slotA && name !== partitionNames.slotB) continue
+    const content = read(firstLba * sectorBytes, (lastLba - firstLba + 1) * sectorBytes)
+    if (verifiesFully(content, image)) return { partition: name, content }
+  }
+  return undefined
 }

@@ -3,6 +3,7 @@ import { encodeRecipes, recipeOf, recipesSection } from '../../components/netboo
 import { levelMax } from '../../core/model/level.ts'
 import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
+import { sha256 } from '../../system/sha256.ts'
 
 // Small images with everything a real one has, except a signature: a hash tree of one level, and unified kernel images as
 // PE files.
@@ -144,8 +145,4 @@ function treeOf(data: Uint8Array, blocks: number, salt: string): Buffer {
 
 function hashBlock(salt: string, block: Uint8Array): Buffer {
   return createHash('sha256').update(Buffer.from(salt, 'hex')).update(block).digest()
-}
-
-function sha256(bytes: Uint8Array): string {
-  return createHash('sha256').update(bytes).digest('hex')
 }

@@ -1,7 +1,8 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import { nextBackoffMs } from '../../system/backoff.ts'
+import { closing } from '../../system/disposable.ts'
 import type { Finished } from '../run.ts'
 import { JsonSocket } from './json-socket.ts'
 
@@ -58,25 +59,20 @@ export async function guestExec(
       await sleep(pauseMs)
     }
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error)
-    throw new MusterError('ERR_VM_GUEST', { name: machine, detail }, { cause: error })
+    throw new MusterError('ERR_VM_GUEST', { name: machine, detail: messageOf(error) }, { cause: error })
   }
 }
 
 async function ask<T>(path: string, timeoutMs: number, execute: string, args: object): Promise<T> {
-  const socket = await JsonSocket.connect(path, timeoutMs)
-  try {
-    await synchronise(socket, timeoutMs)
-    socket.send({ execute, arguments: args })
-    const answer = await socket.next<Answer>(
-      (value) => value.return !== undefined || value.error !== undefined,
-      timeoutMs,
-    )
-    if (answer.error !== undefined) throw new Error(answer.error.desc)
-    return answer.return as T
-  } finally {
-    socket.close()
-  }
+  await using socket = closing(await JsonSocket.connect(path, timeoutMs))
+  await synchronise(socket, timeoutMs)
+  socket.send({ execute, arguments: args })
+  const answer = await socket.next<Answer>(
+    (value) => value.return !== undefined || value.error !== undefined,
+    timeoutMs,
+  )
+  if (answer.error !== undefined) throw new Error(answer.error.desc)
+  return answer.return as T
 }
 
 /**

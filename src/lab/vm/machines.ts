@@ -1,19 +1,11 @@
 import { execFile, spawn } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'
-import {
-  closeSync,
-  copyFileSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs'
+import { closeSync, copyFileSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { MusterError } from '../../errors/index.ts'
+import { readIfPossible } from '../../system/files.ts'
 import { endProcess, isAlive, processesWhere, referenceTo } from '../processes.ts'
 import { type MachinePaths, machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
 import { hasPower, type VirtualMachine, type MachineSettings } from './state.ts'
@@ -92,9 +84,5 @@ export async function cutPower(machine: VirtualMachine): Promise<void> {
 }
 
 function lastWords(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim().split('\n').at(-1) ?? ''
-  } catch {
-    return 'QEMU printed no error'
-  }
+  return readIfPossible(path)?.trim().split('\n').at(-1) ?? 'QEMU printed no error'
 }

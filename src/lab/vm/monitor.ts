@@ -1,4 +1,5 @@
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { JsonSocket } from './json-socket.ts'
 
 interface Answer {
@@ -16,26 +17,21 @@ export async function monitor(
   timeoutMs = 20_000,
 ): Promise<unknown[]> {
   try {
-    const socket = await JsonSocket.connect(path, timeoutMs)
-    try {
-      await socket.next<{ QMP?: object }>((value) => value.QMP !== undefined, timeoutMs)
-      const answers: unknown[] = []
-      for (const order of [{ execute: 'qmp_capabilities' }, ...orders]) {
-        socket.send(order)
-        const answer = await socket.next<Answer>(
-          (value) => value.return !== undefined || value.error !== undefined,
-          timeoutMs,
-        )
-        if (answer.error !== undefined) throw new Error(`${order.execute}: ${answer.error.desc}`)
-        answers.push(answer.return)
-      }
-      return answers.slice(1)
-    } finally {
-      socket.close()
+    await using socket = closing(await JsonSocket.connect(path, timeoutMs))
+    await socket.next<{ QMP?: object }>((value) => value.QMP !== undefined, timeoutMs)
+    const answers: unknown[] = []
+    for (const order of [{ execute: 'qmp_capabilities' }, ...orders]) {
+      socket.send(order)
+      const answer = await socket.next<Answer>(
+        (value) => value.return !== undefined || value.error !== undefined,
+        timeoutMs,
+      )
+      if (answer.error !== undefined) throw new Error(`${order.execute}: ${answer.error.desc}`)
+      answers.push(answer.return)
     }
+    return answers.slice(1)
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error)
-    throw new MusterError('ERR_VM_MONITOR', { path, detail }, { cause: error })
+    throw new MusterError('ERR_VM_MONITOR', { path, detail: messageOf(error) }, { cause: error })
   }
 }
 

@@ -1,7 +1,7 @@
 import type { StatusResource } from '../../api/resources.ts'
 import type { Column } from '../../terminal/table.ts'
 import { judgeStatuses, type GoalReport, type LabGoal, situationOfStatus } from '../observe.ts'
-import { planText, type Presentation } from '../progress.ts'
+import { planColumns, type Presentation, progressLine } from '../progress.ts'
 import { guestExec } from './guest-agent.ts'
 import { isPortOpen, monitor } from './monitor.ts'
 import { guestAgentPort, machinePaths } from './qemu.ts'
@@ -104,11 +104,7 @@ export const machineColumns: readonly Column<MachineObservation>[] = [
   { title: 'MACHINE', of: (machine) => machine.name },
   { title: 'BOOTS', of: (machine) => String(machine.console.boots) },
   { title: 'PHASE', of: machinePhase },
-  { title: 'ROLE', of: (machine) => machine.status?.assignment?.role ?? '' },
-  { title: 'ADDRESS', of: (machine) => machine.status?.assignment?.address4 ?? '' },
-  { title: 'PLAN', of: (machine) => planText(machine.status) },
-  { title: 'NODE', of: (machine) => machine.status?.nodeId ?? '', wide: true },
-  { title: 'ADDRESS6', of: (machine) => machine.status?.assignment?.address6 ?? '', wide: true },
+  ...planColumns,
   { title: 'STATUS', of: machineSituation },
 ]
 
@@ -116,19 +112,6 @@ export const machineColumns: readonly Column<MachineObservation>[] = [
 export const machinePresentation: Presentation<MachineObservation> = {
   title: 'MACHINE',
   statusOf: (machine) => machineSituation(machine) || machinePhase(machine),
-  lineOf: machineLine,
-}
-
-/** One machine in one line. */
-function machineLine(machine: MachineObservation): string {
-  const assignment = machine.status?.assignment
-  const plan = planText(machine.status)
-  const parts = [
-    machine.name,
-    machinePhase(machine),
-    plan === '' ? '' : `plan ${plan}`,
-    assignment === null || assignment === undefined ? '' : `${assignment.role} ${assignment.address4}`,
-    machine.power === 'on' ? machineSituation(machine) : '',
-  ]
-  return parts.filter((part) => part !== '').join('  ')
+  lineOf: (machine) =>
+    progressLine(machine, machinePhase(machine), machine.power === 'on' ? machineSituation(machine) : ''),
 }

@@ -1,4 +1,6 @@
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { fstatSync, readSync } from 'node:fs'
+import { orElse } from '../../core/model/or-else.ts'
+import { openFile } from '../../system/disposable.ts'
 
 // Reads from the serial console how far a machine is. Until the guest agent runs, there is no other source.
 
@@ -57,21 +59,13 @@ function stageOf(mode: 'live' | 'installed' | 'recovery' | undefined, step: stri
 
 /** The end of a console log; empty if there is none. */
 export function readConsole(path: string, bytesMax = tailBytes): string {
-  let file: number
-  try {
-    file = openSync(path, 'r')
-  } catch {
-    return ''
-  }
-  try {
-    const { size } = fstatSync(file)
-    const buffer = Buffer.alloc(Math.min(size, bytesMax))
-    readSync(file, buffer, 0, buffer.length, size - buffer.length)
-    // Removes the terminal control sequences of the firmware and the boot loader.
-    return buffer.toString('utf8').replaceAll(controls, '')
-  } finally {
-    closeSync(file)
-  }
+  using file = orElse(() => openFile(path, 'r'), undefined)
+  if (file === undefined) return ''
+  const { size } = fstatSync(file.fd)
+  const buffer = Buffer.alloc(Math.min(size, bytesMax))
+  readSync(file.fd, buffer, 0, buffer.length, size - buffer.length)
+  // Removes the terminal control sequences of the firmware and the boot loader.
+  return buffer.toString('utf8').replaceAll(controls, '')
 }
 
 // eslint-disable-next-line no-control-regex -- the controls that firmware writes are what is looked for

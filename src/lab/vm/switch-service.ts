@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { type ProcessReference, referenceTo } from '../processes.ts'
 import type { VmNetworkMode } from './addresses.ts'
 import { JsonSocket } from './json-socket.ts'
@@ -95,17 +96,13 @@ export async function captureAt(directory: string, name: string, path: string | 
 
 async function tellSwitch(directory: string, order: Order): Promise<unknown> {
   try {
-    const socket = await JsonSocket.connect(controlPath(directory), 10_000)
-    try {
-      socket.send(order)
-      const answer = await socket.next<Answer>(() => true, 10_000)
-      if (answer.error !== undefined) throw new Error(answer.error)
-      return answer.ok
-    } finally {
-      socket.close()
-    }
+    await using socket = closing(await JsonSocket.connect(controlPath(directory), 10_000))
+    socket.send(order)
+    const answer = await socket.next<Answer>(() => true, 10_000)
+    if (answer.error !== undefined) throw new Error(answer.error)
+    return answer.ok
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error)
+    const detail = messageOf(error)
     throw new MusterError('ERR_VM_SWITCH', { detail }, { cause: error })
   }
 }
@@ -140,7 +137,7 @@ async function obey(vmSwitch: VmSwitch, line: string): Promise<Answer> {
         return { ok: vmSwitch.counts() }
     }
   } catch (error) {
-    return { error: error instanceof Error ? error.message : String(error) }
+    return { error: messageOf(error) }
   }
 }
 

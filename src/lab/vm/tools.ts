@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { installDebianPackages } from '../../system/debian-packages.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { labEnvironment, packageOf } from '../tools.ts'
 import type { MachineSettings } from './state.ts'
 import type { Architecture } from '../../system/architectures.ts'
@@ -38,7 +38,7 @@ export async function provideFirmware(
   log: (line: string) => void = () => undefined,
 ): Promise<Firmware> {
   if (architecture === 'x86_64') return (isSecure ? provideSecureVmTools : provideVmTools)(log)
-  if (isSecure) throw new MusterError('ERR_USAGE', { detail: 'emulated arm64 machines have no Secure Boot' })
+  if (isSecure) throw usage('emulated arm64 machines have no Secure Boot')
   return provideVmTools(log, installDebianPackages, armPlaces, architecture)
 }
 

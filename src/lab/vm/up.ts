@@ -1,20 +1,10 @@
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  existsSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { constants, copyFileSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { newNetwork } from '../../client/operator.ts'
 import { readIsoFiles } from '../../os/model/iso9660.ts'
 import { imageFiles, k3sMark } from '../../os/model/layout.ts'
 import { sectionContent } from '../../os/model/pe.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { readAt } from '../../system/read-at.ts'
 import { isAlive } from '../processes.ts'
 import { thisProgram } from '../../system/this-program.ts'
@@ -34,6 +24,7 @@ import {
 import { openPort, startSwitchProcess } from './switch-service.ts'
 import { provideFirmware } from './tools.ts'
 import { type Architecture, architectureNamed } from '../../system/architectures.ts'
+import { openFile, scratchDirectory } from '../../system/disposable.ts'
 import { isoArchitecture } from './iso-architecture.ts'
 
 /** Options of a new lab of machines. */
@@ -88,7 +79,7 @@ export async function startVms(options: VmOptions): Promise<VmState> {
   const name = options.name ?? vmDefaults.name
   const nodes = options.nodes ?? vmDefaults.nodes
   if (nodes < 1 || nodes > machinesMax) {
-    throw new MusterError('ERR_USAGE', { detail: `a lab has 1 to ${machinesMax} machines, not ${nodes}` })
+    throw usage(`a lab has 1 to ${machinesMax} machines, not ${nodes}`)
   }
   const directory = vmHome.directoryOf(name)
   refusePresent(name)
@@ -170,8 +161,7 @@ export async function addMachine(name: string, start = true, other?: OtherIso): 
   const settings = other && (await settingsFor(other, state))
   const next = Math.max(0, ...state.machines.map((machine) => machine.index)) + 1
   const index = vmHome.addDirectory(state, 'm', next, machinesMax)
-  if (index === undefined)
-    throw new MusterError('ERR_USAGE', { detail: `a lab has at most ${machinesMax} machines` })
+  if (index === undefined) throw usage(`a lab has at most ${machinesMax} machines`)
   const machine = {
     ...makeMachine(state.directory, index, settings ?? state.settings),
     ...(settings && { settings }),
@@ -285,28 +275,19 @@ async function probeAccelerator(
   // The test boots a PC. On an arm64 host, only MUSTER_VM_ACCELERATOR selects KVM.
   if (iso === '' || architecture !== 'x86_64') return findAccelerator(undefined)
   const content = readEntry(iso, '.linux')
-  const scratch = mkdtempSync(join(directory, 'probe-'))
-  try {
-    const kernel = join(scratch, 'kernel')
-    writeFileSync(kernel, content)
-    return await findAccelerator(kernel)
-  } finally {
-    rmSync(scratch, { recursive: true, force: true })
-  }
+  using scratch = scratchDirectory(join(directory, 'probe-'))
+  const kernel = join(scratch.path, 'kernel')
+  writeFileSync(kernel, content)
+  return await findAccelerator(kernel)
 }
 
 function readFromIso(iso: string, name: string): Uint8Array {
-  const file = openSync(iso, 'r')
-  try {
-    const read = (offset: number, bytes: number): Buffer | undefined => readAt(file, offset, bytes)
-    const found = readIsoFiles(read)?.find(({ path }) => path === `${imageFiles.directory}/${name}`)
-    const content = found && read(found.offset, found.bytes)
-    if (content === undefined)
-      throw new MusterError('ERR_VM_IMAGE', { path: iso, detail: `it has no ${name}` })
-    return content
-  } finally {
-    closeSync(file)
-  }
+  using file = openFile(iso, 'r')
+  const read = (offset: number, bytes: number): Buffer | undefined => readAt(file.fd, offset, bytes)
+  const found = readIsoFiles(read)?.find(({ path }) => path === `${imageFiles.directory}/${name}`)
+  const content = found && read(found.offset, found.bytes)
+  if (content === undefined) throw new MusterError('ERR_VM_IMAGE', { path: iso, detail: `it has no ${name}` })
+  return content
 }
 
 /** Maximum length of a Unix socket's path on Linux, without the terminating zero byte. */
@@ -315,7 +296,5 @@ const socketPathMax = 107
 function checkSocketPath(directory: string): void {
   const longest = machinePaths(join(directory, `m${machinesMax}`)).consoleSocket
   if (longest.length <= socketPathMax) return
-  throw new MusterError('ERR_USAGE', {
-    detail: `${directory} is too long for a socket path: use a shorter directory`,
-  })
+  throw usage(`${directory} is too long for a socket path: use a shorter directory`)
 }

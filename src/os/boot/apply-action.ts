@@ -1,15 +1,6 @@
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  writeFileSync,
-} from 'node:fs'
+import { constants, existsSync, fchmodSync, fchownSync, fstatSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { openFile } from '../../system/disposable.ts'
 import { systemPaths } from '../model/layout.ts'
 import { parse } from './accounts.ts'
 import type { Action, Owner } from './actions.ts'
@@ -95,16 +86,12 @@ function append(
   { mode, ids }: { readonly mode: number | undefined; readonly ids: Ids | undefined },
 ): void {
   const { O_APPEND, O_NOFOLLOW, O_WRONLY } = constants
-  const file = openSync(path, O_WRONLY | O_APPEND | O_NOFOLLOW)
-  try {
-    writeFileSync(file, content)
-    // A change of the owner removes set-uid bits, so the mode comes after it.
-    const before = fstatSync(file).mode & 0o7777
-    if (ids !== undefined) fchownSync(file, ids.uid, ids.gid)
-    fchmodSync(file, mode ?? before)
-  } finally {
-    closeSync(file)
-  }
+  using file = openFile(path, O_WRONLY | O_APPEND | O_NOFOLLOW)
+  writeFileSync(file.fd, content)
+  // A change of the owner removes set-uid bits, so the mode comes after it.
+  const before = fstatSync(file.fd).mode & 0o7777
+  if (ids !== undefined) fchownSync(file.fd, ids.uid, ids.gid)
+  fchmodSync(file.fd, mode ?? before)
 }
 
 /** Passes a command to the shell: everybody can read command lines, but only root the environment. */

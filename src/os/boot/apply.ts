@@ -1,9 +1,9 @@
-import { createHash } from 'node:crypto'
 import type { AgentConfig, Diagnostic } from '../../config/index.ts'
 import { formatDiagnostic, readConfig } from '../../config/index.ts'
 import { dataDiskRules } from '../model/data-disks.ts'
 import { systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { gatherConfig, placeGathered, placedSources } from './gather-config.ts'
 import { placeHostKeys } from './host-keys.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -84,7 +84,7 @@ function nameInitiator(root: string): void {
   const { machineId } = readFacts(root)
   if (!exists(root, '/etc/iscsi') || exists(root, path) || machineId === '') return
   // The id itself must not leave the machine: machine-id(5).
-  const own = createHash('sha256').update(`iscsi ${machineId}`).digest('hex').slice(0, 12)
+  const own = sha256(`iscsi ${machineId}`).slice(0, 12)
   writeWhole(root, path, `InitiatorName=iqn.1993-08.org.debian:01:${own}\n`, { mode: 0o600 })
 }
 

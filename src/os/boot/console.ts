@@ -1,7 +1,8 @@
-import { closeSync, constants, openSync, writeSync } from 'node:fs'
+import { constants, writeSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { callRoute } from '../../api/call.ts'
+import { openFile } from '../../system/disposable.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { missingPartitions } from '../install/mounted.ts'
 import { version } from '../../version.ts'
@@ -9,7 +10,7 @@ import type { ConsoleView, InstallProgress } from './console-view.ts'
 import { consoleMarkers, consoleScreen } from './console-view.ts'
 import { readBoot, readFacts } from './machine.ts'
 import { ownLink } from './observe-network.ts'
-import { readIfThere } from './rooted-files.ts'
+import { jsonAt, readIfThere } from './rooted-files.ts'
 import { readReport } from './stage-report.ts'
 import { wifiState } from './wifi.ts'
 
@@ -102,15 +103,6 @@ export function addressesOf(links: ReturnType<typeof networkInterfaces>): readon
   })
 }
 
-function jsonAt<T>(root: string, path: string): T | undefined {
-  try {
-    const text = readIfThere(root, path)
-    return text === undefined ? undefined : (JSON.parse(text) as T)
-  } catch {
-    return undefined
-  }
-}
-
 /**
  * Writes to a terminal. It is opened again for each text, because a login on the same line hangs up all who had it
  * open. A line without a reader may refuse, which is no reason to end.
@@ -119,15 +111,11 @@ function writeTo(path: string | undefined, text: string): void {
   if (path === undefined) return
   try {
     // Without O_CREAT: a machine without a serial line would get a file instead. O_NONBLOCK: the line may be blocked.
-    const handle = openSync(
+    using handle = openFile(
       path,
       constants.O_WRONLY | constants.O_APPEND | constants.O_NOCTTY | constants.O_NONBLOCK,
     )
-    try {
-      writeSync(handle, text)
-    } finally {
-      closeSync(handle)
-    }
+    writeSync(handle.fd, text)
   } catch {
     // Shown again with the next change.
   }

@@ -1,4 +1,5 @@
 import { parse as parseYaml } from 'yaml'
+import { messageOf } from '../../errors/index.ts'
 import { format, parse } from './accounts.ts'
 import type { AccountFiles } from './accounts.ts'
 
@@ -39,7 +40,7 @@ export function changeEntity(
   try {
     entity = parseYaml(text)
   } catch (error) {
-    return { problem: `is not valid YAML: ${error instanceof Error ? error.message : String(error)}` }
+    return { problem: `is not valid YAML: ${messageOf(error)}` }
   }
   if (typeof entity !== 'object' || entity === null) return { problem: 'must be a map of fields' }
   const values = entity as Readonly<Record<string, unknown>>

@@ -1,11 +1,12 @@
-import { createHash } from 'node:crypto'
+import { orElse } from '../../core/model/or-else.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
 import { savedText } from '../../system/saved-text.ts'
+import { sha256 } from '../../system/sha256.ts'
 import type { Machine } from './machine.ts'
 import type { UserKeys } from './plan-keys.ts'
 import { isKey, remoteKeys } from './plan-keys.ts'
-import { exists, readIfThere, writeWhole } from './rooted-files.ts'
+import { exists, jsonAt, readIfThere, writeWhole } from './rooted-files.ts'
 import type { StageProblem } from './stage-report.ts'
 
 const fetchTimeoutMs = 20_000
@@ -14,12 +15,8 @@ const keysCharactersMax = 256 * 1_024
 
 /** Keys of a remote form (`github:NAME`) as they were last fetched; undefined if they never were. */
 export function cachedKeys(root: string, form: string): string | undefined {
-  try {
-    return readIfThere(root, pathOf(root, form))
-  } catch {
-    // A damaged disk must not lock out users who have other keys.
-    return undefined
-  }
+  // A damaged disk must not lock out users who have other keys.
+  return orElse(() => readIfThere(root, pathOf(root, form)), undefined)
 }
 
 /**
@@ -60,11 +57,7 @@ const rememberedPath = '/run/muster/keys.json'
 
 /** Keys that this boot has given to users, without duplicates. */
 export function rememberedKeys(root: string): readonly UserKeys[] {
-  try {
-    return JSON.parse(readIfThere(root, rememberedPath) ?? '[]') as readonly UserKeys[]
-  } catch {
-    return []
-  }
+  return jsonAt(root, rememberedPath) ?? []
 }
 
 /** Adds keys to those of this boot, and returns all of them. */
@@ -83,5 +76,5 @@ function pathOf(root: string, form: string): string {
     ? `${systemPaths.config}/${configPaths.sshKeys}`
     : '/run/muster'
   // An address may be longer than a file name can be.
-  return `${base}/authorized/${createHash('sha256').update(form).digest('hex')}`
+  return `${base}/authorized/${sha256(form)}`
 }

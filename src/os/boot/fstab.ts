@@ -31,11 +31,6 @@ function backingOf(type: string, options: readonly string[]): FstabEntry['backin
   return options.includes('_netdev') || /^(nfs4?|cifs|smb3|ceph|glusterfs)$/.test(type) ? 'network' : 'disk'
 }
 
-/** Whether a path is this directory, or below it. */
-export function isWithin(path: string, directory: string): boolean {
-  return `${path}/`.startsWith(`${directory}/`)
-}
-
 /** Whether a path is below a mount point of an fstab that the boot waits for. */
 export function isBelowLocalMount(fstab: string, path: string): boolean {
   return parseFstab(fstab).some(

@@ -5,13 +5,14 @@ import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/i
 import { asWarnings, readConfig, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../site-config/site-config.ts'
 import { errorLocations, siteConfigOfMachine } from '../site-config/site-config.ts'
-import { errorText } from '../../errors/index.ts'
+import { errorText, messageOf } from '../../errors/index.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { siteFilesRule } from './checks/site-files-rule.ts'
 import type { Machine, MachineMode } from './machine.ts'
 import { readBoot } from './machine.ts'
 import {
   exists,
+  jsonAt,
   makeDirectory,
   namesIn,
   readIfThere,
@@ -252,7 +253,7 @@ async function cidataSources(machine: Machine): Promise<Found> {
       await run(['umount', target])
     }
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error)
+    const detail = messageOf(error)
     return { ...nothingFound, leftOut: [`the volume ${label} cannot be read: ${detail}`] }
   }
 }
@@ -314,10 +315,5 @@ function keepGood(root: string, sources: readonly GatheredSource[]): string | un
 }
 
 function readGood(root: string): readonly GatheredSource[] | undefined {
-  try {
-    const text = readIfThere(root, goodPath)
-    return text === undefined ? undefined : (JSON.parse(text) as readonly GatheredSource[])
-  } catch {
-    return undefined
-  }
+  return jsonAt(root, goodPath)
 }

@@ -1,5 +1,6 @@
 import { lstatSync, readdirSync, realpathSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { messageOf } from '../../errors/index.ts'
 import { persistentNames, systemPaths } from '../model/layout.ts'
 import type { MountsPlan } from '../model/wanted-mounts.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -28,7 +29,7 @@ export async function makeMounts(
       if (kind === 'ephemeral') await mountTmpfs(machine, path)
       else if (mode === 'installed') await bind(machine, path)
     } catch (error) {
-      const message = `${path}: ${error instanceof Error ? error.message : String(error)}`
+      const message = `${path}: ${messageOf(error)}`
       found.push({ where: `install.${kind}_mounts`, message, severity: 'error' })
     }
   }

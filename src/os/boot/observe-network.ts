@@ -1,3 +1,4 @@
+import { orElse } from '../../core/model/or-else.ts'
 import type { NetworkHealth } from '../model/health.ts'
 import { exists, namesIn, readIfThere } from './rooted-files.ts'
 
@@ -31,12 +32,8 @@ function isSwitchedOn(root: string, link: string): boolean {
 }
 
 function carrierOf(root: string, link: string): boolean {
-  try {
-    return readIfThere(root, `/sys/class/net/${link}/carrier`)?.trim() === '1'
-  } catch {
-    // The kernel refuses this for a link that is down.
-    return false
-  }
+  // The kernel refuses this for a link that is down.
+  return orElse(() => readIfThere(root, `/sys/class/net/${link}/carrier`)?.trim() === '1', false)
 }
 
 interface Route {

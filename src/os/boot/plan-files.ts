@@ -1,6 +1,7 @@
 import { gunzipSync } from 'node:zlib'
 import type { MachineConfig, StageStep, StepFile, WriteFile } from '../../config/index.ts'
 import { k3sEnvironmentFiles } from '../../config/index.ts'
+import { messageOf } from '../../errors/index.ts'
 import type { Action, Owner } from './actions.ts'
 import { problem } from './actions.ts'
 
@@ -146,7 +147,7 @@ function fileAction(reason: string, file: WriteFile | StepFile, append: boolean)
       append && file.permissions === undefined ? { mode: undefined, ...ownerIn(file) } : accessTo(file, mode)
     return [{ kind: 'file', reason, path: file.path, content, append, ...access }]
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error)
+    const detail = messageOf(error)
     return [problem(reason, `${file.path}: the content is not \`${file.encoding}\`: ${detail}`)]
   }
 }

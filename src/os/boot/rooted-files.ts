@@ -1,20 +1,19 @@
 import {
-  closeSync,
   constants,
   existsSync,
   fchmodSync,
   fchownSync,
   fsyncSync,
   mkdirSync,
-  openSync,
   readFileSync,
   readdirSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
-import { posix } from 'node:path'
+import { dirname, join, posix, resolve } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
+import { openFile } from '../../system/disposable.ts'
 import { isCode, isMissing, replaceFileSync } from '../../system/files.ts'
 import { savedText } from '../../system/saved-text.ts'
 import type { SavedText } from '../../system/saved-text.ts'
@@ -45,6 +44,11 @@ function bytesIfThere(root: string, path: string): Buffer | undefined {
     if (isMissing(error) || isCode(error, 'EISDIR')) return undefined
     throw error
   }
+}
+
+/** The content of a JSON file, unchecked. Undefined if it is missing or damaged. */
+export function jsonAt<T>(root: string, path: string): T | undefined {
+  return orElse(() => JSON.parse(readIfThere(root, path) ?? '') as T, undefined)
 }
 
 export function exists(root: string, path: string): boolean {
@@ -83,14 +87,10 @@ export function writeWhole(
 ): void {
   const file = under(root, path)
   replace(file, (temporary) => {
-    const handle = openSync(temporary, 'wx', options.mode)
-    try {
-      writeFileSync(handle, content)
-      own(handle, options)
-      if (options.durable === true) fsyncSync(handle)
-    } finally {
-      closeSync(handle)
-    }
+    using handle = openFile(temporary, 'wx', options.mode)
+    writeFileSync(handle.fd, content)
+    own(handle.fd, options)
+    if (options.durable === true) fsyncSync(handle.fd)
   })
   if (options.durable === true) syncDirectory(dirname(file))
 }
@@ -111,12 +111,8 @@ export function makeDirectory(root: string, path: string, options: WriteOptions)
   // `resolve` removes a trailing slash. With one, a link would be followed in spite of O_NOFOLLOW.
   const directory = resolve(under(root, path))
   mkdirSync(directory, { recursive: true })
-  const handle = openSync(directory, constants.O_DIRECTORY | constants.O_NOFOLLOW)
-  try {
-    own(handle, options)
-  } finally {
-    closeSync(handle)
-  }
+  using handle = openFile(directory, constants.O_DIRECTORY | constants.O_NOFOLLOW)
+  own(handle.fd, options)
 }
 
 /**
@@ -129,10 +125,6 @@ function own(handle: number, { ids, mode }: WriteOptions): void {
 }
 
 function syncDirectory(path: string): void {
-  const handle = openSync(path, 'r')
-  try {
-    fsyncSync(handle)
-  } finally {
-    closeSync(handle)
-  }
+  using handle = openFile(path, 'r')
+  fsyncSync(handle.fd)
 }

@@ -1,5 +1,5 @@
 import { withoutCredentials } from '../../config/index.ts'
-import { readIfThere, writeWhole } from './rooted-files.ts'
+import { jsonAt, writeWhole } from './rooted-files.ts'
 
 /** Path of the report of this boot. */
 const reportPath = '/run/muster/stages.json'
@@ -28,12 +28,8 @@ export interface StageReport {
 
 /** The report of this boot. Empty if nothing ran, or if it cannot be read. */
 export function readReport(root: string): StageReport {
-  try {
-    const report = JSON.parse(readIfThere(root, reportPath) ?? '{}') as Partial<StageReport>
-    return { stages: Array.isArray(report.stages) ? report.stages : [] }
-  } catch {
-    return { stages: [] }
-  }
+  const stages = jsonAt<Partial<StageReport>>(root, reportPath)?.stages
+  return { stages: Array.isArray(stages) ? stages : [] }
 }
 
 /** Records the result of a stage, in place of its previous one. */

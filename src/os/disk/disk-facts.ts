@@ -162,9 +162,5 @@ async function readAliases(top: string): Promise<ReadonlyMap<string, readonly st
 }
 
 async function namesIn(directory: string): Promise<readonly string[]> {
-  try {
-    return await readdir(directory)
-  } catch {
-    return []
-  }
+  return readdir(directory).catch(() => [])
 }

@@ -6,7 +6,7 @@ import type { RunProgram } from '../../core/ports.ts'
 import { cryptTable } from '../model/crypt-table.ts'
 import { volumeSectorBytes } from '../model/layout.ts'
 import type { DiskMode, DiskRegion, DiskTarget, NewFileSystem } from '../ports.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
 
 /** Enough to make a file system on a slow disk. Its inode tables take most of the time. */
@@ -203,7 +203,6 @@ async function guarded<T>(path: string, work: () => Promise<T>): Promise<T> {
     return await work()
   } catch (error) {
     if (error instanceof MusterError) throw error
-    const detail = error instanceof Error ? error.message : String(error)
-    throw new MusterError('ERR_DISK', { disk: path, detail }, { cause: error })
+    throw new MusterError('ERR_DISK', { disk: path, detail: messageOf(error) }, { cause: error })
   }
 }

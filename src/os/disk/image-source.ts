@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { imageFiles } from '../model/layout.ts'
 import type { DiskRegion, ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { isFile } from '../../system/files.ts'
 import { indexTar } from '../../system/tar-index.ts'
 
 const readBytes = 1_024 * 1_024
@@ -84,13 +85,6 @@ async function* readPart(reference: string, path: string, part?: DiskRegion): As
   } catch (error) {
     throw unreadable(reference, (error as Error).message, error)
   }
-}
-
-async function isFile(path: string): Promise<boolean> {
-  return stat(path).then(
-    (status) => status.isFile(),
-    () => false,
-  )
 }
 
 function unreadable(source: string, detail: string, cause?: unknown): MusterError {

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +9,7 @@ import { runProgram } from './run.ts'
 import type { NewEntry } from '../../system/tar.ts'
 import type { Architecture } from '../../system/architectures.ts'
 import { replaceFile } from '../../system/files.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { emulated, isForeign } from './emulator.ts'
 import { type NativePackages, nativePackages } from './native-packages.ts'
 
@@ -103,7 +103,7 @@ export function nativeModule(native: NativePackages): readonly NewEntry[] {
 
 /** Node without its symbols, which are 15 MB, for packages. Cached by the hash of the original. */
 export async function strippedNode(cache: string, node: string, architecture: Architecture): Promise<string> {
-  const hash = createHash('sha256').update(readFileSync(node)).digest('hex').slice(0, 16)
+  const hash = sha256(readFileSync(node)).slice(0, 16)
   const stripped = join(cache, `node-${hash}`)
   if (existsSync(stripped)) return stripped
   mkdirSync(dirname(stripped), { recursive: true })

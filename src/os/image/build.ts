@@ -10,7 +10,7 @@ import {
   type ManifestFile,
   manifestFiles,
 } from '../model/manifest.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { signProgram } from '../secure/authenticode.ts'
 import { agentFiles, repository } from './agent-files.ts'
@@ -256,9 +256,7 @@ function checkK3s(program: string, architecture: Architecture): void {
   const { name } = architectures[architecture]
   const found = architectureOf(readFileSync(program)) ?? name
   if (found === name) return
-  throw new MusterError('ERR_USAGE', {
-    detail: `--k3s ${program} is for ${found}, but the image is for ${name}`,
-  })
+  throw usage(`--k3s ${program} is for ${found}, but the image is for ${name}`)
 }
 
 /** What a k3s says of itself; `unknown` if it does not run here. */

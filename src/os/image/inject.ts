@@ -1,6 +1,7 @@
-import { closeSync, copyFileSync, constants, fchmodSync, fsyncSync, openSync, writeSync } from 'node:fs'
+import { copyFileSync, constants, fchmodSync, fsyncSync, writeSync } from 'node:fs'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
+import { openFile } from '../../system/disposable.ts'
 import { replaceFileSync } from '../../system/files.ts'
 import { fileOf, openMedia, paddedConfig } from './media.ts'
 
@@ -30,15 +31,11 @@ export function injectConfig(iso: string, config: string, output: string = iso):
 }
 
 function writeAt(path: string, bytes: Buffer, offset: number): void {
-  const descriptor = openSync(path, 'r+')
-  try {
-    // From now on the file may contain a token.
-    fchmodSync(descriptor, 0o600)
-    for (let done = 0; done < bytes.length;) {
-      done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done)
-    }
-    fsyncSync(descriptor)
-  } finally {
-    closeSync(descriptor)
+  using descriptor = openFile(path, 'r+')
+  // From now on the file may contain a token.
+  fchmodSync(descriptor.fd, 0o600)
+  for (let done = 0; done < bytes.length;) {
+    done += writeSync(descriptor.fd, bytes, done, bytes.length - done, offset + done)
   }
+  fsyncSync(descriptor.fd)
 }

@@ -1,9 +1,10 @@
-import { closeSync, existsSync, openSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { readIsoFiles } from '../model/iso9660.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { openFile } from '../../system/disposable.ts'
 import { readAt } from '../../system/read-at.ts'
 import { sbomFile } from './sbom/spdx.ts'
 
@@ -90,12 +91,8 @@ function checked(medium: InstallMedia): InstallMedia {
 }
 
 function withFile<T>(path: string, work: (descriptor: number) => T): T {
-  const descriptor = openSync(path, 'r')
-  try {
-    return work(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
+  using descriptor = openFile(path, 'r')
+  return work(descriptor.fd)
 }
 
 function unknown(path: string, detail: string): MusterError {

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../secure/signed-data.ts'
 import { debianSources } from './apt-sources.ts'
@@ -40,16 +41,9 @@ export function readMicrosoftCertificates(directory: string): MicrosoftCertifica
 }
 
 function certificatesBelow(directory: string): readonly X509Certificate[] {
-  const attempt = <T>(read: () => T[]): T[] => {
-    try {
-      return read()
-    } catch {
-      return []
-    }
-  }
-  return attempt(() => readdirSync(directory, { recursive: true, encoding: 'utf8' }))
+  return orElse(() => readdirSync(directory, { recursive: true, encoding: 'utf8' }), [])
     .filter((name) => /\.(pem|crt|cer|der)$/i.test(name))
-    .flatMap((name) => attempt(() => [new X509Certificate(readFileSync(join(directory, name)))]))
+    .flatMap((name) => orElse(() => [new X509Certificate(readFileSync(join(directory, name)))], []))
 }
 
 /** Takes them from a Debian package on this machine's mirror, without root. Throws ERR_MICROSOFT_CERTIFICATES. */

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
-import { fieldsOf, parseJson, textOf } from '../registry/json.ts'
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
+import { scratchDirectory } from '../../system/disposable.ts'
 import { runProgram } from './run.ts'
 
 /** Directories of the npm packages that contain machine code. */
@@ -42,20 +43,16 @@ async function provide(checkout: string, name: string, download: typeof npmPack)
   const cached = join(checkout, '.cache/image/npm', release)
   if (existsSync(cached)) return cached
   mkdirSync(dirname(cached), { recursive: true })
-  const work = mkdtempSync(`${cached}.part-`)
-  try {
-    await download(release, work)
-    const archive = join(work, readdirSync(work)[0] ?? '')
-    if (`sha512-${createHash('sha512').update(readFileSync(archive)).digest('base64')}` !== integrity) {
-      const detail = 'the download does not match the checksum in package-lock.json'
-      throw new MusterError('ERR_IMAGE_COMMAND', { command: `npm pack ${release}`, detail })
-    }
-    await runProgram(['tar', '--no-same-owner', '-xzf', archive, '-C', work])
-    if (!existsSync(cached)) renameSync(join(work, 'package'), cached)
-    return cached
-  } finally {
-    rmSync(work, { recursive: true, force: true })
+  using work = scratchDirectory(`${cached}.part-`)
+  await download(release, work.path)
+  const archive = join(work.path, readdirSync(work.path)[0] ?? '')
+  if (`sha512-${createHash('sha512').update(readFileSync(archive)).digest('base64')}` !== integrity) {
+    const detail = 'the download does not match the checksum in package-lock.json'
+    throw new MusterError('ERR_IMAGE_COMMAND', { command: `npm pack ${release}`, detail })
   }
+  await runProgram(['tar', '--no-same-owner', '-xzf', archive, '-C', work.path])
+  if (!existsSync(cached)) renameSync(join(work.path, 'package'), cached)
+  return cached
 }
 
 async function npmPack(release: string, directory: string): Promise<void> {

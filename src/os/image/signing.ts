@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { MusterError, unreadable } from '../../errors/index.ts'
+import { messageOf, MusterError, unreadable } from '../../errors/index.ts'
 
 /** The private key that signs images, and the public key that is put into them. */
 export interface SigningKey {
@@ -29,8 +29,7 @@ export function signingKey(path: string, mayMake: boolean): SigningKey {
   } catch (error) {
     // A new key would be useless: installed machines know this one.
     if ((error as NodeJS.ErrnoException).code === 'EACCES') throw unreadable(path, error)
-    const detail = error instanceof Error ? error.message : String(error)
-    throw new MusterError('ERR_IMAGE_KEY', { path, detail })
+    throw new MusterError('ERR_IMAGE_KEY', { path, detail: messageOf(error) })
   }
 }
 

@@ -1,6 +1,6 @@
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
-import { createHash } from 'node:crypto'
 import { join } from 'node:path'
+import { sha256 } from '../../system/sha256.ts'
 import { persistentPaths, systemPaths } from '../model/layout.ts'
 import { keysDirectory } from '../boot/plan-keys.ts'
 import { maskedUnits, rootfsFiles } from './rootfs.ts'
@@ -118,7 +118,7 @@ MUSTER_EPOCH=${epoch}
 
 /** File name of a key, derived from its content. */
 function keyName(pem: string): string {
-  return createHash('sha256').update(pem).digest('hex').slice(0, 16)
+  return sha256(pem).slice(0, 16)
 }
 
 /** k3s, and a link to it named `kubectl`. */

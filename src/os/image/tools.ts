@@ -1,8 +1,9 @@
-import { accessSync, constants, existsSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { installDebianPackages } from '../../system/debian-packages.ts'
 import { MusterError } from '../../errors/index.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
+import { isExecutable } from '../../system/files.ts'
 
 /** Programs of the build machine, each with its Debian package: for every image, the default root, and another architecture. */
 const packageOf = {
@@ -72,13 +73,4 @@ export async function provideTools(say: (line: string) => void, purpose: Purpose
 function searchPath(): string[] {
   const inherited = (process.env['PATH'] ?? '').split(delimiter).filter(Boolean)
   return [...new Set([...inherited, ...systemDirectories])]
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
 }

@@ -1,6 +1,5 @@
-import { concludeBoot, lastChances } from '../model/boot-record.ts'
+import { type BootConclusion, concludeBoot, lastChances } from '../model/boot-record.ts'
 import { countedDown, countedUp, entryName, parseEntryName, spentEntryName } from '../model/entry-name.ts'
-import type { ImageRecords } from '../model/records.ts'
 import { encodeRecords, withBlessing, withFailure, withRejection } from '../model/records.ts'
 import type { BootFacts } from '../model/slots.ts'
 import { isGood, isInstalledEntry, nextEntry } from '../model/slots.ts'
@@ -15,13 +14,7 @@ export interface RecordComponents extends KeptRecords {
 }
 
 /** What was concluded at the beginning of a boot. */
-export interface BootReport {
-  /** Reboot immediately, because another image is to run. */
-  readonly restart: boolean
-  /** For the log. */
-  readonly notes: readonly string[]
-  readonly records: ImageRecords
-}
+export type BootReport = Omit<BootConclusion, 'renames'>
 
 /**
  * Call this once at the beginning of each boot, with `/efi` and `/config` mounted. It records a fallback, restores

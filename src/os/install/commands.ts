@@ -1,4 +1,4 @@
-import { chmod, open, readdir, readFile, stat } from 'node:fs/promises'
+import { chmod, open, readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { handOverEtcdLead } from '../wiring/etcd-leader.ts'
 import type { InstallerComponents } from '../ports.ts'
@@ -11,11 +11,12 @@ import { systemPaths } from '../model/layout.ts'
 import type { LoaderChoice } from '../model/loader-settings.ts'
 import { loaderChoices, nextStart } from '../model/loader-settings.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
-import type { HealthBaseline } from '../model/records.ts'
+import type { HealthBaseline, RejectedImage } from '../model/records.ts'
 import type { BootFacts, SlotStatus } from '../model/slots.ts'
 import { slotStatuses } from '../model/slots.ts'
-import { MusterError } from '../../errors/index.ts'
-import { exists, readIfThere } from '../../system/files.ts'
+import { MusterError, usage } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
+import { exists, isFile, readIfThere } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
 import { rollback } from './boot-records.ts'
@@ -125,7 +126,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     beforeErasing: request.beforeErasing,
   }
   const { device } = options
-  if (await isPlainFile(device)) {
+  if (await isFile(device)) {
     if ((await holdsData(device)) && options.wipe !== 'foreign' && options.reinstall !== 'wipe')
       throw new MusterError('ERR_DISK_NONE', { detail: `the file ${device} contains data` })
     const reason = `the file ${device} will contain an installed disk image`
@@ -225,13 +226,6 @@ async function holdsData(path: string): Promise<boolean> {
   return buffer.subarray(0, bytesRead).some((byte) => byte !== 0)
 }
 
-async function isPlainFile(path: string): Promise<boolean> {
-  return stat(path).then(
-    (status) => status.isFile(),
-    () => false,
-  )
-}
-
 /** Options of an upgrade. */
 export interface UpgradeRequest {
   readonly root: string
@@ -251,48 +245,37 @@ export interface UpgradeRequest {
 export async function runUpgrade(request: UpgradeRequest): Promise<UpgradeResult> {
   const { root } = request
   const installer = withRegistries(createInstaller(), { root, say: request.say })
-  const machine = await openInstalled(installer, root, 'write')
-  try {
-    const verify = await installer.readKeys(
-      request.keys.length > 0 ? request.keys : [join(root, systemPaths.imageKeys)],
-    )
-    const source = await installer.openSource(request.source)
-    try {
-      const { running, ...components } = machine
-      const { onProgress, say } = request
-      const { fault, readOnly } = await readMount(root, systemPaths.persistent)
-      const downloads = fault === '' && !readOnly ? join(root, systemPaths.persistent) : undefined
-      const image = await openImage(source, verify)
-      if (request.recovery)
-        return await renewRecovery(
-          { ...components, image },
-          { boot: running.boot, onProgress, downloads, say },
-        )
-      const result = await upgradeImage(
-        { ...components, image },
-        {
-          boot: running.boot,
-          architecture: architectureOfMachine(),
-          runningEpoch: (await readRelease(root)).epoch,
-          // The recovery does not mount /persist, so missing partitions say nothing about the machine.
-          look:
-            running.boot.mode === 'installed'
-              ? request.look
-              : async () => ({ ...(await request.look()), lost: '' }),
-          force: request.force,
-          onProgress,
-          downloads,
-          say,
-        },
-      )
-      await clearOverrides(installer, request)
-      return result
-    } finally {
-      await source.close()
-    }
-  } finally {
-    await machine.close()
-  }
+  await using machine = closing(await openInstalled(installer, root, 'write'))
+  const verify = await installer.readKeys(
+    request.keys.length > 0 ? request.keys : [join(root, systemPaths.imageKeys)],
+  )
+  await using source = closing(await installer.openSource(request.source))
+  const { running, ...components } = machine
+  const { onProgress, say } = request
+  const { fault, readOnly } = await readMount(root, systemPaths.persistent)
+  const downloads = fault === '' && !readOnly ? join(root, systemPaths.persistent) : undefined
+  const image = await openImage(source, verify)
+  if (request.recovery)
+    return await renewRecovery({ ...components, image }, { boot: running.boot, onProgress, downloads, say })
+  const result = await upgradeImage(
+    { ...components, image },
+    {
+      boot: running.boot,
+      architecture: architectureOfMachine(),
+      runningEpoch: (await readRelease(root)).epoch,
+      // The recovery does not mount /persist, so missing partitions say nothing about the machine.
+      look:
+        running.boot.mode === 'installed'
+          ? request.look
+          : async () => ({ ...(await request.look()), lost: '' }),
+      force: request.force,
+      onProgress,
+      downloads,
+      say,
+    },
+  )
+  await clearOverrides(installer, request)
+  return result
 }
 
 /** Clears boot loader overrides, so that the next boot is the one that the command announced. */
@@ -311,26 +294,17 @@ export async function runRollback(
   level?: number,
 ): Promise<RollbackResult> {
   const installer = createInstaller()
-  const machine = await openInstalled(installer, root, 'write')
-  try {
-    const result = await rollback(machine, machine.running.boot, reason, level)
-    await clearOverrides(installer, { root, say })
-    return result
-  } finally {
-    await machine.close()
-  }
+  await using machine = closing(await openInstalled(installer, root, 'write'))
+  const result = await rollback(machine, machine.running.boot, reason, level)
+  await clearOverrides(installer, { root, say })
+  return result
 }
 
 /** Seals the key of the encrypted disk again. Throws ERR_TPM_SEAL, and what `openInstalled` throws. */
 export async function runSeal(root: string): Promise<void> {
-  const machine = await openInstalled(createInstaller(), root, 'write')
-  try {
-    if (machine.security?.encrypted === undefined)
-      throw new MusterError('ERR_USAGE', { detail: 'the disk of this machine is not encrypted' })
-    await sealMachine(machine.security, root)
-  } finally {
-    await machine.close()
-  }
+  await using machine = closing(await openInstalled(createInstaller(), root, 'write'))
+  if (machine.security?.encrypted === undefined) throw usage('the disk of this machine is not encrypted')
+  await sealMachine(machine.security, root)
 }
 
 /** What `muster slots` shows. */
@@ -340,33 +314,25 @@ export interface SlotsReport {
   /** Boot loader overrides. They apply to one boot only. */
   readonly chosen: readonly LoaderChoice[]
   readonly highestEpoch: number
-  readonly rejected: readonly {
-    readonly imageId: string
-    readonly version: string
-    readonly reason: string
-  }[]
+  readonly rejected: readonly RejectedImage[]
 }
 
 /** Reads the state of this machine's slots. */
 export async function readSlots(root: string): Promise<SlotsReport> {
   const installer = createInstaller()
-  const machine = await openInstalled(installer, root, 'read')
-  try {
-    const { state } = await inspectMachine(machine, machine.running.boot)
-    const loader = await loaderOfMachine(installer, root).read()
-    return {
-      boot: machine.running.boot,
-      slots: slotStatuses(state, nextStart(state.entries, loader)),
-      chosen: loaderChoices(
-        state.entries.map(({ name }) => name),
-        loader,
-        true,
-      ),
-      highestEpoch: state.records.highestEpoch,
-      rejected: state.records.rejected,
-    }
-  } finally {
-    await machine.close()
+  await using machine = closing(await openInstalled(installer, root, 'read'))
+  const { state } = await inspectMachine(machine, machine.running.boot)
+  const loader = await loaderOfMachine(installer, root).read()
+  return {
+    boot: machine.running.boot,
+    slots: slotStatuses(state, nextStart(state.entries, loader)),
+    chosen: loaderChoices(
+      state.entries.map(({ name }) => name),
+      loader,
+      true,
+    ),
+    highestEpoch: state.records.highestEpoch,
+    rejected: state.records.rejected,
   }
 }
 

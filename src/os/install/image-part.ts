@@ -1,6 +1,7 @@
 import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
+import { closing } from '../../system/disposable.ts'
 import { preparedImage, progressOf, type SlotsState } from '../model/slots.ts'
 import { inspectMachine } from './inspect.ts'
 import { clearLoaderOverrides } from './loader-choices.ts'
@@ -46,12 +47,8 @@ export class ImagePart implements ReleasePart {
     })
 
   async #with<T>(mode: 'read' | 'write', use: (machine: OpenedMachine) => Promise<T>): Promise<T> {
-    const machine = await this.#init.open(mode)
-    try {
-      return await use(machine)
-    } finally {
-      await machine.close()
-    }
+    await using machine = closing(await this.#init.open(mode))
+    return await use(machine)
   }
 }
 

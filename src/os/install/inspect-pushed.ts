@@ -1,4 +1,5 @@
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { ImageManifest } from '../model/manifest.ts'
 import { manifestBytesMax, manifestFiles, parseManifest } from '../model/manifest.ts'
@@ -19,24 +20,20 @@ export interface PushedImageFacts {
 
 /** Compares an image in a registry with its manifest, without downloading it. Throws ERR_IMAGE_UNKNOWN, ERR_REGISTRY_*. */
 export async function inspectPushed(reference: string, user: RegistryUser): Promise<PushedImageFacts> {
-  const source = await openInRegistry(reference, { ...user, takesAnyArchitecture: true })
-  try {
-    const parsed = parseManifest((await source.read(imageFiles.manifest, manifestBytesMax))!)
-    if (!parsed.ok)
-      throw new MusterError('ERR_IMAGE_UNKNOWN', {
-        path: reference,
-        detail: `its manifest: ${parsed.detail}`,
-      })
-    const { manifest } = parsed
-    const faults = manifestFiles
-      .filter((name) => source.digestOf(name) !== `sha256:${manifest.files[name].sha256}`)
-      .map((name) => `${name} is missing or differs from the manifest`)
-    for (const name of faults.length === 0 ? [imageFiles.installed, imageFiles.recovery] : []) {
-      const head = await collect(source.open(name, { offset: 0, bytes: ukiHeadBytes }))
-      if (readUki(head)?.imageId !== manifest.imageId) faults.push(`${name} boots another image`)
-    }
-    return { path: source.pinned, form: 'registry', manifest, faults, configured: false }
-  } finally {
-    await source.close()
+  await using source = closing(await openInRegistry(reference, { ...user, takesAnyArchitecture: true }))
+  const parsed = parseManifest((await source.read(imageFiles.manifest, manifestBytesMax))!)
+  if (!parsed.ok)
+    throw new MusterError('ERR_IMAGE_UNKNOWN', {
+      path: reference,
+      detail: `its manifest: ${parsed.detail}`,
+    })
+  const { manifest } = parsed
+  const faults = manifestFiles
+    .filter((name) => source.digestOf(name) !== `sha256:${manifest.files[name].sha256}`)
+    .map((name) => `${name} is missing or differs from the manifest`)
+  for (const name of faults.length === 0 ? [imageFiles.installed, imageFiles.recovery] : []) {
+    const head = await collect(source.open(name, { offset: 0, bytes: ukiHeadBytes }))
+    if (readUki(head)?.imageId !== manifest.imageId) faults.push(`${name} boots another image`)
   }
+  return { path: source.pinned, form: 'registry', manifest, faults, configured: false }
 }

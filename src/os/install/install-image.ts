@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import { freshEntryName } from '../model/entry-name.ts'
 import type { EncodedGpt, GptExtent } from '../model/gpt.ts'
@@ -22,6 +21,7 @@ import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { withTokens } from '../secure/luks-header.ts'
 import type { Volume } from '../secure/volume.ts'
 import { encryptedImage } from '../secure/volume.ts'
@@ -78,7 +78,7 @@ export interface InstallInit {
 /** SHA-256 of a configuration, 64 hex digits: of the names and texts of its files, in their order. */
 export function digestOf(cloudConfig: readonly CloudConfigFile[]): string {
   const files = cloudConfig.map(({ name, text }) => [name, text])
-  return createHash('sha256').update(JSON.stringify(files)).digest('hex')
+  return sha256(JSON.stringify(files))
 }
 
 /**
@@ -144,7 +144,7 @@ class Installation {
       { diskId, partitions: asGptPartitions(plan.partitions, disk, init.newGuid) },
       disk,
     )
-    const fingerprint = createHash('sha256').update(`${init.machineId} ${diskId}`).digest('hex').slice(0, 16)
+    const fingerprint = sha256(`${init.machineId} ${diskId}`).slice(0, 16)
     this.receipt = {
       format: 1,
       version,

@@ -11,6 +11,7 @@ import { manifestFiles } from '../model/manifest.ts'
 import { isInRegistry } from '../model/source-name.ts'
 import type { DiskTarget, Firmware, InstallerComponents } from '../ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import type { BootSecurity } from './admit-entry.ts'
@@ -105,36 +106,32 @@ export async function installMachine(
     if (init.dryRun) return { kind: 'dry-run', disk: early.disk.path, reason: early.reason }
     return bootInstalled(installer, early.disk, say)
   }
-  const source = await installer.openSource(init.source)
-  try {
-    await using verified = new VerifiedImage(await openImage(source, init.verify), init)
-    const { image } = verified
-    const { manifest } = image
-    say(`image ${manifest.version} (${manifest.imageId.slice(0, 12)}) is signed`)
-    const choice = await choose(image)
-    init.onTable(choice)
-    say(choice.reason)
-    if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
-    if (choice.kind === 'install') checkDataDisks(choice, choice.disk, init)
-    // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
-    const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
-    if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
-    if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
-    const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
-    if (content !== 'empty') await prepareErasing(verified, lossOn(choice.disk), init)
-    await init.runStage('before-install')
-    // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
-    if (content === 'foreign') await installer.firmware.noteInstalled(false)
-    const receipt = await installOn(installer, choice.disk.path, image, init, encryption)
-    await installer.firmware.noteInstalled(true)
-    const registered = await registerLoaders(installer.firmware, choice.disk.path)
-    if (!registered)
-      say('the firmware did not store a boot entry: it will boot the disk through the fallback path')
-    await init.runStage('after-install')
-    return { kind: 'installed', disk: choice.disk.path, receipt, registered }
-  } finally {
-    await source.close()
-  }
+  await using source = closing(await installer.openSource(init.source))
+  await using verified = new VerifiedImage(await openImage(source, init.verify), init)
+  const { image } = verified
+  const { manifest } = image
+  say(`image ${manifest.version} (${manifest.imageId.slice(0, 12)}) is signed`)
+  const choice = await choose(image)
+  init.onTable(choice)
+  say(choice.reason)
+  if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
+  if (choice.kind === 'install') checkDataDisks(choice, choice.disk, init)
+  // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
+  const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
+  if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
+  if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
+  const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
+  if (content !== 'empty') await prepareErasing(verified, lossOn(choice.disk), init)
+  await init.runStage('before-install')
+  // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
+  if (content === 'foreign') await installer.firmware.noteInstalled(false)
+  const receipt = await installOn(installer, choice.disk.path, image, init, encryption)
+  await installer.firmware.noteInstalled(true)
+  const registered = await registerLoaders(installer.firmware, choice.disk.path)
+  if (!registered)
+    say('the firmware did not store a boot entry: it will boot the disk through the fallback path')
+  await init.runStage('after-install')
+  return { kind: 'installed', disk: choice.disk.path, receipt, registered }
 }
 
 /** Throws what `prepareEncryption` throws. */
@@ -157,15 +154,11 @@ export async function installOnPath(
 ): Promise<InstallReceipt> {
   if (init.options.encrypt !== 'none')
     throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
-  const source = await installer.openSource(init.source)
-  try {
-    await using verified = new VerifiedImage(await openImage(source, init.verify), init)
-    if (await withDisk(installer, path, 'read', wasUsed))
-      await prepareErasing(verified, `all data in ${path}`, init)
-    return await installOn(installer, path, verified.image, init)
-  } finally {
-    await source.close()
-  }
+  await using source = closing(await installer.openSource(init.source))
+  await using verified = new VerifiedImage(await openImage(source, init.verify), init)
+  if (await withDisk(installer, path, 'read', wasUsed))
+    await prepareErasing(verified, `all data in ${path}`, init)
+  return await installOn(installer, path, verified.image, init)
 }
 
 async function installOn(
@@ -175,31 +168,27 @@ async function installOn(
   { options, cloudConfig, onProgress, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
-  const disk = await installer.openDisk(path, 'claim')
-  try {
-    const hasRemains = encryption !== undefined && (await wasUsed(disk))
-    if (hasRemains)
-      say(
-        `warning: what ${path} held before is not overwritten, and may stay readable: see docs/guides/secure-boot.md`,
-      )
-    return await installImage(
-      { disk, image, fileSystems: installer.fileSystems },
-      {
-        architecture: architectureOfMachine(),
-        wishes: options.partitions,
-        cloudConfig,
-        machineId: randomBytes(16).toString('hex'),
-        newGuid: randomUUID,
-        installer: version,
-        encryption: hasRemains
-          ? { ...encryption, files: { ...encryption.files, [keyPaths.wasUsed]: '\n' } }
-          : encryption,
-        onProgress,
-      },
+  await using disk = closing(await installer.openDisk(path, 'claim'))
+  const hasRemains = encryption !== undefined && (await wasUsed(disk))
+  if (hasRemains)
+    say(
+      `warning: what ${path} held before is not overwritten, and may stay readable: see docs/guides/secure-boot.md`,
     )
-  } finally {
-    await disk.close()
-  }
+  return await installImage(
+    { disk, image, fileSystems: installer.fileSystems },
+    {
+      architecture: architectureOfMachine(),
+      wishes: options.partitions,
+      cloudConfig,
+      machineId: randomBytes(16).toString('hex'),
+      newGuid: randomUUID,
+      installer: version,
+      encryption: hasRemains
+        ? { ...encryption, files: { ...encryption.files, [keyPaths.wasUsed]: '\n' } }
+        : encryption,
+      onProgress,
+    },
+  )
 }
 
 /** Whether there is data where a partition table or a first partition begins. `reset --level erase` leaves none. */
@@ -286,12 +275,8 @@ export async function registerLoaders(firmware: Firmware, disk: string): Promise
 }
 
 async function repairDisk(installer: InstallerComponents, path: string): Promise<boolean> {
-  const disk = await installer.openDisk(path, 'claim')
-  try {
-    return await repairTable(disk)
-  } finally {
-    await disk.close()
-  }
+  await using disk = closing(await installer.openDisk(path, 'claim'))
+  return await repairTable(disk)
 }
 
 /** Starts the disk of an installed machine that still has its install media. The count of handovers prevents a loop. */

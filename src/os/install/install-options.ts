@@ -1,5 +1,6 @@
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
+import { isObject, textOf } from '../../core/model/json.ts'
 import type { DataDiskRule } from '../model/data-disks.ts'
 import { dataDiskRules, ruleFaults } from '../model/data-disks.ts'
 import type { DiskSelector } from '../model/disk-selector.ts'
@@ -308,16 +309,8 @@ function bytesOf(value: unknown): number | undefined {
   return typeof value === 'number' && value > 0 ? value * mebibyte : undefined
 }
 
-function textOf(value: unknown): string | undefined {
-  return typeof value === 'string' && value !== '' ? value : undefined
-}
-
 function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === false || value === '') return true
   if (Array.isArray(value)) return value.length === 0
   return isObject(value) && Object.values(value).every(isEmpty)
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

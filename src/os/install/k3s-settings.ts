@@ -1,22 +1,15 @@
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { AgentConfig } from '../../config/index.ts'
 import { isK3sFile, k3sValueIn, readConfig, withEnvironmentFiles } from '../../config/index.ts'
 import { configPath } from '../../core/k3s/files.ts'
-import { namesIn } from '../../system/files.ts'
+import { namesIn, readIfPossible } from '../../system/files.ts'
 import type { PullSettings } from '../registry/node-access.ts'
 
 const k3sConfig = '/etc/rancher/k3s/config.yaml'
 
 /** How k3s pulls images on this machine, or will once it runs. */
 export async function pullSettingsOf(root: string): Promise<PullSettings> {
-  const read = (path: string): string => {
-    try {
-      return readFileSync(join(root, path), 'utf8')
-    } catch {
-      return ''
-    }
-  }
+  const read = (path: string): string => readIfPossible(join(root, path)) ?? ''
   const pathsIn = async (directory: string): Promise<string[]> =>
     (await namesIn(join(root, directory)).catch(() => [])).map((name) => `${directory}/${name}`)
   const paths = (await pathsIn('/etc/muster')).filter((path) => /\.ya?ml$/.test(path))

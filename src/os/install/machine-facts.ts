@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { arch } from 'node:process'
 import { join } from 'node:path'
+import { fieldsOf, parseJson } from '../../core/model/json.ts'
 import { configPaths, espPaths, systemPaths } from '../model/layout.ts'
 import type { Architecture } from '../model/manifest.ts'
 import { parseRelease } from '../model/os-release.ts'
@@ -28,14 +29,9 @@ export async function readRelease(
 
 /** Epoch of the image that this machine was installed with, from its receipt; 0 where there is none. */
 async function readInstalledEpoch(root: string): Promise<number> {
-  try {
-    const { epoch } = JSON.parse(
-      await readFile(join(root, systemPaths.config, configPaths.receipt), 'utf8'),
-    ) as Record<string, unknown>
-    return typeof epoch === 'number' ? epoch : 0
-  } catch {
-    return 0
-  }
+  const text = await readFile(join(root, systemPaths.config, configPaths.receipt), 'utf8').catch(() => '')
+  const { epoch } = fieldsOf(parseJson(text))
+  return typeof epoch === 'number' ? epoch : 0
 }
 
 /** This machine's architecture as images name it. */

@@ -18,6 +18,7 @@ import { openImage } from './open-image.ts'
 import type { RegistryUser } from './registries.ts'
 import { openInRegistry } from './registries.ts'
 import { untrusted } from './site-image.ts'
+import { damaged } from './stages.ts'
 
 /** An image in a registry, as a rollout needs it. Only its small files have been downloaded. */
 export interface PublishedImage
@@ -84,8 +85,4 @@ function decodeRelease(encoded: Uint8Array = new Uint8Array()): SignedRelease {
   } catch {
     throw damaged(extraFiles.release, 'it is missing or malformed')
   }
-}
-
-function damaged(file: string, detail: string): MusterError {
-  return new MusterError('ERR_IMAGE_DAMAGED', { file, detail })
 }

@@ -2,6 +2,7 @@ import type { KeyObject } from 'node:crypto'
 import { createPublicKey } from 'node:crypto'
 import { encodeCanonical } from '../../core/model/codec.ts'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { ImageManifest } from '../model/manifest.ts'
 import { manifestBytesMax, manifestFiles } from '../model/manifest.ts'
@@ -41,43 +42,39 @@ export async function pushImage(request: PushRequest): Promise<PushedImage> {
   const { destination, key, onProgress, root, signal, say } = request
   parseDestination(destination)
   const installer = createInstaller()
-  const source = await installer.openSource(request.source)
-  try {
-    const verify = installer.trustKeys([String(createPublicKey(key).export({ type: 'spki', format: 'pem' }))])
-    const { manifest, open } = await openImage(source, verify).catch((error: unknown) => {
-      const isOtherKey = error instanceof MusterError && error.code === 'ERR_IMAGE_SIGNATURE'
-      throw isOtherKey ? new MusterError('ERR_PUSH_KEY', { source: source.name }) : error
-    })
-    say?.(`verifying image ${manifest.version}`)
-    const { release, list } = await offerImage(source, verify)
-    // `offerImage` has verified the other two.
-    for (const name of [imageFiles.recovery, imageFiles.loader]) await drain(open(name))
-    const files = new Map<string, Blob>()
-    const add = (name: string, bytes: Uint8Array | undefined): void => {
-      if (bytes !== undefined) files.set(name, blobOf(mediaTypeOf(name), bytes))
-    }
-    for (const name of [imageFiles.manifest, imageFiles.signature])
-      add(name, await source.read(name, manifestBytesMax))
-    for (const name of manifestFiles) {
-      const { bytes: size, sha256 } = manifest.files[name]
-      const stream = (): AsyncIterable<Uint8Array> => {
-        let sent = 0
-        return countBytes((bytes) => onProgress?.(name, (sent += bytes) / size))(source.open(name))
-      }
-      files.set(name, { mediaType: mediaTypeOf(name), digest: `sha256:${sha256}`, size, open: stream })
-    }
-    add(extraFiles.chunks, list)
-    add(extraFiles.release, encodeCanonical(signRelease(release, key)))
-    add(extraFiles.sbom, await source.read(extraFiles.sbom, sbomBytesMax))
-    const options = { access: await accessOf(root), signal, say }
-    const filesBeside = async (sibling: string): Promise<ReadonlyMap<string, Blob>> => {
-      const signature = await signSet({ ...manifest, release }, sibling, key, { root, signal, say })
-      const name = extraFiles.setSignature
-      return new Map(signature === undefined ? [] : [[name, blobOf(mediaTypeOf(name), signature)]])
-    }
-    const reference = await pushArtifact(destination, { ...manifest, files, filesBeside, key }, options)
-    return { reference, manifest, files: [...files.keys()] }
-  } finally {
-    await source.close()
+  await using source = closing(await installer.openSource(request.source))
+  const verify = installer.trustKeys([String(createPublicKey(key).export({ type: 'spki', format: 'pem' }))])
+  const { manifest, open } = await openImage(source, verify).catch((error: unknown) => {
+    const isOtherKey = error instanceof MusterError && error.code === 'ERR_IMAGE_SIGNATURE'
+    throw isOtherKey ? new MusterError('ERR_PUSH_KEY', { source: source.name }) : error
+  })
+  say?.(`verifying image ${manifest.version}`)
+  const { release, list } = await offerImage(source, verify)
+  // `offerImage` has verified the other two.
+  for (const name of [imageFiles.recovery, imageFiles.loader]) await drain(open(name))
+  const files = new Map<string, Blob>()
+  const add = (name: string, bytes: Uint8Array | undefined): void => {
+    if (bytes !== undefined) files.set(name, blobOf(mediaTypeOf(name), bytes))
   }
+  for (const name of [imageFiles.manifest, imageFiles.signature])
+    add(name, await source.read(name, manifestBytesMax))
+  for (const name of manifestFiles) {
+    const { bytes: size, sha256 } = manifest.files[name]
+    const stream = (): AsyncIterable<Uint8Array> => {
+      let sent = 0
+      return countBytes((bytes) => onProgress?.(name, (sent += bytes) / size))(source.open(name))
+    }
+    files.set(name, { mediaType: mediaTypeOf(name), digest: `sha256:${sha256}`, size, open: stream })
+  }
+  add(extraFiles.chunks, list)
+  add(extraFiles.release, encodeCanonical(signRelease(release, key)))
+  add(extraFiles.sbom, await source.read(extraFiles.sbom, sbomBytesMax))
+  const options = { access: await accessOf(root), signal, say }
+  const filesBeside = async (sibling: string): Promise<ReadonlyMap<string, Blob>> => {
+    const signature = await signSet({ ...manifest, release }, sibling, key, { root, signal, say })
+    const name = extraFiles.setSignature
+    return new Map(signature === undefined ? [] : [[name, blobOf(mediaTypeOf(name), signature)]])
+  }
+  const reference = await pushArtifact(destination, { ...manifest, files, filesBeside, key }, options)
+  return { reference, manifest, files: [...files.keys()] }
 }

@@ -5,6 +5,7 @@ import { createInstaller } from '../wiring/installer.ts'
 import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
+import { closing } from '../../system/disposable.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { createChunkStore } from '../releases/machine-chunks.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
@@ -31,20 +32,16 @@ async function writeOnMachine(
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   const opened = await openInstalled(installer, root, 'write')
-  const machine = { ...opened, disk: throttledDisk(opened.disk) }
-  try {
-    const chunks = await chunksOf(machine, root)
-    await chunks.keepOnly([release.pieces])
-    await writeRelease(machine, release, work, {
-      chunks,
-      verify: await installer.readKeys([join(root, systemPaths.imageKeys)]),
-      boot: machine.running.boot,
-      architecture: architectureOfMachine(),
-      runningEpoch: (await readRelease(root)).epoch,
-    })
-  } finally {
-    await machine.close()
-  }
+  await using machine = closing({ ...opened, disk: throttledDisk(opened.disk) })
+  const chunks = await chunksOf(machine, root)
+  await chunks.keepOnly([release.pieces])
+  await writeRelease(machine, release, work, {
+    chunks,
+    verify: await installer.readKeys([join(root, systemPaths.imageKeys)]),
+    boot: machine.running.boot,
+    architecture: architectureOfMachine(),
+    runningEpoch: (await readRelease(root)).epoch,
+  })
 }
 
 /** The chunks on a machine, as long as its disk is open. */

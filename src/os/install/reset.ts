@@ -1,8 +1,10 @@
 import { chmod, mkdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { parseJson } from '../../core/model/json.ts'
 import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
 import { eraseTables } from './partition-table.ts'
@@ -110,12 +112,8 @@ export async function cancelReset(root: string): Promise<void> {
 }
 
 function parseFlag(text: string): ResetFlag | undefined {
-  try {
-    const request = JSON.parse(text) as ResetFlag
-    return request.format === 1 && resetLevels.includes(request.level) ? request : undefined
-  } catch {
-    return undefined
-  }
+  const request = parseJson(text) as ResetFlag | undefined
+  return request?.format === 1 && resetLevels.includes(request.level) ? request : undefined
 }
 
 async function removeData(
@@ -184,12 +182,8 @@ async function removeContents(directory: string, onChange: OnChange): Promise<vo
 
 /** Erases both copies of the partition table, because firmware could restore the first from the second. */
 async function eraseInstallation(installer: InstallerComponents, path: string): Promise<void> {
-  const disk = await installer.openDisk(path, 'write')
-  try {
-    await eraseTables(disk)
-  } finally {
-    await disk.close()
-  }
+  await using disk = closing(await installer.openDisk(path, 'write'))
+  await eraseTables(disk)
 }
 
 /** Bound paths and the directories that lead to them, parents first. */

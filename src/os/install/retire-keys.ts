@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorText } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { unfinishedEnding } from '../model/entry-name.ts'
 import { loaderPaths, systemPaths } from '../model/layout.ts'
 import type { BootEntries, InstallerComponents, LoaderFiles } from '../ports.ts'
@@ -35,13 +36,9 @@ export async function retireKeysOfMachine(
   try {
     const security = await securityOfMachine(installer, root)
     if (!(await hasKeysToRetire(security))) return []
-    const machine = await openInstalled(installer, root, 'write')
-    try {
-      const loader = await readFile(join(root, systemPaths.loader))
-      return await retireKeys({ security, entries: machine.entries, loaders: loaderFilesOf(root), loader })
-    } finally {
-      await machine.close()
-    }
+    await using machine = closing(await openInstalled(installer, root, 'write'))
+    const loader = await readFile(join(root, systemPaths.loader))
+    return await retireKeys({ security, entries: machine.entries, loaders: loaderFilesOf(root), loader })
   } catch (error) {
     return [`cannot remove the previous Secure Boot keys: ${errorText(error)}`]
   }

@@ -2,6 +2,7 @@ import { randomBytes, randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { readConfig } from '../../config/index.ts'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import { card, cardPartitions } from '../model/card.ts'
 import { decodeGpt, primaryTable } from '../model/gpt.ts'
@@ -47,37 +48,33 @@ export async function setUpCard(
   await source.close()
   const { manifest } = signed
   const partitions = cardPartitions(manifest)
-  const disk = await installer.openDisk(device, 'claim')
-  try {
-    if (partitions === undefined || !(await hasExactly(disk, partitions)))
-      throw new MusterError('ERR_CARD', { detail: 'its partitions are not those of the card image' })
-    const [, slot, setup] = partitions
-    // Only the root is copied. The installer verifies both copies against the manifest.
-    const inSlot = { offset: slot.offset, bytes: manifest.files[imageFiles.root].bytes }
-    const image = { ...signed, open: () => readRegion(disk, inSlot, chunkBytesDefault) }
-    let last = ''
-    await installImage(
-      { disk, image, fileSystems: installer.fileSystems },
-      {
-        architecture: manifest.architecture,
-        isCard: true,
-        wishes,
-        cloudConfig: [{ name: '20_medium.yaml', text: config }],
-        machineId: randomBytes(16).toString('hex'),
-        newGuid: randomUUID,
-        installer: version,
-        onProgress({ title }) {
-          if (title !== last) say(title)
-          last = title
-        },
+  await using disk = closing(await installer.openDisk(device, 'claim'))
+  if (partitions === undefined || !(await hasExactly(disk, partitions)))
+    throw new MusterError('ERR_CARD', { detail: 'its partitions are not those of the card image' })
+  const [, slot, setup] = partitions
+  // Only the root is copied. The installer verifies both copies against the manifest.
+  const inSlot = { offset: slot.offset, bytes: manifest.files[imageFiles.root].bytes }
+  const image = { ...signed, open: () => readRegion(disk, inSlot, chunkBytesDefault) }
+  let last = ''
+  await installImage(
+    { disk, image, fileSystems: installer.fileSystems },
+    {
+      architecture: manifest.architecture,
+      isCard: true,
+      wishes,
+      cloudConfig: [{ name: '20_medium.yaml', text: config }],
+      machineId: randomBytes(16).toString('hex'),
+      newGuid: randomUUID,
+      installer: version,
+      onProgress({ title }) {
+        if (title !== last) say(title)
+        last = title
       },
-    )
-    // Slot b now starts with the site's file, followed by the backup of the old table.
-    await disk.write(setup.offset, new Uint8Array(setup.bytes + edgeBytes))
-    await disk.flush()
-  } finally {
-    await disk.close()
-  }
+    },
+  )
+  // Slot b now starts with the site's file, followed by the backup of the old table.
+  await disk.write(setup.offset, new Uint8Array(setup.bytes + edgeBytes))
+  await disk.flush()
 }
 
 async function hasExactly(disk: DiskTarget, partitions: readonly PlannedPartition[]): Promise<boolean> {

@@ -106,6 +106,6 @@ export function only(bytes: Uint8Array): () => AsyncIterable<Uint8Array> {
   }
 }
 
-function damaged(file: string, detail: string): MusterError {
+export function damaged(file: string, detail: string): MusterError {
   return new MusterError('ERR_IMAGE_DAMAGED', { file, detail })
 }

@@ -1,3 +1,4 @@
+import { closing } from '../../system/disposable.ts'
 import { dataPartitionPrefix } from '../model/data-disks.ts'
 import type { DataDiskLabel, DiskFacts } from '../model/disk-facts.ts'
 import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
@@ -48,10 +49,6 @@ export async function withDisk<T>(
   mode: 'read' | 'claim',
   work: (disk: DiskTarget) => Promise<T>,
 ): Promise<T> {
-  const disk = await installer.openDisk(path, mode)
-  try {
-    return await work(disk)
-  } finally {
-    await disk.close()
-  }
+  await using disk = closing(await installer.openDisk(path, mode))
+  return await work(disk)
 }

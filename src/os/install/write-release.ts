@@ -1,6 +1,7 @@
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { startsNext } from '../model/slots.ts'
@@ -27,30 +28,26 @@ export async function writeRelease(
   { fetch, onProgress, signal }: PrepareWork,
   { chunks, verify, ...init }: WriteReleaseInit,
 ): Promise<void> {
-  const source = await chunks.open(release, { fetch, signal })
-  try {
-    const image = await openImage(source, verify)
-    const { imageId, files } = image.manifest
-    if (imageId !== release.id)
-      throw new MusterError('ERR_IMAGE_DAMAGED', {
-        file: imageFiles.manifest,
-        detail: `it describes image ${imageId}, but the rollout is for ${release.id}`,
-      })
-    // The slot is written and read back.
-    const total = 2 * files[imageFiles.root].bytes + files[imageFiles.installed].bytes
-    let moved = 0
-    const { verdict, steps } = await stepsToPrepare(
-      { ...components, image },
-      { ...init, force: false },
-      (bytes) => onProgress((moved += bytes) / total),
-    )
-    if (verdict.kind === 'present') await requireNext(components, init.boot, image.manifest)
-    for (const step of steps) {
-      signal.throwIfAborted()
-      await step.run()
-    }
-  } finally {
-    await source.close()
+  await using source = closing(await chunks.open(release, { fetch, signal }))
+  const image = await openImage(source, verify)
+  const { imageId, files } = image.manifest
+  if (imageId !== release.id)
+    throw new MusterError('ERR_IMAGE_DAMAGED', {
+      file: imageFiles.manifest,
+      detail: `it describes image ${imageId}, but the rollout is for ${release.id}`,
+    })
+  // The slot is written and read back.
+  const total = 2 * files[imageFiles.root].bytes + files[imageFiles.installed].bytes
+  let moved = 0
+  const { verdict, steps } = await stepsToPrepare(
+    { ...components, image },
+    { ...init, force: false },
+    (bytes) => onProgress((moved += bytes) / total),
+  )
+  if (verdict.kind === 'present') await requireNext(components, init.boot, image.manifest)
+  for (const step of steps) {
+    signal.throwIfAborted()
+    await step.run()
   }
 }
 

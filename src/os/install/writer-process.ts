@@ -5,7 +5,7 @@ import type { Hash } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import type { ErrorCode } from '../../errors/index.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError, usage } from '../../errors/index.ts'
 
 // An image is hashed and written by a process of its own: the agent has to answer others all the time. The process has no
 // network. It asks the agent for the chunks that this machine lacks.
@@ -51,7 +51,7 @@ export async function writeInChild(
   const answer = async (id: Hash): Promise<void> => {
     const chunk = await fetch(id).then(
       (bytes): ToWriter => ({ kind: 'chunk', id, bytes }),
-      (error: unknown): ToWriter => ({ kind: 'lacking', id, reason: textOf(error) }),
+      (error: unknown): ToWriter => ({ kind: 'lacking', id, reason: messageOf(error) }),
     )
     sendToWriter(child, chunk)
   }
@@ -81,8 +81,7 @@ export async function serveWriter(
   agent: NodeJS.Process,
   write: (release: Release, work: PrepareWork) => Promise<void>,
 ): Promise<void> {
-  if (agent.send === undefined)
-    throw new MusterError('ERR_USAGE', { detail: 'this command is only run by the agent' })
+  if (agent.send === undefined) throw usage('this command is only run by the agent')
   const sendToAgent = (message: FromWriter): void => void agent.send?.(message)
   const wanted = new Map<Hash, PromiseWithResolvers<Uint8Array>>()
   agent.once('disconnect', () => agent.exit(1))
@@ -106,7 +105,7 @@ export async function serveWriter(
     (): FromWriter => ({ kind: 'done' }),
     (error: unknown): FromWriter => ({
       kind: 'failed',
-      message: textOf(error),
+      message: messageOf(error),
       ...(error instanceof MusterError ? { error: { code: error.code, details: error.details } } : {}),
     }),
   )
@@ -120,8 +119,4 @@ export async function serveWriter(
 function sendToWriter(child: ChildProcess, message: ToWriter): void {
   // It may have ended. Then its exit says so.
   child.send(message, () => undefined)
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

@@ -1,5 +1,5 @@
+import { compareVersions } from '../../core/model/version.ts'
 import { bootTries, espPaths } from './layout.ts'
-import { compareVersions } from './version.ts'
 
 // The names of boot entries: `muster_<version>[+<tries left>[-<tries done>]].efi`, which systemd-boot counts down.
 

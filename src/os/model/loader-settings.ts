@@ -1,3 +1,4 @@
+import { orElse } from '../../core/model/or-else.ts'
 import type { EntryFacts } from './slots.ts'
 import { startOrder } from './slots.ts'
 
@@ -122,12 +123,8 @@ function matches(pattern: string, name: string): boolean {
     .replaceAll(/[\\^$+.()|{}]/g, String.raw`\$&`)
     .replaceAll('*', '.*')
     .replaceAll('?', '.')
-  try {
-    return new RegExp(`^${source}$`, 's').test(name.toLowerCase())
-  } catch {
-    // For example a bracket without an end.
-    return false
-  }
+  // For example a bracket without an end.
+  return orElse(() => new RegExp(`^${source}$`, 's').test(name.toLowerCase()), false)
 }
 
 /** Whether a pattern names this entry, with the counters that it has, had or will have. */

@@ -1,4 +1,4 @@
-import { compareVersions } from './version.ts'
+import { compareVersions } from '../../core/model/version.ts'
 
 // The ESP has two copies of the boot loader: at the path in the firmware's boot list, and at the fallback path.
 

@@ -1,3 +1,4 @@
+import { canonicalJson } from '../../core/model/json.ts'
 import { versionPattern } from './entry-name.ts'
 import { imageFiles } from './layout.ts'
 import type { Architecture } from '../../system/architectures.ts'
@@ -134,13 +135,4 @@ function hasKeys(value: unknown, keys: readonly string[]): value is Readonly<Rec
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
   const own = Object.keys(value)
   return own.length === keys.length && keys.every((key) => own.includes(key))
-}
-
-/** JSON with the keys of every object sorted, and no spaces. */
-function canonicalJson(value: unknown): string {
-  return JSON.stringify(value, (_, part: unknown) =>
-    typeof part === 'object' && part !== null && !Array.isArray(part)
-      ? Object.fromEntries(Object.entries(part).toSorted(([a], [b]) => (a < b ? -1 : 1)))
-      : part,
-  )
 }

@@ -1,3 +1,5 @@
+import { parseJson } from '../../core/model/json.ts'
+
 // install.json: what a machine was installed from. Written once, with everything else of the installation.
 
 export interface InstallReceipt {
@@ -27,12 +29,7 @@ export function encodeReceipt(receipt: InstallReceipt): string {
 
 /** Reads a file that any version so far has written. Undefined if it is damaged. */
 export function parseReceipt(text: string): InstallReceipt | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  const value = parseJson(text)
   if (typeof value !== 'object' || value === null) return undefined
   const { format, version, imageId, epoch, diskId, installer, fingerprint, configDigest } = value as Partial<
     Record<keyof InstallReceipt, unknown>

@@ -1,3 +1,5 @@
+import { isObject, parseJson } from '../../core/model/json.ts'
+
 // images.json: what a machine remembers of the images that it ran. It outlives every slot.
 
 /** An image that is never tried again. */
@@ -74,12 +76,7 @@ export function encodeRecords(records: ImageRecords): string {
 
 /** Reads the file. Undefined if it is corrupt: then every image must pass the health check again. */
 export function parseRecords(text: string): ImageRecords | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  const value = parseJson(text)
   if (!isObject(value) || value['format'] !== 1) return undefined
   const { highestEpoch, blessed, rejected, trial, baseline, prepared } = value
   if (typeof highestEpoch !== 'number' || !Number.isSafeInteger(highestEpoch) || highestEpoch < 0)
@@ -148,10 +145,6 @@ export function withRejection(records: ImageRecords, rejected: RejectedImage): I
     trial: ended ? null : records.trial,
     baseline: ended ? null : records.baseline,
   }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function isTexts(value: unknown, keys: readonly string[]): boolean {

@@ -1,9 +1,9 @@
+import { compareVersions } from '../../core/model/version.ts'
 import { parseEntryName } from './entry-name.ts'
 import { espSlackBytes, imageFiles } from './layout.ts'
 import type { Architecture, ImageManifest } from './manifest.ts'
 import type { EntryFacts, SlotName, SlotsState } from './slots.ts'
 import { chooseSlot, entriesToDiscard, isInstalledEntry, preparedImage } from './slots.ts'
-import { compareVersions } from './version.ts'
 
 // Whether an image may be installed as an upgrade. Everything that can be known in advance is checked before anything
 // is written or deleted.

@@ -99,6 +99,7 @@ export function mountRefusal(path: string): string | undefined {
   )
 }
 
+/** Whether a path is this directory, or below it. */
 export function isBelow(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`)
 }

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { entriesOf, inspectMachine } from '../install/inspect.ts'
 import type { SignedManifest } from '../install/kept-manifests.ts'
 import { readManifests } from '../install/kept-manifests.ts'
@@ -19,47 +20,43 @@ export async function runningImage(
   root: string,
   installer: InstallerComponents = createInstaller(),
 ): Promise<BootImage> {
-  const machine = await openInstalled(installer, root, 'read')
-  try {
-    const { imageId, place = 'a' } = machine.running.boot
-    const { state, places } = await inspectMachine(machine, machine.running.boot)
-    if (!state.records.blessed.includes(imageId))
-      throw cannot(
-        'the image of this node has not passed its health check',
-        'Wait until `muster slots` shows it as good.',
-      )
-    const kept = machine.manifests && (await readManifests(machine.manifests)).get(imageId)
-    const signed = kept ?? (await manifestOfRollout(root, imageId))
-    const parsed = signed && parseManifest(signed.bytes)
-    if (signed === undefined || !parsed?.ok)
-      throw cannot(
-        'an older muster has installed the image of this node, and has not kept its signature',
-        'Run `muster upgrade --source` with the same image on this node. That only stores the signature.',
-      )
-    const { manifest } = parsed
-    const intact = (name: string, file: Buffer | undefined): Buffer => {
-      if (file !== undefined) return file
-      throw cannot(`${name} is damaged on this node`, 'Open the window on another node.')
-    }
-    const [entry] = entriesOf(state.entries, imageId)
-    const read = entry && Buffer.from(await machine.entries.read(entry.name))
-    const isSigned = read && hash('sha256', read) === manifest.files[imageFiles.installed].sha256
-    const installed = intact(imageFiles.installed, isSigned ? read : undefined)
-    const ofRoot = (path: string): Buffer => readFileSync(join(root, systemPaths.image, path))
-    const rebuilt = (name: string): Buffer => intact(name, rebuildEntry(name, installed, ofRoot))
-    const { bytes } = manifest.files[imageFiles.root]
-    const files = new Map<string, BootFile>([
-      [imageFiles.manifest, Buffer.from(signed.bytes)],
-      [imageFiles.signature, Buffer.from(signed.signature)],
-      [imageFiles.loader, ofRoot(systemPaths.loader)],
-      [imageFiles.installed, installed],
-      [imageFiles.recovery, rebuilt(imageFiles.recovery)],
-      [imageFiles.root, { path: machine.disk.path, offset: places[place].offset, bytes }],
-    ])
-    return { manifest, installer: rebuilt(netbootFile), files }
-  } finally {
-    await machine.close()
+  await using machine = closing(await openInstalled(installer, root, 'read'))
+  const { imageId, place = 'a' } = machine.running.boot
+  const { state, places } = await inspectMachine(machine, machine.running.boot)
+  if (!state.records.blessed.includes(imageId))
+    throw cannot(
+      'the image of this node has not passed its health check',
+      'Wait until `muster slots` shows it as good.',
+    )
+  const kept = machine.manifests && (await readManifests(machine.manifests)).get(imageId)
+  const signed = kept ?? (await manifestOfRollout(root, imageId))
+  const parsed = signed && parseManifest(signed.bytes)
+  if (signed === undefined || !parsed?.ok)
+    throw cannot(
+      'an older muster has installed the image of this node, and has not kept its signature',
+      'Run `muster upgrade --source` with the same image on this node. That only stores the signature.',
+    )
+  const { manifest } = parsed
+  const intact = (name: string, file: Buffer | undefined): Buffer => {
+    if (file !== undefined) return file
+    throw cannot(`${name} is damaged on this node`, 'Open the window on another node.')
   }
+  const [entry] = entriesOf(state.entries, imageId)
+  const read = entry && Buffer.from(await machine.entries.read(entry.name))
+  const isSigned = read && hash('sha256', read) === manifest.files[imageFiles.installed].sha256
+  const installed = intact(imageFiles.installed, isSigned ? read : undefined)
+  const ofRoot = (path: string): Buffer => readFileSync(join(root, systemPaths.image, path))
+  const rebuilt = (name: string): Buffer => intact(name, rebuildEntry(name, installed, ofRoot))
+  const { bytes } = manifest.files[imageFiles.root]
+  const files = new Map<string, BootFile>([
+    [imageFiles.manifest, Buffer.from(signed.bytes)],
+    [imageFiles.signature, Buffer.from(signed.signature)],
+    [imageFiles.loader, ofRoot(systemPaths.loader)],
+    [imageFiles.installed, installed],
+    [imageFiles.recovery, rebuilt(imageFiles.recovery)],
+    [imageFiles.root, { path: machine.disk.path, offset: places[place].offset, bytes }],
+  ])
+  return { manifest, installer: rebuilt(netbootFile), files }
 }
 
 /** muster 0.2.0 keeps a manifest only among the chunks of a rollout, where each of its two files is one chunk. */

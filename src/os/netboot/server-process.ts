@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { NetbootMachine, NetbootTerms, NetbootWindow } from '../../api/netboot-resources.ts'
-import { type ErrorCode, MusterError } from '../../errors/index.ts'
+import { type ErrorCode, MusterError, usage } from '../../errors/index.ts'
 import { thisProgram } from '../../system/this-program.ts'
 
 // A node's boot server is a child of the agent, so that downloads do not delay the overlay. It ends with the agent.
@@ -67,8 +67,7 @@ export function startBootProcess(
 
 /** The child's part. */
 export async function runBootProcess(root: string, signal: AbortSignal): Promise<void> {
-  if (process.send === undefined)
-    throw new MusterError('ERR_USAGE', { detail: 'only the agent runs this: use `muster netboot open`' })
+  if (process.send === undefined) throw usage('only the agent runs this: use `muster netboot open`')
   const send = (message: FromServer): Promise<unknown> =>
     new Promise((resolve) => void process.send?.(message, resolve))
   const orphaned = new AbortController()

@@ -1,7 +1,7 @@
 import { MusterError } from '../../errors/index.ts'
 import { readBody } from '../../system/http.ts'
 import type { Credentials } from './access.ts'
-import { fieldsOf, parseJson, textOf } from './json.ts'
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
 
 /** Tokens carry certificate chains. */

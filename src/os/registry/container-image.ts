@@ -1,7 +1,7 @@
 import { MusterError } from '../../errors/index.ts'
 import type { RegistryOptions } from './connection.ts'
 import { dockerAccess } from './docker-access.ts'
-import { fieldsOf, parseJson, textOf } from './json.ts'
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 import type { Descriptor, OciArchitecture } from './manifest.ts'
 import { parseReference } from './reference.ts'
 import { Repository } from './repository.ts'

@@ -7,7 +7,7 @@ import { MusterError } from '../../errors/index.ts'
 import { isMissing, namesIn } from '../../system/files.ts'
 import type { Credentials, HostTls, RegistryAccess } from './access.ts'
 import { decodeLogin } from './access.ts'
-import { fieldsOf, parseJson, textOf } from './json.ts'
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 import { canonicalHost, dockerHub } from './reference.ts'
 
 type Environment = RegistryAccess['environment']

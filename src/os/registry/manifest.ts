@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { fieldsOf, itemsOf, parseJson, textOf } from './json.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../../core/model/json.ts'
 import { digestPattern } from './reference.ts'
 
 // Manifests and indexes of the OCI image specification. Docker's have the same fields.

@@ -6,7 +6,7 @@ import { MusterError } from '../../errors/index.ts'
 import { isMissing } from '../../system/files.ts'
 import type { Credentials, Endpoint, HostTls, RegistryAccess } from './access.ts'
 import { decodeLogin } from './access.ts'
-import { fieldsOf, itemsOf, textOf } from './json.ts'
+import { fieldsOf, itemsOf, textOf } from '../../core/model/json.ts'
 import type { RegistryReference } from './reference.ts'
 import { canonicalHost } from './reference.ts'
 

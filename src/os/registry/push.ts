@@ -10,6 +10,7 @@ import { parseReference, referenceText } from './reference.ts'
 import type { Blob } from './uploader.ts'
 import { blobOf, Uploader } from './uploader.ts'
 import { architectures } from '../../system/architectures.ts'
+import { closing } from '../../system/disposable.ts'
 
 export interface Artifact extends Pick<ImageManifest, 'version' | 'architecture'> {
   readonly files: ReadonlyMap<string, Blob>
@@ -39,36 +40,32 @@ export async function pushArtifact(
   options: RegistryOptions,
 ): Promise<string> {
   const reference = parseDestination(destination)
-  const uploader = new Uploader(reference, options)
-  try {
-    const layers: Descriptor[] = []
-    const put = async (named: Artifact['files']): Promise<void> => {
-      for (const [name, blob] of named)
-        layers.push({ ...(await uploader.putBlob(blob)), annotations: { [titleAnnotation]: name } })
-    }
-    await put(files)
-    const platform = { os: 'linux', architecture: architectures[architecture].name }
-    const present = (await uploader.manifest(reference.tag))?.content
-    const others = (present !== undefined && 'manifests' in present ? present.manifests : []).filter(
-      (entry) =>
-        entry.annotations?.[versionAnnotation] === version &&
-        entry.platform?.architecture !== platform.architecture,
-    )
-    const [sibling] = others
-    if (sibling !== undefined && filesBeside !== undefined)
-      await put(await filesBeside(referenceText({ ...reference, digest: sibling.digest })))
-    const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
-    const annotations = { [versionAnnotation]: version }
-    const about = { schemaVersion: 2, artifactType, annotations }
-    const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
-    const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
-    const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
-    const index = { ...about, mediaType: mediaTypes.index, manifests }
-    const { digest } = await uploader.putManifest(index)
-    await pushCosignSignature(uploader, reference, digest, key)
-    await uploader.putManifest(index, reference.tag)
-    return referenceText({ ...reference, digest })
-  } finally {
-    await uploader.close()
+  await using uploader = closing(new Uploader(reference, options))
+  const layers: Descriptor[] = []
+  const put = async (named: Artifact['files']): Promise<void> => {
+    for (const [name, blob] of named)
+      layers.push({ ...(await uploader.putBlob(blob)), annotations: { [titleAnnotation]: name } })
   }
+  await put(files)
+  const platform = { os: 'linux', architecture: architectures[architecture].name }
+  const present = (await uploader.manifest(reference.tag))?.content
+  const others = (present !== undefined && 'manifests' in present ? present.manifests : []).filter(
+    (entry) =>
+      entry.annotations?.[versionAnnotation] === version &&
+      entry.platform?.architecture !== platform.architecture,
+  )
+  const [sibling] = others
+  if (sibling !== undefined && filesBeside !== undefined)
+    await put(await filesBeside(referenceText({ ...reference, digest: sibling.digest })))
+  const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
+  const annotations = { [versionAnnotation]: version }
+  const about = { schemaVersion: 2, artifactType, annotations }
+  const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
+  const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
+  const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
+  const index = { ...about, mediaType: mediaTypes.index, manifests }
+  const { digest } = await uploader.putManifest(index)
+  await pushCosignSignature(uploader, reference, digest, key)
+  await uploader.putManifest(index, reference.tag)
+  return referenceText({ ...reference, digest })
 }

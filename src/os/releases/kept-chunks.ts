@@ -1,7 +1,8 @@
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Hash } from '../../core/model/ids.ts'
-import { isMissing, namesIn, writeDurably } from '../../system/files.ts'
+import { orElse } from '../../core/model/or-else.ts'
+import { namesIn, unlessMissing, writeDurably } from '../../system/files.ts'
 import { idOf } from './offer.ts'
 import type { ChunkList } from './chunk-list.ts'
 import { decodeChunkList } from './chunk-list.ts'
@@ -56,21 +57,12 @@ export class KeptChunks {
   }
 
   async #readFile(name: string, id: Hash): Promise<Uint8Array | undefined> {
-    try {
-      const bytes = await readFile(join(this.#directory, name))
-      return idOf(bytes) === id ? bytes : undefined
-    } catch (error) {
-      if (isMissing(error)) return undefined
-      throw error
-    }
+    const bytes = await unlessMissing(readFile(join(this.#directory, name)))
+    return bytes !== undefined && idOf(bytes) === id ? bytes : undefined
   }
 }
 
 /** A newer muster, which ran here before, may have kept lists that this one does not know. */
 function decoded(encoded: Uint8Array): ChunkList | undefined {
-  try {
-    return decodeChunkList(encoded)
-  } catch {
-    return undefined
-  }
+  return orElse(() => decodeChunkList(encoded), undefined)
 }

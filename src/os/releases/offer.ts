@@ -1,9 +1,9 @@
-import { createHash } from 'node:crypto'
 import { pipe } from 'it-pipe'
 import type { Hash } from '../../core/model/ids.ts'
 import { chunkBytesMax } from '../../core/model/limits.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import { MusterError } from '../../errors/index.ts'
+import { sha256 } from '../../system/sha256.ts'
 import type { DiskRegion } from '../ports.ts'
 import type { ChunkSizes } from './cut.ts'
 import { cut } from './cut.ts'
@@ -71,7 +71,7 @@ export async function offerFiles(
 
 /** The name of a chunk: the SHA-256 of its bytes. */
 export function idOf(chunk: Uint8Array): Hash {
-  return createHash('sha256').update(chunk).digest('hex')
+  return sha256(chunk)
 }
 
 export async function collect(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

@@ -1,4 +1,5 @@
 import type { X509Certificate } from 'node:crypto'
+import { orElse } from '../../core/model/or-else.ts'
 import type { DiskRegion } from '../ports.ts'
 import type { DerValue } from './der.ts'
 import { childAt, der, objectId, readDer, sequence, tags } from './der.ts'
@@ -70,11 +71,7 @@ function signedDataIn(signatures: Buffer): DerValue {
 
 /** The signer that the bytes of `signatureRegion` name, unverified; undefined if they name none. */
 export function claimedSigner(signatures: Buffer): X509Certificate | undefined {
-  try {
-    return namedSigner(signedDataIn(signatures))
-  } catch {
-    return undefined
-  }
+  return orElse(() => namedSigner(signedDataIn(signatures)), undefined)
 }
 
 /** The first signature of a program; undefined if there is none, or if the program has changed since. */

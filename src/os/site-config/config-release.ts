@@ -1,13 +1,12 @@
-import { createHash } from 'node:crypto'
 import { siteText } from '../../config/index.ts'
 import { CodecError } from '../../core/model/codec.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
-import { MusterError } from '../../errors/index.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { mediaConfigBytes } from '../model/layout.ts'
 import { decodeChunkList, encodeChunkList } from '../releases/chunk-list.ts'
-import type { SiteConfig } from './site-config.ts'
+import { refused, type SiteConfig } from './site-config.ts'
 
 // A configuration as it travels from machine to machine: one chunk, and the list that names it.
 
@@ -25,11 +24,11 @@ export interface ConfigRelease {
 /** @param version for display: when its rollout began */
 export function configRelease(text: string, version: string): ConfigRelease {
   const content = Buffer.from(siteText(text))
-  const id = digest(content)
+  const id = sha256(content)
   const list = encodeChunkList({
     files: [{ name: fileName, chunks: [{ id, bytes: content.length }] }],
   })
-  const listId = digest(list)
+  const listId = sha256(list)
   return {
     release: { id, version, pieces: listId, bytes: content.length, k3sVersion: '' },
     chunks: new Map([
@@ -45,7 +44,7 @@ export async function receiveConfig(
   release: Release,
   { fetch, onProgress }: Pick<PrepareWork, 'fetch' | 'onProgress'>,
 ): Promise<void> {
-  if (release.bytes > configBytesMax) throw unusable(`it is larger than ${configBytesMax} bytes`)
+  if (release.bytes > configBytesMax) throw refused(`it is larger than ${configBytesMax} bytes`)
   const { id } = onlyChunk(await fetch(release.pieces))
   await site.prepare(release, await fetch(id))
   onProgress(1)
@@ -70,13 +69,5 @@ function onlyChunk(list: Uint8Array): { readonly id: Hash } {
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
   }
-  throw unusable('it is not a single file')
-}
-
-function unusable(detail: string): MusterError {
-  return new MusterError('ERR_CONFIG_RELEASE', { detail })
-}
-
-function digest(bytes: Uint8Array): Hash {
-  return createHash('sha256').update(bytes).digest('hex')
+  throw refused('it is not a single file')
 }

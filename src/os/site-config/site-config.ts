@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { ConfigSource, Diagnostic } from '../../config/index.ts'
@@ -37,6 +36,7 @@ import type { HealthBaseline } from '../model/records.ts'
 import type { TextFile } from '../ports.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { tokenPrimitives } from '../../adapters/crypto.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { canonical, networkOf, type TokenChange, tokenIn, withValue } from './later-token.ts'
 
 /** Where a node keeps its configuration, and the records about one from a rollout. */
@@ -279,10 +279,10 @@ export function errorLocations(diagnostics: readonly Diagnostic[]): string {
 
 /** The id of a configuration: the digest of its text in the form in which it travels. */
 export function digestOf(text: string): Hash {
-  return createHash('sha256').update(siteText(text)).digest('hex')
+  return sha256(siteText(text))
 }
 
-function refused(detail: string): MusterError {
+export function refused(detail: string): MusterError {
   return new MusterError('ERR_CONFIG_RELEASE', { detail })
 }
 

@@ -2,6 +2,7 @@
 // and with names that contain counters.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { compareVersions } from '../../../src/core/model/version.ts'
 import {
   compareEntries,
   countedDown,
@@ -11,7 +12,6 @@ import {
   parseEntryName,
   versionPattern,
 } from '../../../src/os/model/entry-name.ts'
-import { compareVersions } from '../../../src/os/model/version.ts'
 
 describe('compareVersions', () => {
   /** The list in the comment of strverscmp_improved, oldest first. */

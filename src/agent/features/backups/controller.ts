@@ -8,13 +8,13 @@ import { backupToCopy, copyRequest } from '../../../core/backups/placement.ts'
 import { isCurrent } from '../../../core/backups/retention.ts'
 import { isRolloutWaiting, requestProgress } from '../../../core/backups/schedule.ts'
 import type { ShownBackups } from '../../../core/backups/shown.ts'
-import type { K3sSecrets } from '../../../core/k3s/types.ts'
+import type { DataOrigin, K3sSecrets } from '../../../core/k3s/types.ts'
 import { accessOf } from '../../../core/model/access.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
 import { sameData } from '../../../core/model/same-data.ts'
-import type { AsideSource, Backups, ChunkExchange, Distribution } from '../../../core/ports.ts'
+import type { Backups, ChunkExchange, Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { MusterError } from '../../../errors/index.ts'
 import { within } from '../../../system/time.ts'
@@ -223,7 +223,7 @@ export class BackupController implements Backups, Controller {
     return files.unpack(this.#holdings.use(backup), key, snapshotPath)
   }
 
-  async sealAside(snapshot: AsyncIterable<Uint8Array>, about: AsideSource): Promise<Hash> {
+  async sealAside(snapshot: AsyncIterable<Uint8Array>, about: DataOrigin): Promise<Hash> {
     await this.#load()
     const serials = this.#holdings.own.map(({ manifest }) => (manifest.isPinned ? manifest.serial : 0))
     const { backup } = await this.#sealer.aside(snapshot, about, Math.max(0, ...serials) + 1)

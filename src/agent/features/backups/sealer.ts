@@ -2,7 +2,7 @@ import type { BackupFiles, ManifestDraft } from '../../../components/backups.ts'
 import { isInPlan } from '../../../core/backups/manifest.ts'
 import { choicesOfCharter } from '../../../core/k3s/charter-choices.ts'
 import { k3sRecordCodec } from '../../../core/k3s/record.ts'
-import type { K3sSecrets } from '../../../core/k3s/types.ts'
+import type { DataOrigin, K3sSecrets } from '../../../core/k3s/types.ts'
 import { accessOf } from '../../../core/model/access.ts'
 import { decodeTree } from '../../../core/model/codec.ts'
 import type { Crypto } from '../../../core/model/crypto.ts'
@@ -16,8 +16,8 @@ import { assignmentOf } from '../../../core/model/plan.ts'
 import type { RecoveryRecord } from '../../../core/model/recovery-record.ts'
 import { rolloutOf } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node.ts'
-import type { AsideSource, Distribution, Store } from '../../../core/ports.ts'
-import { MusterError } from '../../../errors/index.ts'
+import type { Distribution, Store } from '../../../core/ports.ts'
+import { messageOf, MusterError } from '../../../errors/index.ts'
 import type { Uses } from '../../runtime/feature.ts'
 
 export interface SealerInit extends Uses<'time' | 'crypto'> {
@@ -62,7 +62,7 @@ export class Sealer {
   }
 
   /** Seals the database of a stopped server as a pinned backup. */
-  aside(snapshot: AsyncIterable<Uint8Array>, about: AsideSource, serial: number): Promise<Sealed> {
+  aside(snapshot: AsyncIterable<Uint8Array>, about: DataOrigin, serial: number): Promise<Sealed> {
     return coded(() => {
       const certified = this.#plan()
       if (!isInPlan(certified.plan, this.#init.view().membership.self))
@@ -158,7 +158,7 @@ export function noOperator(): MusterError {
 export function causeOf(error: unknown): string {
   if (error instanceof MusterError && error.code === 'ERR_BACKUP_FAILED')
     return String(error.details['detail'])
-  return error instanceof Error ? error.message : String(error)
+  return messageOf(error)
 }
 
 async function coded<T>(work: () => Promise<T>): Promise<T> {

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { apiVersion, type KubeconfigResource } from '../../../api/resources.ts'
 import { serverUrl } from '../../../core/k3s/files.ts'
 import { isWitness } from '../../../core/model/member.ts'
-import { MusterError } from '../../../errors/index.ts'
+import { usage } from '../../../errors/index.ts'
 import { presentAccess } from '../../api/present-access.ts'
 import { presentRecovery } from '../../api/present-recovery.ts'
 import {
@@ -65,9 +65,7 @@ export function clusterFeature(context: Context, events: EventsFeature): Serving
       'GET /v1/explain': ({ node }) => {
         const explanation = view().chain.newest ? presentExplanation(view(), node) : notYet(noPlan)
         if (explanation !== undefined) return explanation
-        throw new MusterError('ERR_USAGE', {
-          detail: `the plan has no node ${node}: see \`muster get plan\``,
-        })
+        throw usage(`the plan has no node ${node}: see \`muster get plan\``)
       },
       'GET /v1/spec': () => presentSpec(view(), token.operatorKey),
       'GET /v1/access': () => dates.addTo(presentAccess(view(), token)),
@@ -107,9 +105,7 @@ async function kubeconfigOf({
       one.role === 'control-plane' && one.witness !== true ? one.name : [],
     )
     const lack = isWitness(view.own) ? 'a witness has no API' : 'a worker has no kubeconfig'
-    throw new MusterError('ERR_USAGE', {
-      detail: `${lack}: run this on a server (${servers.toSorted().join(', ')})`,
-    })
+    throw usage(`${lack}: run this on a server (${servers.toSorted().join(', ')})`)
   }
   if (kubeconfig === undefined) notYet('K3s has not written its kubeconfig yet.')
   return { apiVersion, kind: 'Kubeconfig', kubeconfig }

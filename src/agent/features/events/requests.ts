@@ -1,8 +1,10 @@
 import { withoutSecrets } from '../../../config/secrets.ts'
 import type { AccessSettings } from '../../../core/model/access.ts'
-import { accessOf, hexOf } from '../../../core/model/access.ts'
+import { accessOf } from '../../../core/model/access.ts'
+import { hex } from '../../../core/model/bytes.ts'
 import type { NodeId } from '../../../core/model/ids.ts'
 import { shortId } from '../../../core/model/ids.ts'
+import { isObject } from '../../../core/model/json.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
 import type { RolloutSettings } from '../../../core/model/rollout.ts'
 import { hasTarget, rolloutOf } from '../../../core/model/rollout.ts'
@@ -38,7 +40,7 @@ export function requestReceived(
   return {
     code: 'RequestReceived',
     text: `${keyText(signer)} signed a request to ${wish}.`,
-    key: hexOf(signature.subarray(0, 8)),
+    key: hex(signature.subarray(0, 8)),
     fields: { signer, request: statement.kind },
   }
 }
@@ -173,17 +175,13 @@ function epochText({ source, first, lost, newKeys }: EpochStatement, name: (id: 
 }
 
 function differences(from: unknown, to: unknown, path: string): readonly string[] {
-  if (isTree(from) && isTree(to)) {
+  if (isObject(from) && isObject(to)) {
     const keys = [...new Set([...Object.keys(from), ...Object.keys(to)])].toSorted()
     return keys.flatMap((key) => differences(from[key], to[key], path === '' ? key : `${path}.${key}`))
   }
   const shown = (value: unknown): string =>
     JSON.stringify(withoutSecrets(value, path.split('.').at(-1))) ?? 'unset'
   return sameData(from, to) ? [] : [`${path} from ${shown(from)} to ${shown(to)}`]
-}
-
-function isTree(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function accessChanges(

@@ -1,5 +1,5 @@
-import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
+import { sha256 } from '../../../system/sha256.ts'
 import type { Entry, EventDraft } from './entry.ts'
 
 /** What this start of the agent runs, and on which boot of its machine. */
@@ -17,7 +17,7 @@ export async function machineBoot(): Promise<string> {
     ['/proc/sys/kernel/random/boot_id', '/proc/1/stat'].map((path) => readFile(path, 'utf8').catch(() => '')),
   )
   const startedAt = init.slice(init.lastIndexOf(')')).split(' ')[20] ?? ''
-  return boot === '' ? '' : createHash('sha256').update(`${boot}${startedAt}`).digest('hex').slice(0, 12)
+  return boot === '' ? '' : sha256(`${boot}${startedAt}`).slice(0, 12)
 }
 
 const texts = {

@@ -9,10 +9,10 @@ import type { Hash } from '../../../core/model/ids.ts'
 import type { Channel, Rollout } from '../../../core/model/rollout.ts'
 import { isRunning } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
-import { MusterError } from '../../../errors/index.ts'
+import { messageOf, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
 import type { Controller } from '../../runtime/controller.ts'
-import { reasonOf, retries } from './failures.ts'
+import { retries } from './failures.ts'
 import type { Time } from '../../../system/time.ts'
 import { isMixed } from '../../../api/site-architectures.ts'
 import { type Architecture, architectureNamed } from '../../../system/architectures.ts'
@@ -189,7 +189,7 @@ export class ChannelPoller implements Controller {
       checkImage({ ...found, release: found.image }, progress, without)
       return undefined
     } catch (error) {
-      return reasonOf(error)
+      return messageOf(error)
     }
   }
 
@@ -235,7 +235,7 @@ export class ChannelPoller implements Controller {
     if (sameData(report, this.#reported)) return
     const { shown } = report
     if (shown !== undefined && this.#found !== undefined && 'error' in this.#found)
-      this.#init.logger.warn({ reason: 'ChannelNotFollowed' }, reasonOf(this.#found.error))
+      this.#init.logger.warn({ reason: 'ChannelNotFollowed' }, messageOf(this.#found.error))
     this.#reported = report
     this.#init.report(report)
   }
@@ -250,5 +250,5 @@ function shownFailure(error: unknown): ShownChannel {
       message: "The channel's image is ignored: no image key of this site has signed it.",
     }
   const isLocal = ['ERR_REGISTRY_UNREACHABLE', 'ERR_REGISTRY_SETTINGS', 'ERR_REGISTRY_DENIED'].includes(code)
-  return { isReached: !isLocal, message: reasonOf(error) }
+  return { isReached: !isLocal, message: messageOf(error) }
 }

@@ -1,6 +1,6 @@
 import type { Installed } from '../../../core/ports.ts'
 import type { ErrorCode } from '../../../errors/index.ts'
-import { MusterError } from '../../../errors/index.ts'
+import { messageOf, MusterError } from '../../../errors/index.ts'
 import type { Backoff } from '../../../system/backoff.ts'
 
 /** Errors that clear up without intervention. */
@@ -13,13 +13,8 @@ const transient: readonly ErrorCode[] = ['ERR_IMAGES_BUSY', 'ERR_RELEASE_NOT_REA
 export function failureOf(error: unknown, downloadError: string): Installed {
   if (downloadError !== '') return { state: 'getting', detail: downloadError }
   const isFinal = error instanceof MusterError && !transient.includes(error.code)
-  return { state: isFinal ? 'unable' : 'getting', detail: reasonOf(error) }
+  return { state: isFinal ? 'unable' : 'getting', detail: messageOf(error) }
 }
 
 /** Retries never stop: an operator may have freed space or replaced the disk. */
 export const retries: Backoff = { firstMs: 10_000, maxMs: 600_000 }
-
-/** The error's message, without the hint that a command would print. */
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
-}

@@ -1,9 +1,8 @@
-import { createHash } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
 import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import type { Installations } from '../../../core/ports.ts'
-import { MusterError } from '../../../errors/index.ts'
+import { MusterError, usage } from '../../../errors/index.ts'
 import type {
   ChunkUpload,
   RegistryImageResource,
@@ -11,6 +10,7 @@ import type {
   ReleasesRequest,
 } from '../../../api/resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
+import { sha256 } from '../../../system/sha256.ts'
 import type { Time } from '../../../system/time.ts'
 import { streamLines } from '../../api/respond.ts'
 
@@ -93,10 +93,8 @@ export class Intake {
   /** Accepts a chunk that this node has asked for. Throws ERR_IMAGE_DAMAGED, ERR_USAGE. */
   acceptChunk({ piece: chunk, bytes }: ChunkUpload): void {
     const request = this.#requested.get(chunk)
-    if (request === undefined)
-      throw new MusterError('ERR_USAGE', { detail: `chunk ${chunk} was not requested` })
-    if (createHash('sha256').update(bytes).digest('hex') !== chunk)
-      throw damagedChunk(chunk, 'its digest does not match')
+    if (request === undefined) throw usage(`chunk ${chunk} was not requested`)
+    if (sha256(bytes) !== chunk) throw damagedChunk(chunk, 'its digest does not match')
     this.#requested.delete(chunk)
     request.resolve(bytes)
   }

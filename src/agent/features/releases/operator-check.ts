@@ -1,9 +1,9 @@
 import type { ShownCheck, SystemIntent } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type { ProgramResult } from '../../../core/ports.ts'
+import { messageOf } from '../../../errors/index.ts'
 import { type Controller, type NextPass, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { reasonOf } from './failures.ts'
 
 /** Timeout of one run. A hung check must not stall the rollout silently. */
 const runMsMax = 120_000
@@ -57,7 +57,7 @@ export class OperatorCheck implements Controller {
       const ended = await this.#init.run(['sh', '-c', command], { timeoutMs: runMsMax, signal })
       return { passed: ended.exitCode === 0, detail: lastOutputLine(ended) }
     } catch (error) {
-      return { passed: false, detail: reasonOf(error) }
+      return { passed: false, detail: messageOf(error) }
     }
   }
 }

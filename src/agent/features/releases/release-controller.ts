@@ -9,14 +9,14 @@ import type {
   PrepareWork,
   Releases,
 } from '../../../core/ports.ts'
-import { errorText, MusterError } from '../../../errors/index.ts'
+import { errorText, messageOf, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
 import { type Controller, type NextPass, type Pass, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
 import type { PodHealth } from '../pods/health.ts'
-import { failureOf, reasonOf, retries } from './failures.ts'
+import { failureOf, retries } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from '../../chunk-fetcher.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
@@ -217,7 +217,7 @@ export class ReleaseController implements MachineSystem, Controller {
     this.#downloadError = ''
     const fetch = (chunk: Hash): Promise<Uint8Array> =>
       this.#fetcher.fetch(chunk, signal).catch((error: unknown) => {
-        this.#downloadError ||= reasonOf(error)
+        this.#downloadError ||= messageOf(error)
         throw error
       })
     let tenths = 0

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { tokenPrimitives } from '../../../components/index.ts'
 import type { AgentConfig } from '../../../config/index.ts'
 import { agentTokenPath, tokenPath } from '../../../core/k3s/files.ts'
+import { orElse } from '../../../core/model/or-else.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { deriveKeys } from '../../../core/token/key-schedule.ts'
 import { parseVoucher } from '../../../core/token/voucher.ts'
@@ -93,12 +94,4 @@ function k3sFiles(root: string): readonly string[] {
       /\.(key|ya?ml|json)$/.test(name) ? join(directory, name) : [],
     ),
   )
-}
-
-function orElse<T>(read: () => T, otherwise: T): T {
-  try {
-    return read()
-  } catch {
-    return otherwise
-  }
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { tokenPrimitives } from '../../../components/keys.ts'
 import { type TokenChange, tokenChangeFile, withLaterToken } from '../../../components/site-config.ts'
 import { siteText } from '../../../config/index.ts'
-import { hexOf } from '../../../core/model/access.ts'
+import { hex } from '../../../core/model/bytes.ts'
 import { trustOf } from '../../../core/model/trust.ts'
 import { unconfirmedAtStart } from '../../../core/token/secrets.ts'
 import { formatToken } from '../../../core/token/text.ts'
@@ -20,7 +20,7 @@ export function tokenFeature(context: Context): TokenFeature {
   const { token, view, glance, crypto, ownConfig, root, config } = context
   const cache = new JsonCache<TokenChange>(join(root, config.stateDirectory, tokenChangeFile))
   const from = formatToken(token, tokenPrimitives)
-  const configured = hexOf(token.secret)
+  const configured = hex(token.secret)
   const digestOf = (secret = ''): string => crypto.digest('muster/secret/1', { secret })
   // A token that was put there after the node had joined may be newer than the node's plan.
   const mayBeNewer =

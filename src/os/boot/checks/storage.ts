@@ -3,8 +3,8 @@ import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { dataPathOf } from '../../../config/index.ts'
 import { dataDiskRules } from '../../model/data-disks.ts'
 import { persistentPaths, systemPaths } from '../../model/layout.ts'
-import { planMounts } from '../../model/wanted-mounts.ts'
-import { isWithin, parseFstab } from '../fstab.ts'
+import { isBelow, planMounts } from '../../model/wanted-mounts.ts'
+import { parseFstab } from '../fstab.ts'
 import { isManifest } from './k3s-files.ts'
 import { errorIn, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
@@ -22,7 +22,7 @@ interface Mount {
 export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const mounts = mountsOf(site)
   const persists = (path: string): boolean =>
-    mounts.findLast(({ target }) => isWithin(posix.normalize(path), target))?.persists === true
+    mounts.findLast(({ target }) => isBelow(posix.normalize(path), target))?.persists === true
   const loss = (path: string, holds: string): Pick<RuleViolation, 'message' | 'suggestion'> => ({
     message: `${path} is in memory on a machine that runs muster's image: ${holds} would be lost at each reboot`,
     suggestion:
@@ -121,7 +121,7 @@ function hiddenFaults(file: SiteFile, { files }: Site): readonly RuleViolation[]
     const mount = parseFstab(fstab.text ?? '').find(
       ({ target, backing }) =>
         target.startsWith('/') &&
-        isWithin(file.path, target) &&
+        isBelow(file.path, target) &&
         (backing === 'network' || (backing !== 'none' && isLater)),
     )
     if (mount === undefined) continue
@@ -158,7 +158,7 @@ function checkFstab(file: SiteFile): readonly RuleViolation[] {
       return [warningIn(file, line, 'the options end at the first space, and systemd ignores the rest', form)]
     if (backing === 'none' || target === '/') return []
     const hidden =
-      own.find((path) => path !== target && isWithin(path, target)) ??
+      own.find((path) => path !== target && isBelow(path, target)) ??
       (target === '/var/lib/muster' ? target : undefined)
     if (hidden !== undefined)
       return [

@@ -1,5 +1,6 @@
 import { LineCounter, isMap, isNode, parseAllDocuments } from 'yaml'
 import type { RuleViolation } from '../../../config/index.ts'
+import { messageOf } from '../../../errors/index.ts'
 import { errorIn, warningIn } from './site.ts'
 import type { SiteFile } from './site.ts'
 
@@ -71,7 +72,7 @@ export function readYaml(file: SiteFile, consequence: string): YamlFile {
   } catch (error) {
     // An alias without an anchor, such as the unquoted `*` of a mirror for all registries.
     const line = text.split('\n').findIndex((each) => /(^\s*|[:-]\s+)\*/.test(each)) + 1
-    return refused(Math.max(line, 1), error instanceof Error ? error.message : String(error))
+    return refused(Math.max(line, 1), messageOf(error))
   }
 }
 

@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto'
 import { createReadStream, createWriteStream, readFileSync, renameSync, rmSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { MusterError } from '../../../errors/index.ts'
+import { sha256 } from '../../../system/sha256.ts'
 import { card, cardPartitions } from '../../model/card.ts'
 import { freshEntryName } from '../../model/entry-name.ts'
 import { encodeGpt } from '../../model/gpt.ts'
@@ -115,8 +115,5 @@ async function writeFat(
 function guidsOf(imageId: string): () => string {
   let count = 0
   return () =>
-    createHash('sha256')
-      .update(`${imageId} ${count++}`)
-      .digest('hex')
-      .replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5')
+    sha256(`${imageId} ${count++}`).replace(/^(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-4$3-8$4-$5')
 }

@@ -1,4 +1,3 @@
-import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { withHeartbeat } from '../progress.ts'
@@ -6,6 +5,7 @@ import { distributionOf, kernelsOf } from './boot-parts.ts'
 import { checkContract, type Violation } from './contract.ts'
 import { openRoot } from './open-root.ts'
 import { type Architecture, architectures } from '../../../system/architectures.ts'
+import { scratchDirectory } from '../../../system/disposable.ts'
 
 /** What `muster image check` finds. */
 export interface RootCheck {
@@ -23,20 +23,16 @@ export async function checkRoot(
   signal?: AbortSignal,
   architecture: Architecture = 'x86_64',
 ): Promise<RootCheck> {
-  const work = mkdtempSync(join(tmpdir(), 'muster-check-'))
-  try {
-    const root = await withHeartbeat('reading', say, () =>
-      openRoot(source, work, say, signal, architectures[architecture].name),
-    )
-    const { id, version } = distributionOf(root)
-    const kernels = kernelsOf(root).map(({ release }) => release)
-    return {
-      source,
-      distribution: `${id} ${version}`.trim(),
-      kernels,
-      violations: checkContract(root, architecture),
-    }
-  } finally {
-    rmSync(work, { recursive: true, force: true })
+  using work = scratchDirectory(join(tmpdir(), 'muster-check-'))
+  const root = await withHeartbeat('reading', say, () =>
+    openRoot(source, work.path, say, signal, architectures[architecture].name),
+  )
+  const { id, version } = distributionOf(root)
+  const kernels = kernelsOf(root).map(({ release }) => release)
+  return {
+    source,
+    distribution: `${id} ${version}`.trim(),
+    kernels,
+    violations: checkContract(root, architecture),
   }
 }

@@ -1,4 +1,5 @@
-import { closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs'
+import { createReadStream, readSync, statSync } from 'node:fs'
+import { openFile } from '../../../system/disposable.ts'
 import type { FileRange } from '../../../system/tar-index.ts'
 
 /** The bytes of a file of a root: in memory, or where they already are on disk. */
@@ -19,13 +20,9 @@ export function sizeOf(content: Content): number {
 export function readContent(content: Content, most = Infinity): Buffer {
   if (Buffer.isBuffer(content)) return content.subarray(0, most)
   const bytes = Buffer.alloc(Math.min(content.size, most))
-  const descriptor = openSync(content.file, 'r')
-  try {
-    if (readSync(descriptor, bytes, 0, bytes.length, content.offset) < bytes.length) throw shrunk(content)
-    return bytes
-  } finally {
-    closeSync(descriptor)
-  }
+  using descriptor = openFile(content.file, 'r')
+  if (readSync(descriptor.fd, bytes, 0, bytes.length, content.offset) < bytes.length) throw shrunk(content)
+  return bytes
 }
 
 /** The content in chunks of bounded size. */

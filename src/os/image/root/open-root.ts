@@ -1,10 +1,11 @@
 import { existsSync, statSync } from 'node:fs'
-import { MusterError } from '../../../errors/index.ts'
+import { MusterError, usage } from '../../../errors/index.ts'
 import { openContainerImage } from '../../registry/container-image.ts'
-import { fieldsOf, itemsOf, textOf } from '../../registry/json.ts'
+import { fieldsOf, itemsOf, textOf } from '../../../core/model/json.ts'
 import { wholeFile } from './content.ts'
 import { architectureOfRoot } from './contract.ts'
 import { DamagedInput } from '../../../system/damaged.ts'
+import { closing } from '../../../system/disposable.ts'
 import type { FileRange } from '../../../system/tar-index.ts'
 import { readDirectory } from './directory.ts'
 import { applyLayer, entriesMax } from './layer.ts'
@@ -33,7 +34,7 @@ export function parseFrom(from: string): { readonly kind: string; readonly place
   const [, kind, place] = /^(oci|oci-archive|docker-archive|dir|tar):(.+)$/s.exec(from) ?? []
   if (kind !== undefined && place !== undefined) return { kind, place }
   const forms = 'oci:REGISTRY/REPO:TAG, oci:DIR, oci-archive:FILE, docker-archive:FILE, dir:DIR or tar:FILE'
-  throw new MusterError('ERR_USAGE', { detail: `a root is given as ${forms}, not as '${from}'` })
+  throw usage(`a root is given as ${forms}, not as '${from}'`)
 }
 
 /**
@@ -103,17 +104,13 @@ async function openImage(kind: string, place: string, spool: Spool, reading: Rea
 }
 
 async function pull(reference: string, spool: Spool, reading: Reading): Promise<Root> {
-  const image = await openContainerImage(reference, reading)
-  try {
-    reading.say(`  pulling ${image.digest}`)
-    const layers = image.layers.map((layer): Layer => ({
-      bytes: layer.bytes,
-      fetch: () => spool.take(layer.open(), layer.bytes),
-    }))
-    return await flatten(image.config, layers, reading)
-  } finally {
-    await image.close()
-  }
+  await using image = closing(await openContainerImage(reference, reading))
+  reading.say(`  pulling ${image.digest}`)
+  const layers = image.layers.map((layer): Layer => ({
+    bytes: layer.bytes,
+    fetch: () => spool.take(layer.open(), layer.bytes),
+  }))
+  return await flatten(image.config, layers, reading)
 }
 
 async function flatten(

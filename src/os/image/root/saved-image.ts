@@ -1,4 +1,4 @@
-import { fieldsOf, itemsOf, parseJson, textOf } from '../../registry/json.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../../../core/model/json.ts'
 import { readContent } from './content.ts'
 import { DamagedInput, quoted } from '../../../system/damaged.ts'
 import type { FileRange } from '../../../system/tar-index.ts'

@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto'
 import { version as musterVersion } from '../../../version.ts'
-import { fieldsOf, itemsOf, parseJson, textOf } from '../../registry/json.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../../../core/model/json.ts'
+import { sha256 } from '../../../system/sha256.ts'
 import type { Distribution } from '../root/boot-parts.ts'
 import { asUuid } from '../stages/verity.ts'
 import type { Component } from './components.ts'
@@ -18,8 +18,6 @@ export interface SbomContent {
   readonly components: readonly Component[]
   readonly epochSeconds: number
 }
-
-const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex')
 
 /** An SBOM in SPDX 2.3. The same content gives the same bytes, and nothing in it tells where it was built. */
 export function encodeSbom({ version, distribution, components, epochSeconds }: SbomContent): Buffer {
@@ -42,7 +40,7 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
   const packages = [...new Map(components.map((each) => [each.purl, each])).values()]
     .toSorted((a, b) => (a.purl < b.purl ? -1 : 1))
     .map(({ name, version: versionInfo, purl, licence }) => ({
-      SPDXID: `SPDXRef-Package-${hashOf(purl).slice(0, 16)}`,
+      SPDXID: `SPDXRef-Package-${sha256(purl).slice(0, 16)}`,
       name,
       versionInfo,
       ...unknown,
@@ -70,7 +68,7 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
     dataLicense: 'CC0-1.0',
     SPDXID: 'SPDXRef-DOCUMENT',
     name: `muster-image-${version}`,
-    documentNamespace: `urn:uuid:${asUuid(hashOf(JSON.stringify(content)))}`,
+    documentNamespace: `urn:uuid:${asUuid(sha256(JSON.stringify(content)))}`,
   }
   return Buffer.from(`${JSON.stringify({ ...head, ...content }, undefined, 1)}\n`)
 }

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import {
   existsSync,
   mkdirSync,
@@ -12,6 +11,7 @@ import {
 import { join, resolve } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
 import { architectures } from '../../../system/architectures.ts'
+import { sha256 } from '../../../system/sha256.ts'
 import { debianSources } from '../apt-sources.ts'
 import { withEmulator } from '../emulator.ts'
 import { dpkgOptions, packagesOf, type Recipe, suites } from '../packages.ts'
@@ -122,7 +122,7 @@ function closestRoot(cache: string, family: string, extras: readonly string[]): 
 }
 
 function keyOf(content: unknown): string {
-  return createHash('sha256').update(JSON.stringify(content)).digest('hex').slice(0, 12)
+  return sha256(JSON.stringify(content)).slice(0, 12)
 }
 
 function dayOf(path: string): string {

@@ -1,6 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { scratchDirectory } from '../../../system/disposable.ts'
 import { espPaths, loaderPaths, imageFiles } from '../../model/layout.ts'
 import { runProgram } from '../run.ts'
 import { efiArchitecture } from '../pe.ts'
@@ -32,53 +33,49 @@ export async function makeEsp(
   output: string,
   options: { readonly epochSeconds: number; readonly volumeId: string },
 ): Promise<void> {
-  const config = mkdtempSync(join(tmpdir(), 'muster-esp-'))
-  try {
-    const lists = [...(files.enrolment ?? [])]
-    writeFileSync(join(config, 'loader.conf'), loaderConfig + (lists.length > 0 ? enrolmentConfig : ''))
-    for (const [name, content] of lists) writeFileSync(join(config, name), content)
-    const placed: readonly (readonly [from: string, to: string])[] = [
-      ...loaderPaths(efiArchitecture(readFileSync(files.loader)) ?? 'x86_64').map(
-        (path) => [files.loader, path] as const,
-      ),
-      [join(config, 'loader.conf'), espPaths.loaderConfig],
-      [files.live, liveEntry],
-      ...lists.map(([name]) => [join(config, name), `${espPaths.enrolment}/${name}`] as const),
-    ]
-    const bytes = placed.reduce((total, [from]) => total + statSync(from).size, 0)
-    // FAT32 has at least 65 525 clusters; the tables, directories and cluster ends need some room as well.
-    const megabytes = Math.max(40, Math.ceil(bytes / 1_048_576) + 6)
-    rmSync(output, { force: true })
-    await runProgram([
-      ...[
-        'mkfs.vfat',
-        '--invariant',
-        '-F',
-        '32',
-        '-S',
-        '512',
-        '-s',
-        '1',
-        '-n',
-        'MUSTERLIVE',
-        '-i',
-        options.volumeId,
-      ],
-      ...['-C', output, String(megabytes * 1_024)],
-    ])
-    const environment = { SOURCE_DATE_EPOCH: String(options.epochSeconds), MTOOLS_SKIP_CHECK: '1' }
-    const directories = new Set(
-      placed.flatMap(([, to]) => {
-        const parts = to.split('/').slice(0, -1)
-        return parts.map((_, index) => parts.slice(0, index + 1).join('/'))
-      }),
-    )
-    await runProgram(['mmd', '-i', output, ...[...directories].map((path) => `::/${path}`)], { environment })
-    for (const [from, to] of placed)
-      await runProgram(['mcopy', '-i', output, from, `::/${to}`], { environment })
-  } finally {
-    rmSync(config, { recursive: true, force: true })
-  }
+  using config = scratchDirectory(join(tmpdir(), 'muster-esp-'))
+  const lists = [...(files.enrolment ?? [])]
+  writeFileSync(join(config.path, 'loader.conf'), loaderConfig + (lists.length > 0 ? enrolmentConfig : ''))
+  for (const [name, content] of lists) writeFileSync(join(config.path, name), content)
+  const placed: readonly (readonly [from: string, to: string])[] = [
+    ...loaderPaths(efiArchitecture(readFileSync(files.loader)) ?? 'x86_64').map(
+      (path) => [files.loader, path] as const,
+    ),
+    [join(config.path, 'loader.conf'), espPaths.loaderConfig],
+    [files.live, liveEntry],
+    ...lists.map(([name]) => [join(config.path, name), `${espPaths.enrolment}/${name}`] as const),
+  ]
+  const bytes = placed.reduce((total, [from]) => total + statSync(from).size, 0)
+  // FAT32 has at least 65 525 clusters; the tables, directories and cluster ends need some room as well.
+  const megabytes = Math.max(40, Math.ceil(bytes / 1_048_576) + 6)
+  rmSync(output, { force: true })
+  await runProgram([
+    ...[
+      'mkfs.vfat',
+      '--invariant',
+      '-F',
+      '32',
+      '-S',
+      '512',
+      '-s',
+      '1',
+      '-n',
+      'MUSTERLIVE',
+      '-i',
+      options.volumeId,
+    ],
+    ...['-C', output, String(megabytes * 1_024)],
+  ])
+  const environment = { SOURCE_DATE_EPOCH: String(options.epochSeconds), MTOOLS_SKIP_CHECK: '1' }
+  const directories = new Set(
+    placed.flatMap(([, to]) => {
+      const parts = to.split('/').slice(0, -1)
+      return parts.map((_, index) => parts.slice(0, index + 1).join('/'))
+    }),
+  )
+  await runProgram(['mmd', '-i', output, ...[...directories].map((path) => `::/${path}`)], { environment })
+  for (const [from, to] of placed)
+    await runProgram(['mcopy', '-i', output, from, `::/${to}`], { environment })
 }
 
 /**

@@ -1,1 +1,0 @@
-export { compareVersions } from '../../core/model/version.ts'
