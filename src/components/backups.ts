@@ -15,7 +15,7 @@ import { machineMarks } from '../system/machine-marks.ts'
 
 // Composition root of the agent's backups. The code for age, compression and S3 is loaded when it is first needed.
 
-export { chunksOf, sha256 } from '../adapters/backups/chunk-index.ts'
+export { chunksOf } from '../adapters/backups/chunk-index.ts'
 export { FileCheck } from '../adapters/backups/file-check.ts'
 export type { ManifestDraft } from '../adapters/backups/seal.ts'
 export type { BackupStore, StoredBackup } from '../adapters/backups/store.ts'

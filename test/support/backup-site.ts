@@ -9,7 +9,7 @@ import { BackupController } from '../../src/agent/features/backups/controller.ts
 import { Runtime } from '../../src/agent/runtime/runtime.ts'
 import { realTime, type Time } from '../../src/system/time.ts'
 import { newOperatorKey, type OperatorKey } from '../../src/client/operator.ts'
-import { type BackupFiles, createBackupFiles, sha256 } from '../../src/components/backups.ts'
+import { type BackupFiles, createBackupFiles } from '../../src/components/backups.ts'
 import type { BackupConfig } from '../../src/config/backup.ts'
 import { withBackups } from '../../src/core/backups/shown.ts'
 import { freshRecord } from '../../src/core/k3s/record.ts'
@@ -23,6 +23,7 @@ import type { Release } from '../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { ChunkExchange } from '../../src/core/ports.ts'
+import { sha256 } from '../../src/system/sha256.ts'
 
 // Production backup controllers with real keys and files. The plan, the network, etcd and time are played.
 

@@ -16,12 +16,8 @@ export async function readMemberId(directory: string): Promise<string | undefine
   const [name] = (await namesIn(log)).filter((each) => each.endsWith('.wal'))
   if (name === undefined) return undefined
   const head = Buffer.alloc(headBytes)
-  const file = await open(join(log, name))
-  try {
-    await file.read(head, 0, headBytes, 0)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(join(log, name))
+  await file.read(head, 0, headBytes, 0)
   return memberIdIn(head)
 }
 

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
+import { aborted } from '../../system/time.ts'
 import { type ProcessReference, referenceTo } from '../processes.ts'
 import type { VmNetworkMode } from './addresses.ts'
 import { JsonSocket } from './json-socket.ts'
@@ -33,10 +34,7 @@ export async function serveSwitch(
   const server = createServer((socket) => listenTo(socket, vmSwitch))
   rmSync(controlPath(directory), { force: true })
   server.listen(controlPath(directory))
-  await new Promise<void>((resolve) => {
-    if (signal.aborted) resolve()
-    signal.addEventListener('abort', () => resolve(), { once: true })
-  })
+  await aborted(signal)
   server.close()
   await vmSwitch.close()
 }

@@ -1,4 +1,5 @@
 import type { AgentConfig, RuleViolation, MachineConfig, Rule, StageStep, User } from '../../config/index.ts'
+import { runStages } from '../../config/schema/stages.ts'
 import type { AccountFiles } from '../boot/accounts.ts'
 import { parse, planAccounts } from '../boot/accounts.ts'
 import type { Action } from '../boot/actions.ts'
@@ -28,17 +29,6 @@ import { imageAccounts } from './image-accounts.ts'
 import { hasShell, installsPackages, missingPrograms } from './missing-programs.ts'
 
 type Path = readonly string[]
-
-/** Stages in which a machine performs steps, in their order. */
-const stages: readonly string[] = [
-  'initramfs',
-  'fs',
-  'boot',
-  'network',
-  'reconcile',
-  'before-install',
-  'after-install',
-]
 
 /** Reports what a machine would refuse or leave out: makes its plans, with an image in place of the machine. */
 export const machineRule: Rule = (config, flags) => [
@@ -74,7 +64,7 @@ class Rehearsal {
     )
     this.#addUsers(machine.users, (index) => ['users', String(index)])
     this.#check([], planWriteFiles(machine.writeFiles, false))
-    for (const stage of stages) this.#runStage(machine, stage)
+    for (const stage of runStages) this.#runStage(machine, stage)
     this.#check([], planWriteFiles(machine.writeFiles, true))
     for (const [index, command] of machine.runCommands.entries())
       this.#checkCommand(['runcmd', String(index)], [command].flat().join(' '))

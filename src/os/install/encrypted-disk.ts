@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
+import { closing } from '../../system/disposable.ts'
 import { readIfThere } from '../../system/files.ts'
 import { keyPaths, partitionNames, systemPaths } from '../model/layout.ts'
 import { parseRunningSystem } from '../model/running-system.ts'
@@ -47,16 +48,12 @@ export async function openEncryptedDisk(
     async saveTokens(tokens) {
       const lock = await lockHeader(installer, root)
       try {
-        const disk = await installer.openDisk(path, 'write')
-        try {
-          const table = await readTable(disk)
-          const region = table && regionOf(table, partitionNames.config, disk)
-          if (region === undefined)
-            throw new MusterError('ERR_DISK', { disk: disk.path, detail: 'it has no partition table' })
-          await writeTokens(disk, region, tokens)
-        } finally {
-          await disk.close()
-        }
+        await using disk = closing(await installer.openDisk(path, 'write'))
+        const table = await readTable(disk)
+        const region = table && regionOf(table, partitionNames.config, disk)
+        if (region === undefined)
+          throw new MusterError('ERR_DISK', { disk: disk.path, detail: 'it has no partition table' })
+        await writeTokens(disk, region, tokens)
       } finally {
         await lock.release()
       }

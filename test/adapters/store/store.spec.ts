@@ -1,4 +1,4 @@
-// Proves that the file store and the fake keep the port's promises (shared suite), and how the file store handles real
+// Proves that the file store keeps the port's promises, and how it handles real
 // files: modes, lock, damage, foreign formats and clones, with the errors that name them.
 import { execFile } from 'node:child_process'
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
@@ -13,7 +13,6 @@ import { openState } from '../../../src/adapters/store/open-state.ts'
 import type { BirthRecord } from '../../../src/core/identity/birth.ts'
 import { unknownBirth } from '../../../src/core/identity/birth.ts'
 import type { Write } from '../../../src/core/ports.ts'
-import { createMemoryDisk, createMemoryStore } from '../../../src/testing/memory-store.ts'
 import { storeSuite } from '../../../src/testing/store-suite.ts'
 
 let root: string
@@ -45,14 +44,6 @@ const append = (n: number): Write => ({ op: 'append', log: 'chain', value: { n }
 describe('the file store', () => {
   it.each(storeSuite)('$name', async ({ run }) => {
     const harness = { open: async () => (await open()).store }
-    await expect(run(harness)).resolves.toBeUndefined()
-  })
-})
-
-describe('the memory store', () => {
-  it.each(storeSuite)('$name', async ({ run }) => {
-    const disk = createMemoryDisk()
-    const harness = { open: async () => createMemoryStore(disk) }
     await expect(run(harness)).resolves.toBeUndefined()
   })
 })

@@ -1,11 +1,11 @@
 import type { BackupStore, StoredBackup } from '../../../components/backups.ts'
-import { sha256 } from '../../../components/backups.ts'
 import { encodeCatalogue } from '../../../core/backups/catalogue.ts'
 import type { KnownBackup } from '../../../core/backups/manifest.ts'
 import type { RetentionContext } from '../../../core/backups/retention.ts'
 import { expired, heirsOf } from '../../../core/backups/retention.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { exists } from '../../../system/files.ts'
+import { sha256 } from '../../../system/sha256.ts'
 
 const dayMs: number = 24 * 3_600_000
 
