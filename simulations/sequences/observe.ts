@@ -1,4 +1,4 @@
-import { tokenOf } from '../../src/client/admission.ts'
+import { tokenOf } from '../../src/components/keys.ts'
 import { hex } from '../../src/core/model/bytes.ts'
 import { type Beliefs, demand, differences, plus } from './beliefs.ts'
 import type { Owner } from './owner.ts'

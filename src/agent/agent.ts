@@ -4,8 +4,7 @@ import type { Input, LocalRequest } from '../core/input.ts'
 import { withUnreached } from '../core/model/paths.ts'
 import type { ClusterNode, NodeView } from '../core/node.ts'
 import type { MachineSystem, Store } from '../core/ports.ts'
-import type { ErrorCode } from '../errors/index.ts'
-import { errorText, MusterError } from '../errors/index.ts'
+import { errorText, hasCode, MusterError } from '../errors/index.ts'
 import { type K3sSteps, LocalK3s } from './local-k3s.ts'
 import { overlayIntervalMs, persistRetryMs, EventLoop } from './event-loop.ts'
 import type { Controller } from './runtime/controller.ts'
@@ -246,7 +245,7 @@ export class Agent {
       await write()
       this.#isDiskFull = false
     } catch (error) {
-      if (!isCoded(error, 'ERR_STATE_FULL')) return this.#writeWithRetry(write)
+      if (!hasCode(error, 'ERR_STATE_FULL')) return this.#writeWithRetry(write)
       if (!this.#isDiskFull) this.#components.logger.error({ reason: 'StateNotWritable' }, errorText(error))
       this.#isDiskFull = true
     }
@@ -278,7 +277,7 @@ export class Agent {
         this.#storeFailure = undefined
         return
       } catch (error) {
-        if (isCoded(error, 'ERR_STATE_UNSURE')) throw error
+        if (hasCode(error, 'ERR_STATE_UNSURE')) throw error
         const isNew = this.#storeFailure === undefined
         this.#storeFailure = errorText(error)
         if (isNew) {
@@ -305,8 +304,4 @@ export class Agent {
     this.#observeClock()
     this.push({ kind: 'overlay-observed', state: this.#components.overlay.state() })
   }
-}
-
-function isCoded(error: unknown, code: ErrorCode): boolean {
-  return error instanceof MusterError && error.code === code
 }

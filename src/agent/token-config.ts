@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { tokenPrimitives } from '../components/keys.ts'
+import { tokenOf, tokenPrimitives } from '../components/keys.ts'
 import type { AgentConfig, RuleViolation, Rule } from '../config/index.ts'
 import { overlayFaults } from '../config/index.ts'
 import { podCapacity, podNetworkFor } from '../core/k3s/pod-capacity.ts'
@@ -19,14 +19,7 @@ export function loadToken(config: AgentConfig, root: string): NetworkToken {
   const { tokenFile } = config
   const written = config.token ?? (tokenFile && readSavedText(join(root, tokenFile)))
   if (written === undefined) throw new MusterError('ERR_TOKEN_MISSING')
-  return readToken(written)
-}
-
-/** Throws ERR_TOKEN_*. */
-export function readToken(written: string): NetworkToken {
-  const parsed = parseToken(written, tokenPrimitives)
-  if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
-  return parsed.token
+  return tokenOf(written)
 }
 
 /** How the cluster is bootstrapped. The token takes precedence, since it is the same on all nodes. */
@@ -140,3 +133,5 @@ function differs<T>(path: string | undefined, here: T, inToken: T | undefined): 
     message: `${verb} \`${here}\`, but the token has \`${inToken}\`: remove this key, or create a new token`,
   }
 }
+
+export { tokenOf }

@@ -139,3 +139,8 @@ export const agentFlags: Readonly<Record<'root' | 'socket', Flag>> = {
   root: { type: 'string', value: 'DIR', summary: 'root directory of the agent ($MUSTER_ROOT)' },
   socket: { type: 'string', value: 'PATH', summary: "the agent's API socket ($MUSTER_SOCKET)" },
 }
+
+/** A flag that takes a duration, which `durationMs` reads. */
+export function timeFlag(byDefault: string, summary: string): Flag {
+  return { type: 'string', value: 'TIME', default: byDefault, summary }
+}

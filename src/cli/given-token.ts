@@ -25,9 +25,9 @@ export async function givenToken({
   const path = configPath ?? tokenPath
   if (path === undefined || (configPath !== undefined && tokenPath !== undefined))
     throw usage('pass either --config FILE or --token-file FILE')
-  const { loadToken, readToken } = await import('../agent/token-config.ts')
+  const { loadToken, tokenOf } = await import('../agent/token-config.ts')
   const bytes = await readGivenBytes(path, terminal.stdin)
-  if (configPath === undefined) return { token: readToken(textOfBytes(path, bytes)), config: undefined }
+  if (configPath === undefined) return { token: tokenOf(textOfBytes(path, bytes)), config: undefined }
   const { formatDiagnostic, readConfig } = await import('../config/index.ts')
   const { config, diagnostics } = readConfig([{ path, ...savedText(bytes) }], 'agent')
   if (config !== undefined) return { token: loadToken(config, ''), config }

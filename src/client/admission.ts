@@ -1,4 +1,4 @@
-import { digest, newSecret, tokenPrimitives } from '../components/keys.ts'
+import { digest, newSecret, tokenOf, tokenPrimitives } from '../components/keys.ts'
 import { newVoucher } from '../components/vouchers.ts'
 import type { AccessSettings, Revoked } from '../core/model/access.ts'
 import { accessSettingsOf } from '../core/model/access.ts'
@@ -6,10 +6,9 @@ import type { NodeId } from '../core/model/ids.ts'
 import type { AccessStatement, Statement } from '../core/model/statement.ts'
 import { fingerprintOf } from '../core/node/pending-nodes.ts'
 import { keysOf, rotated } from '../core/token/key-schedule.ts'
-import { formatToken, parseToken } from '../core/token/text.ts'
+import { formatToken } from '../core/token/text.ts'
 import type { NetworkToken } from '../core/token/token.ts'
 import { revokedSecretsMax } from '../core/model/limits.ts'
-import { MusterError } from '../errors/index.ts'
 import type { KeyFile } from './operator.ts'
 import { signedRequest, signedSettings } from './operator.ts'
 import type { AccessResource, SignedRequestBody } from '../api/resources.ts'
@@ -180,13 +179,6 @@ export async function voucherFor(
   const operators = token === undefined ? (site as AccessResource).operators : [token.operatorKey]
   const { privateKeyText: operator } = await key.open(operators)
   return newVoucher({ networkId, machines, until, operator })
-}
-
-/** Parses a token. Throws the code of what is wrong with it. */
-export function tokenOf(text: string): NetworkToken {
-  const parsed = parseToken(text, tokenPrimitives)
-  if (!parsed.ok) throw new MusterError(parsed.code, { detail: parsed.detail })
-  return parsed.token
 }
 
 function about({

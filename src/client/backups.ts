@@ -18,10 +18,9 @@ import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ClusterPlan } from '../core/model/plan.ts'
 import { assignmentOf } from '../core/model/plan.ts'
 import type { RecoveryRecord } from '../core/model/recovery-record.ts'
-import { MusterError, usage } from '../errors/index.ts'
+import { hasCode, MusterError, usage } from '../errors/index.ts'
 import { readOperatorKey } from './operator.ts'
 import type { Session } from './session.ts'
-import { hasCode } from './session.ts'
 
 export type { BackupItem } from '../api/resources.ts'
 

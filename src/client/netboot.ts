@@ -2,10 +2,10 @@ import { callRoute } from '../api/call.ts'
 import { netbootLimits } from '../api/netboot-limits.ts'
 import type { NetbootResource, NetbootTerms } from '../api/netboot-resources.ts'
 import { signRequest } from '../components/keys.ts'
-import { MusterError, usage } from '../errors/index.ts'
+import { hasCode, MusterError, usage } from '../errors/index.ts'
 import { createVoucher } from './access.ts'
 import type { Session } from './session.ts'
-import { hasCode, requireOperator } from './session.ts'
+import { requireOperator } from './session.ts'
 import type { NetbootOptions } from './types.ts'
 
 /** A machine that boots at the end of a window has this long to install and join. */

@@ -1,10 +1,9 @@
 import { openRecoveryCode, parseOperatorKey } from '../components/backup-reading.ts'
 import { nodeNamed } from '../core/model/recovery-record.ts'
-import { MusterError } from '../errors/index.ts'
+import { hasCode, MusterError } from '../errors/index.ts'
 import { openBackup } from './backups.ts'
 import { readOperatorKey } from './operator.ts'
 import type { Session } from './session.ts'
-import { hasCode } from './session.ts'
 import type { RecoveryKeySource } from './types.ts'
 
 /** Opens a sealed recovery key on this computer, with the session's operator key. Throws ERR_RECOVERY_KEY. */

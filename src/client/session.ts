@@ -3,7 +3,7 @@ import { type AgentSocket, callRoute } from '../api/call.ts'
 import type { SignedRequestBody, SignedRequestResource } from '../api/resources.ts'
 import type { CallRoute, RequestOf, ResponseOf } from '../api/routes.ts'
 import type { Condition } from '../core/model/condition.ts'
-import { type ErrorCode, MusterError } from '../errors/index.ts'
+import { MusterError } from '../errors/index.ts'
 import type { KeyFile } from './operator.ts'
 import type { Destination } from './ssh/destination.ts'
 import type { ClientEvent, RequestOptions, SigningReview, WarningCode } from './types.ts'
@@ -88,11 +88,6 @@ export class Session implements Connection {
     const { conditions } = await this.call('GET /v1/status')
     return conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
   }
-}
-
-/** Whether this is a `MusterError` or an `AgentError` with one of these codes. */
-export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): boolean {
-  return error instanceof Error && 'code' in error && codes.some((code) => code === error.code)
 }
 
 /** Throws ERR_NO_OPERATOR if the cluster has no operator key, so that no request can be signed. */

@@ -1,19 +1,11 @@
+import type { S3Target } from '../core/ports.ts'
 import type { BackupBlock } from './schema/backup.ts'
 import type { Statements } from './statements.ts'
 
 /** Where this node, if it is a server, also copies the backups that it takes. */
 export interface BackupConfig {
   readonly directory: string | undefined
-  readonly s3:
-    | {
-        readonly endpoint: string
-        readonly region: string
-        readonly bucket: string
-        readonly prefix: string
-        readonly accessKeyId: string
-        readonly secretAccessKey: string
-      }
-    | undefined
+  readonly s3: S3Target | undefined
 }
 
 const requiredKeys = ['endpoint', 'bucket', 'access_key_id', 'secret_access_key'] as const

@@ -201,6 +201,16 @@ export interface EtcdSnapshot {
   readonly parts: AsyncIterable<Uint8Array>
 }
 
+/** A bucket, and a key that needs only `s3:PutObject`. */
+export interface S3Target {
+  readonly endpoint: string
+  readonly region: string
+  readonly bucket: string
+  readonly prefix: string
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+}
+
 /** Port: this node's backups, as far as a restore needs them. Both methods throw a `MusterError`. */
 export interface Backups {
   /**

@@ -904,3 +904,8 @@ export function messageOf(error: unknown): string {
 export function usage(detail: string): MusterError {
   return new MusterError('ERR_USAGE', { detail })
 }
+
+/** Whether this is a `MusterError` or an `AgentError` with one of these codes. */
+export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): boolean {
+  return error instanceof Error && 'code' in error && codes.some((code) => code === error.code)
+}

@@ -21,7 +21,14 @@ import {
 } from './hosts.ts'
 import { enterCommand } from './namespaces.ts'
 import { faultsBetween, mergeFaults, type Partition } from './network-faults.ts'
-import { type GoalReport, type HostObservation, judgeGoal, type LabGoal, observeHosts } from './observe.ts'
+import {
+  type AwaitOptions,
+  type GoalReport,
+  type HostObservation,
+  judgeGoal,
+  type LabGoal,
+  observeHosts,
+} from './observe.ts'
 import { environmentIn, freeAddress, type Location, locationIn, placeOf } from './places.ts'
 import { descendantsOf, isAlive } from './processes.ts'
 import { isRelay, relayLogOf, relayOf, startRelay } from './relay.ts'
@@ -41,13 +48,6 @@ import {
 import { labEnvironment } from './tools.ts'
 import { type AddOptions, addHost, labDefaults, type LabOptions, startLab } from './up.ts'
 import { setUplink, type UplinkQuality } from './uplinks.ts'
-
-export interface AwaitOptions {
-  readonly timeoutMs?: number
-  readonly signal?: AbortSignal
-  /** Called each time the hosts have been observed. */
-  readonly onPoll?: (hosts: readonly HostObservation[], elapsedMs: number) => void
-}
 
 /** Result of waiting for a goal. */
 export interface Awaited extends GoalReport {
@@ -131,7 +131,7 @@ export class Lab {
   }
 
   /** Waits until every host has reached the goal, the goal is impossible, or the time is over: see `reached`. */
-  async await(goal: LabGoal, options: AwaitOptions = {}): Promise<Awaited> {
+  async await(goal: LabGoal, options: AwaitOptions<HostObservation> = {}): Promise<Awaited> {
     const startedAt = performance.now()
     for (;;) {
       const hosts = await observeHosts(this.state)

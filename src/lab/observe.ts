@@ -127,3 +127,10 @@ function hasReached(goal: LabGoal, status: StatusResource | undefined): boolean 
       return plan.phase === 'active' && runsApplications(status.conditions)
   }
 }
+
+export interface AwaitOptions<Observation> {
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal
+  /** Called after each round of observations. */
+  readonly onPoll?: (seen: readonly Observation[], elapsedMs: number) => void
+}

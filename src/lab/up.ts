@@ -1,7 +1,7 @@
 import { accessSync, constants, cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { tokenOf } from '../client/admission.ts'
 import { newNetwork, relayKeyText } from '../client/operator.ts'
+import { tokenOf } from '../components/keys.ts'
 import type { Admission } from '../core/model/access.ts'
 import { relayPortDefault } from '../core/model/relay.ts'
 import { MusterError, usage } from '../errors/index.ts'

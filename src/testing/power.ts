@@ -1,34 +1,24 @@
 /** What a power loss leaves of unsynced writes. */
-export type WriteLoss =
+export const losses = [
   /** None of them. */
-  | 'lost'
-  /** All of them. */
-  | 'kept'
-  /** Only the first or only the second half of each. */
-  | 'first-half'
-  | 'second-half'
-  /** Only the first sector of each, or all but the first: a device writes the sectors of one write in any order. */
-  | 'first-sector'
-  | 'all-but-first-sector'
-  /** Only the last one, because devices reorder writes. */
-  | 'last-only'
-  /** A rename on FAT: both names for the same clusters; an empty new file beside the old; a name without long form. */
-  | 'both-names'
-  | 'empty-name'
-  | 'short-name'
-
-export const losses: readonly WriteLoss[] = [
   'lost',
+  /** All of them. */
   'kept',
+  /** Only the first or only the second half of each. */
   'first-half',
   'second-half',
+  /** Only the first sector of each, or all but the first: a device writes the sectors of one write in any order. */
   'first-sector',
   'all-but-first-sector',
+  /** Only the last one, because devices reorder writes. */
   'last-only',
+  /** A rename on FAT: both names for the same clusters; an empty new file beside the old; a name without long form. */
   'both-names',
   'empty-name',
   'short-name',
-]
+] as const
+
+export type WriteLoss = (typeof losses)[number]
 
 /** A program under test gets this error instead of an answer when the power is gone. */
 export class PowerCut extends Error {

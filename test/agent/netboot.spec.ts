@@ -3,9 +3,8 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { createCrypto } from '../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../src/adapters/crypto/identity.ts'
 import { Netboot } from '../../src/agent/features/netboot/window.ts'
-import { readToken } from '../../src/agent/token-config.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
-import { signRequest } from '../../src/components/keys.ts'
+import { signRequest, tokenOf } from '../../src/components/keys.ts'
 import type { BootJob } from '../../src/components/netboot.ts'
 import { configForNewMachine, readConfig } from '../../src/config/index.ts'
 import { realTime } from '../../src/system/time.ts'
@@ -31,7 +30,7 @@ function node(more = '') {
     now: () => realTime.now(),
     signal: new AbortController().signal,
     view: () => view as never,
-    token: readToken(token),
+    token: tokenOf(token),
     crypto: createCrypto({ identity: identityFromSeed(generateSeed()) }),
     siteFile: async () => `muster:\n  token: ${token}\n${more}`,
     logger: { info: () => undefined } as never,

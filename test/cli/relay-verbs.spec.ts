@@ -3,9 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
-import { readToken } from '../../src/agent/token-config.ts'
 import { newNetwork } from '../../src/client/operator.ts'
-import { tokenPrimitives } from '../../src/components/keys.ts'
+import { tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
 import { rotated } from '../../src/core/token/key-schedule.ts'
 import { formatToken } from '../../src/core/token/text.ts'
 import { muster } from './fake-agent.ts'
@@ -21,7 +20,7 @@ function file(name: string, text: string): string {
 
 it('relay key is the same from a configuration, and after a rotation', async () => {
   const next = formatToken(
-    rotated(readToken(token), new Uint8Array(32).fill(1), tokenPrimitives),
+    rotated(tokenOf(token), new Uint8Array(32).fill(1), tokenPrimitives),
     tokenPrimitives,
   )
   const config = file('site.yaml', `#cloud-config\nmuster: {token: ${token}}\n`)

@@ -1,9 +1,9 @@
 // Proves that the configuration from a backup gives new machines nothing that the site had revoked.
 import { expect, it } from 'vitest'
-import { tokenOf, voucherFor } from '../../src/client/admission.ts'
+import { voucherFor } from '../../src/client/admission.ts'
 import { newNetwork, newOperatorKey } from '../../src/client/operator.ts'
 import { forNewSite } from '../../src/client/recovery/site-file.ts'
-import { tokenPrimitives } from '../../src/components/keys.ts'
+import { tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
 import { formatToken } from '../../src/core/token/text.ts'
 import { tokenIn, withValue } from '../../src/os/site-config/later-token.ts'
 

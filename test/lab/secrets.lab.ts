@@ -11,8 +11,8 @@ import { expect, it, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { tokenPrimitives } from '../../src/adapters/crypto.ts'
 import { decodeCopy } from '../../src/adapters/store/document.ts'
-import { readToken } from '../../src/agent/token-config.ts'
 import { MusterClient } from '../../src/client/client.ts'
+import { tokenOf } from '../../src/components/keys.ts'
 import { keysOf } from '../../src/core/token/key-schedule.ts'
 import { relayKeyOf } from '../../src/core/token/relay-key.ts'
 import { parseVoucher, type SecretVoucher } from '../../src/core/token/voucher.ts'
@@ -116,7 +116,7 @@ function serverFiles(): Record<string, object> {
 function plantMade(root: string, tokens: readonly string[], operatorKey: string): void {
   const read = (path: string): string => readFileSync(join(root, path), 'utf8').trim()
   for (const [index, text] of tokens.entries()) {
-    const token = readToken(plant(`token ${index}`, text.slice(8), text))
+    const token = tokenOf(plant(`token ${index}`, text.slice(8), text))
     const keys = keysOf(token, tokenPrimitives)
     const { prologue, rendezvous, admissionKey, overlayKey } = keys
     const relayKey = relayKeyOf(keys, tokenPrimitives)

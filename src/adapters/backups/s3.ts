@@ -3,18 +3,9 @@ import { createReadStream } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import type { S3Target } from '../../core/ports.ts'
 import { sendRequest } from '../../system/http.ts'
 import { borrowedParts } from './file-check.ts'
-
-/** A bucket, and a key that needs only `s3:PutObject`. */
-export interface S3Target {
-  readonly endpoint: string
-  readonly region: string
-  readonly bucket: string
-  readonly prefix: string
-  readonly accessKeyId: string
-  readonly secretAccessKey: string
-}
 
 export interface S3Upload {
   readonly path: string

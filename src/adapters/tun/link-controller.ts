@@ -60,10 +60,7 @@ export type KeptLink = LinkIntent & Pick<OverlayIntent, 'mtuMin' | 'peers'>
  * The device outlives all of these: addresses that k3s has bound to must stay while the agent restarts.
  */
 export class LinkController {
-  readonly #links: Links
-  readonly #clock: { now(): Instant }
-  readonly #attach: LinkControllerComponents['attach']
-  readonly #onNetworks: LinkControllerComponents['onNetworks']
+  readonly #components: LinkControllerComponents
   readonly #init: LinkControllerInit
   #held: HeldDevice | undefined
   #intent: KeptLink | undefined
@@ -80,11 +77,8 @@ export class LinkController {
   /** The intent that the link was last configured for, as `linkText`; empty while that changes. */
   #applied = ''
 
-  constructor({ links, clock, attach, onNetworks }: LinkControllerComponents, init: LinkControllerInit) {
-    this.#links = links
-    this.#clock = clock
-    this.#attach = attach
-    this.#onNetworks = onNetworks
+  constructor(components: LinkControllerComponents, init: LinkControllerInit) {
+    this.#components = components
     this.#init = init
   }
 
@@ -151,16 +145,16 @@ export class LinkController {
         this.#held = undefined
       }
       if (this.#held === undefined) {
-        this.#held = this.#attach(intent.device, (detail) => this.#onLost(detail))
+        this.#held = this.#components.attach(intent.device, (detail) => this.#onLost(detail))
         if (this.#held.isNew) this.#init.onDeviceMade?.()
       }
       // Set before the check, so that a change that comes meanwhile causes another one.
-      this.#fullCheckAt = this.#clock.now() + fullCheckIntervalMs
+      this.#fullCheckAt = this.#components.clock.now() + fullCheckIntervalMs
       // The first endpoint of a peer is the one that is known to work.
       const hosts = intent.peers.flatMap(({ endpoints }) => endpoints.slice(0, 1).map(({ host }) => host))
       const mtu = Math.max((await this.#init.mtu?.(hosts)) ?? intent.mtu, intent.mtuMin)
-      const { changes, problems, networks } = await this.#links.configure({ ...intent, mtu })
-      this.#onNetworks(networks)
+      const { changes, problems, networks } = await this.#components.links.configure({ ...intent, mtu })
+      this.#components.onNetworks(networks)
       this.#mtu = mtu
       const hasChanged = problems.join() !== this.#problems.join()
       this.#problems = problems
@@ -182,10 +176,11 @@ export class LinkController {
     const intent = this.#intent
     // If a change is running, the next check sees its result.
     if (intent === undefined || this.#changes > 0) return
-    const isDue = this.#clock.now() >= this.#fullCheckAt
+    const isDue = this.#components.clock.now() >= this.#fullCheckAt
     // With IPv6 switched off, the quick check would never pass. The full one is enough.
     const isWrong =
-      this.#held === undefined || (this.#problems.length === 0 && !this.#links.isConfigured(intent))
+      this.#held === undefined ||
+      (this.#problems.length === 0 && !this.#components.links.isConfigured(intent))
     if (this.#up && !isDue && !isWrong) return
     if (this.#up && isWrong) this.#fail(`${intent.device} lost its addresses or was brought down`)
     void this.#enqueue(async () => {

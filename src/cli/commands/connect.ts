@@ -4,7 +4,7 @@ import { isNodeId } from '../../core/model/ids.ts'
 import { nodeDomain } from '../../core/model/node-names.ts'
 import { relayName, splitRelays } from '../../core/model/relay.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
-import type { Command, Invocation } from '../command.ts'
+import { type Command, type Invocation, timeFlag } from '../command.ts'
 import { givenToken, tokenFlags } from '../given-token.ts'
 import { passphraseOf, signingFlags } from '../operator-key.ts'
 import { relayFlag, relaysOf } from '../relay-flag.ts'
@@ -36,12 +36,7 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
         default: '16443',
         summary: 'local port of the Kubernetes API',
       },
-      timeout: {
-        type: 'string',
-        value: 'TIME',
-        default: '60s',
-        summary: 'how long the first connection may take',
-      },
+      timeout: timeFlag('60s', 'how long the first connection may take'),
     },
     examples: [
       'muster connect --config site.yaml --operator-key muster-operator.key',

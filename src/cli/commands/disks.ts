@@ -10,7 +10,15 @@ import type { OnProgress, Progress } from '../../os/install/steps.ts'
 import type { UpgradeResult } from '../../os/install/upgrade-image.ts'
 import { clientOf, optionsOf, rootOf, socketPathOf, statusOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
-import { agentFlags, type Command, type Flag, type Invocation, outputFlag, rootFlag } from '../command.ts'
+import {
+  agentFlags,
+  type Command,
+  type Flag,
+  type Invocation,
+  outputFlag,
+  rootFlag,
+  timeFlag,
+} from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { drainFlags, drainMsOf, restartDrained } from './draining.ts'
 import { Departure, isDeparting } from './leaving.ts'
@@ -214,12 +222,7 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
       'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
       ...noPauseFlag,
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
-      timeout: {
-        type: 'string',
-        value: 'TIME',
-        default: '900',
-        summary: 'how long to wait for the node to leave, in seconds or such as 15m',
-      },
+      timeout: timeFlag('900', 'how long to wait for the node to leave, in seconds or such as 15m'),
       ...rebootFlag,
       ...drainFlags,
       ...agentFlags,

@@ -1,17 +1,12 @@
 import { type ExitCode, errorText } from '../../errors/index.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs } from '../arguments.ts'
-import type { Flag, Invocation } from '../command.ts'
+import { type Flag, type Invocation, timeFlag } from '../command.ts'
 
 /** Flags of every command that takes a node down, temporarily or permanently. */
 export const drainFlags: Readonly<Record<'no-drain' | 'drain-timeout', Flag>> = {
   'no-drain': { type: 'boolean', summary: 'do not drain the node first' },
-  'drain-timeout': {
-    type: 'string',
-    value: 'TIME',
-    default: '5m',
-    summary: 'timeout of the drain; remaining pods stop with the node',
-  },
+  'drain-timeout': timeFlag('5m', 'timeout of the drain; remaining pods stop with the node'),
 }
 
 /** The timeout of the drain; undefined with `--no-drain`. Throws ERR_USAGE. */

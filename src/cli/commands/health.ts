@@ -4,7 +4,7 @@ import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { rootOf, socketPathOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
-import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
+import { agentFlags, type Command, type Invocation, outputFlag, timeFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 
 export const healthCommand: Command = {
@@ -18,12 +18,7 @@ already marked as good is not checked again. docs/guides/machine.md lists the ch
   flags: {
     wait: { type: 'boolean', summary: 'wait until every tier is healthy, at most for --timeout' },
     bless: { type: 'boolean', summary: 'report the result to the boot loader; needs --wait' },
-    timeout: {
-      type: 'string',
-      value: 'TIME',
-      default: '600',
-      summary: 'how long to wait, in seconds or as 10m',
-    },
+    timeout: timeFlag('600', 'how long to wait, in seconds or as 10m'),
     ...outputFlag,
     ...agentFlags,
   },

@@ -14,7 +14,7 @@ import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
-import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
+import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
 import { formatOf, resourceText } from '../render.ts'
 import { labHints } from './lab-hints.ts'
 import { labNameFlag, refuseBesideConfig, reportOutcome, spelledCommand } from './lab-outcome.ts'
@@ -33,7 +33,7 @@ const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
     default: 'active',
     summary: 'state to wait for',
   },
-  timeout: { type: 'string', value: 'TIME', default: '180', summary: 'how long to wait, such as 90s or 3m' },
+  timeout: timeFlag('180', 'how long to wait, such as 90s or 3m'),
 }
 
 export const labCommands: readonly Command[] = [

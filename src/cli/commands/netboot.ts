@@ -6,13 +6,21 @@ import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
-import { agentFlags, type Command, type Flag, type Invocation, outputFlag, rootFlag } from '../command.ts'
+import {
+  agentFlags,
+  type Command,
+  type Flag,
+  type Invocation,
+  outputFlag,
+  rootFlag,
+  timeFlag,
+} from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 
 const windowFlags: Readonly<Record<string, Flag>> = {
   machines: { type: 'string', value: 'N', summary: 'stop after this many machines' },
-  for: { type: 'string', value: 'TIME', default: '1h', summary: 'stop after this time' },
+  for: timeFlag('1h', 'stop after this time'),
   mac: {
     type: 'string',
     value: 'A,B',

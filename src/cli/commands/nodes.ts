@@ -2,7 +2,7 @@ import type { RemoveResult } from '../../client/types.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
-import { agentFlags, type Command, type Invocation } from '../command.ts'
+import { agentFlags, type Command, type Invocation, timeFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { drainFlags } from './draining.ts'
 import { leaveOptionsOf } from './leaving.ts'
@@ -20,12 +20,7 @@ data stays. The servers delete its Kubernetes Node object. The command waits unt
     flags: {
       cancel: { type: 'boolean', summary: 'cancel the leave request: the node stays, or rejoins' },
       'no-wait': { type: 'boolean', summary: 'send the leave request and return immediately' },
-      timeout: {
-        type: 'string',
-        value: 'TIME',
-        default: '900',
-        summary: 'how long to wait, in seconds or as 15m',
-      },
+      timeout: timeFlag('900', 'how long to wait, in seconds or as 15m'),
       ...drainFlags,
       ...agentFlags,
     },

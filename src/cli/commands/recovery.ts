@@ -2,7 +2,7 @@ import type { MusterClient } from '../../client/client.ts'
 import type { RecoveryResult, WaitOptions } from '../../client/types.ts'
 import { clientOf } from '../agent-access.ts'
 import { timeoutMsOf, usage } from '../arguments.ts'
-import { agentFlags, type Command, type Flag, type Invocation } from '../command.ts'
+import { agentFlags, type Command, type Flag, type Invocation, timeFlag } from '../command.ts'
 import { printingNewToken } from '../new-token.ts'
 import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 
@@ -15,12 +15,7 @@ const lostFlag: Flag = {
 
 const commonFlags: Readonly<Record<string, Flag>> = {
   yes: { type: 'boolean', short: 'y', summary: 'do not ask for confirmation' },
-  timeout: {
-    type: 'string',
-    value: 'TIME',
-    default: '30m',
-    summary: 'how long to wait; the cluster goes on regardless',
-  },
+  timeout: timeFlag('30m', 'how long to wait; the cluster goes on regardless'),
   ...signingFlags,
   ...agentFlags,
 }

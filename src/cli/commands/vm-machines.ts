@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import type { ExitCode } from '../../errors/index.ts'
 import type { VmLab } from '../../lab/vm/vm-lab.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
-import type { Command, Flag, Invocation, Positional } from '../command.ts'
+import { type Command, type Flag, type Invocation, type Positional, timeFlag } from '../command.ts'
 import { labNameFlag } from './lab-outcome.ts'
 import { isoOf, vmLabOf } from './vm.ts'
 import { archFlag } from '../arch-flag.ts'
@@ -55,12 +55,7 @@ export const vmMachineCommands: readonly Command[] = [
     summary: 'Run a command in a machine through the QEMU guest agent',
     positionals: [machine, { name: 'COMMAND', rest: true, program: true }],
     flags: {
-      timeout: {
-        type: 'string',
-        value: 'TIME',
-        default: '5m',
-        summary: 'how long to wait, such as 90s or 3m',
-      },
+      timeout: timeFlag('5m', 'how long to wait, such as 90s or 3m'),
       ...labNameFlag,
     },
     examples: ['muster vm exec m1 -- ip address', 'muster vm exec m3 -- muster status'],

@@ -6,7 +6,7 @@ import type { OtherIso, VmOptions } from '../../lab/vm/up.ts'
 import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
-import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
+import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { formatOf, printResource } from '../render.ts'
 import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
@@ -32,11 +32,14 @@ export async function isoOf(invocation: Invocation): Promise<OtherIso> {
 
 const goals = ['installed', 'chartered', 'active', 'ready'] as const
 
-const timeoutFlag: Flag = {
+const timeoutFlag: Flag = timeFlag('20m', 'how long to wait, such as 90s or 3m')
+
+const networkFlag: Flag = {
   type: 'string',
-  value: 'TIME',
-  default: '20m',
-  summary: 'how long to wait, such as 90s or 3m',
+  value: 'MODE',
+  choices: ['dhcp', 'link-local'],
+  default: 'dhcp',
+  summary: 'how machines get their addresses',
 }
 
 export const vmCommands: readonly Command[] = [
@@ -75,13 +78,7 @@ the CPU and booting takes minutes.`,
         value: 'MiB',
         summary: 'memory of each machine (default 768, or 2048 if the ISO has a real k3s)',
       },
-      network: {
-        type: 'string',
-        value: 'MODE',
-        choices: ['dhcp', 'link-local'],
-        default: 'dhcp',
-        summary: 'how machines get their addresses',
-      },
+      network: networkFlag,
       'secure-boot': {
         type: 'boolean',
         summary: 'give each machine Secure Boot and a TPM, and encrypt its disk; needs a signed ISO',
@@ -152,13 +149,7 @@ the CPU and booting takes minutes.`,
     summary: 'Run the network switch of a VM lab in the foreground (started by `vm up`)',
     positionals: [{ name: 'DIRECTORY' }],
     flags: {
-      network: {
-        type: 'string',
-        value: 'MODE',
-        choices: ['dhcp', 'link-local'],
-        default: 'dhcp',
-        summary: 'how machines get their addresses',
-      },
+      network: networkFlag,
     },
     examples: ['muster vm switch --network link-local /tmp/lab'],
     run: async ({ words, flags, signal }) => {

@@ -1,7 +1,7 @@
 import { nodePhases, planPhases } from '../../client/goals.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { timeoutMsOf } from '../arguments.ts'
-import { agentFlags, type Command } from '../command.ts'
+import { agentFlags, type Command, timeFlag } from '../command.ts'
 
 export const waitCommand: Command = {
   path: ['wait'],
@@ -18,12 +18,7 @@ export const waitCommand: Command = {
 Progress goes to stderr. The exit code is 3 after --timeout.`,
   positionals: [{ name: 'GOAL', suggestions: ['ready', ...planPhases, ...nodePhases] }],
   flags: {
-    timeout: {
-      type: 'string',
-      value: 'TIME',
-      default: '300',
-      summary: 'how long to wait, in seconds or as 5m',
-    },
+    timeout: timeFlag('300', 'how long to wait, in seconds or as 5m'),
     ...agentFlags,
   },
   examples: ['muster wait active', 'muster wait OverlayReady --timeout 30s', 'muster wait plan=4'],

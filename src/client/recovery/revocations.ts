@@ -1,8 +1,9 @@
 import type { RecoveryResource } from '../../api/resources.ts'
+import { tokenOf } from '../../components/keys.ts'
 import type { Revoked } from '../../core/model/access.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { Trust } from '../../core/model/trust.ts'
-import { secretDigest, tokenOf } from '../admission.ts'
+import { secretDigest } from '../admission.ts'
 import type { Session } from '../session.ts'
 import { refused } from './site.ts'
 

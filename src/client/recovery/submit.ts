@@ -1,9 +1,9 @@
 import type { RecoveryResource, SignedRequestBody } from '../../api/resources.ts'
 import type { EpochStatement, HealStatement } from '../../core/model/statement.ts'
-import { MusterError } from '../../errors/index.ts'
+import { hasCode, MusterError } from '../../errors/index.ts'
 import { submitWithTickets } from '../admission.ts'
 import { signedRequest } from '../operator.ts'
-import { hasCode, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import type { WaitOptions } from '../types.ts'
 import { refused } from './site.ts'
 

@@ -3,8 +3,8 @@ import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { hasTarget } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
-import { MusterError } from '../../errors/index.ts'
-import { hasCode, type Session } from '../session.ts'
+import { hasCode, MusterError } from '../../errors/index.ts'
+import type { Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
 
 /** How long to wait for the plan that applies a request. */

@@ -2,10 +2,10 @@ import { callRoute } from '../../api/call.ts'
 import type { RegistryImageResource, RolloutResource } from '../../api/resources.ts'
 import { pollSecondsMax, pollSecondsMin } from '../../core/model/limits.ts'
 import type { Channel } from '../../core/model/rollout.ts'
-import { MusterError, usage } from '../../errors/index.ts'
+import { hasCode, MusterError, usage } from '../../errors/index.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import { printable } from '../review.ts'
-import { hasCode, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import type { ImageRolloutOptions } from '../types.ts'
 
 /** The node retries a registry that does not answer, and waits for one that limits its rate. */

@@ -11,9 +11,7 @@ import type { Link } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { SystemReport } from '../model/rollout.ts'
 import type { SignedStatement } from '../model/statement.ts'
-import type { Wait } from '../planner/notes.ts'
-import type { AdmissionView, HeardCluster, RefusedPlan } from '../status/types.ts'
-import type { OverlayState } from '../overlay/intent.ts'
+import type { AdmissionView, NodeSituation } from '../status/types.ts'
 import type { StoredState } from '../ports.ts'
 import type { BootstrapOffer } from './bootstrap.ts'
 import type { Refusal } from './refusals.ts'
@@ -81,51 +79,35 @@ export interface ForkReport {
 export type NodeGlance = Pick<NodeView, 'chain' | 'membership'>
 
 /** A snapshot of what the node knows, for status and the API. */
-export interface NodeView {
-  readonly self: NodeId
+export interface NodeView extends NodeSituation {
   readonly networkId: Hash
-  readonly now: Instant
   readonly startedAt: Instant
   readonly chain: Chain
   readonly spec: ClusterSpec
-  readonly bootstrap: BootstrapSetting
   readonly membership: MembershipView
   /** When a member, or fresh news about it, was last heard. */
   readonly lastHeard: (id: NodeId) => Instant | undefined
   readonly own: MemberRecord
-  readonly connected: readonly NodeId[]
   /** The path of each connection. */
   readonly links: ReadonlyMap<NodeId, Link>
   /** Wanted peers that seem alive and have no link, and since when. */
   readonly missingLinks: ReadonlyMap<NodeId, Instant>
   readonly consensus: ConsensusView
   readonly founding: BootstrapOffer | undefined
-  /** Why no charter can be made, or why this machine has no overlay although there is a plan. */
-  readonly clusterObstacle:
-    | { readonly reason: string; readonly message: string; readonly hint: string }
-    | undefined
-  readonly planning: readonly Wait[]
-  readonly following: readonly HeardCluster[]
   /** This node has voted for its newest plan, and knows of no other node that holds the certificate. */
   readonly isOnlyHolder: boolean
   readonly forks: readonly ForkReport[]
   /** The chains of other clusters or epochs that connected peers follow. */
   readonly rivals: readonly Chain[]
-  readonly refusedPlan: RefusedPlan | undefined
   readonly door: AdmissionView
   /** The network's secrets, in hex, the current one first. */
   readonly secrets: readonly string[]
   /** How far the system of this machine is with a rollout. */
   readonly system: SystemReport | undefined
-  readonly overlay: OverlayState | undefined
   readonly k3s: K3sDecision | undefined
   readonly k3sObservation: K3sObservation | undefined
-  /** Its state has no password of the cluster, and no step is under way that could write one. */
-  readonly isRidOfSecrets: boolean
-  readonly k3sFailure: string
   readonly statements: readonly SignedStatement[]
   readonly refusals: readonly Refusal[]
-  readonly linkUp: boolean
   /** Time until voting on a charter is enabled. */
   readonly holdMs: number
   /** Why this identity is in doubt, and what would resolve it; undefined: it is not. */

@@ -62,21 +62,38 @@ export interface HeardCluster {
   readonly missing: readonly NodeId[]
 }
 
-/** Everything that a status is built from: plain data of one moment. */
-export interface StatusInput {
+/** What a status takes unchanged from the view of a node. */
+export interface NodeSituation {
   readonly now: Instant
+  readonly self: NodeId
+  readonly bootstrap: BootstrapSetting
+  readonly linkUp: boolean
+  readonly connected: readonly NodeId[]
+  /** Why there is no next plan to propose; empty while there is one. */
+  readonly planning: readonly Wait[]
+  /** Why this node cannot bootstrap a cluster, or has no overlay although there is a plan. */
+  readonly clusterObstacle:
+    | { readonly reason: string; readonly message: string; readonly hint: string }
+    | undefined
+  readonly following: readonly HeardCluster[]
+  readonly refusedPlan: RefusedPlan | undefined
+  readonly overlay: OverlayState | undefined
+  /** The state has no cluster password, and no running step could write one. */
+  readonly isRidOfSecrets: boolean
+  /** Why the last step of running k3s failed; empty: it did not. */
+  readonly k3sFailure: string
+}
+
+/** Everything that a status is built from: plain data of one moment. */
+export interface StatusInput extends NodeSituation {
   /** Seconds since 1970, by this machine's clock. */
   readonly clock: number
-  readonly self: NodeId
   /** All members, this node included. */
   readonly view: MembershipView
-  readonly bootstrap: BootstrapSetting
   /** Whether the setting comes from the token, which takes precedence over the configuration. */
   readonly bootstrapInToken: boolean
   /** Identities ever heard of, this node included. */
   readonly identitiesSeen: number
-  readonly linkUp: boolean
-  readonly connected: readonly NodeId[]
   /** The path of each connection. */
   readonly links?: ReadonlyMap<NodeId, Link>
   /** Wanted peers that seem alive and have no link, and since when. */
@@ -107,18 +124,11 @@ export interface StatusInput {
   readonly isOnlyHolder?: boolean
   /** Nodes whose removal the operator has requested. */
   readonly ordered: readonly NodeId[]
-  /** Why there is no next plan to propose; empty while there is one. */
-  readonly planning: readonly Wait[]
   /** Those that count under the plan, pending requests among them. */
   readonly statements?: readonly SignedStatement[]
-  /** Why this node cannot bootstrap a cluster, or has no overlay although there is a plan. */
-  readonly clusterObstacle:
-    | { readonly reason: string; readonly message: string; readonly hint: string }
-    | undefined
   readonly consensus: ConsensusSummary
   /** Undefined: bootstrap does not wait, is refused (`clusterObstacle`), or is over. */
   readonly founding: BootstrapWait | undefined
-  readonly following: readonly HeardCluster[]
   /** A restarted voter: how many others have confirmed that its disk is not an old copy. */
   readonly voteCheck: { readonly have: number; readonly need: number } | undefined
   /** When discovery next searches for unknown machines; undefined: no means of discovery is in use. */
@@ -126,17 +136,11 @@ export interface StatusInput {
   readonly fork: OtherCluster | undefined
   /** Who may join. */
   readonly gater: AdmissionView
-  readonly refusedPlan: RefusedPlan | undefined
-  readonly overlay: OverlayState | undefined
   readonly k3s: K3sObservation | undefined
   /** The conditions of pods; left out: nothing checks them. */
   readonly pods?: readonly Omit<Condition, 'since'>[] | undefined
   /** The condition that the decision about k3s came with; it has a hint if k3s has halted. */
   readonly k3sCondition: K3sDecision['condition'] | undefined
-  /** The state has no cluster password, and no running step could write one. */
-  readonly isRidOfSecrets: boolean
-  /** Why the last step of running k3s failed; empty: it did not. */
-  readonly k3sFailure: string
   /** When voting on a charter is enabled; with `auto`, only if no new machine appears until then. */
   readonly settleAt: Instant | undefined
 }

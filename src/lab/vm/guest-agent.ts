@@ -5,14 +5,10 @@ import { nextBackoffMs } from '../../system/backoff.ts'
 import { closing } from '../../system/disposable.ts'
 import type { Finished } from '../run.ts'
 import { JsonSocket } from './json-socket.ts'
+import type { Answer } from './monitor.ts'
 
 // Runs commands in a machine without a network, through QEMU's guest agent (qemu-guest-agent in the machine, a virtio
 // port, and this socket). The socket serves one client at a time, so each request uses its own connection.
-
-interface Answer {
-  readonly return?: unknown
-  readonly error?: { readonly desc: string }
-}
 
 interface ExecStatus {
   readonly exited: boolean

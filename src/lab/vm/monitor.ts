@@ -2,7 +2,7 @@ import { messageOf, MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { JsonSocket } from './json-socket.ts'
 
-interface Answer {
+export interface Answer {
   readonly return?: unknown
   readonly error?: { readonly desc: string }
 }

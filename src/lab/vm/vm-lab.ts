@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
 import { faultsBetween, mergeFaults, type Partition } from '../network-faults.ts'
-import type { GoalReport } from '../observe.ts'
+import type { AwaitOptions, GoalReport } from '../observe.ts'
 import type { Finished } from '../run.ts'
 import { endVms } from './down.ts'
 import { guestExec, type GuestExecOptions } from './guest-agent.ts'
@@ -25,13 +25,6 @@ import {
 import { StatusMemory } from './status-memory.ts'
 import { captureAt, setSwitchFaults } from './switch-service.ts'
 import { addMachine, type OtherIso, startVms, startMachine, vmDefaults, type VmOptions } from './up.ts'
-
-export interface VmAwaitOptions {
-  readonly timeoutMs?: number
-  readonly signal?: AbortSignal
-  /** Called each time the machines have been observed. */
-  readonly onPoll?: (machines: readonly MachineObservation[], elapsedMs: number) => void
-}
 
 /** Result of waiting for a goal. */
 export interface VmAwaited extends GoalReport {
@@ -86,7 +79,7 @@ export class VmLab {
   }
 
   /** Waits until every machine has reached the goal, the goal is impossible, or the time is over: see `reached`. */
-  async await(goal: VmGoal, options: VmAwaitOptions = {}): Promise<VmAwaited> {
+  async await(goal: VmGoal, options: AwaitOptions<MachineObservation> = {}): Promise<VmAwaited> {
     const startedAt = performance.now()
     const memory = new StatusMemory()
     for (;;) {

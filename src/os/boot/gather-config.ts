@@ -71,7 +71,7 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
     const all = failure === undefined ? notes : [...notes, failure]
     return { ...found, config: first.config, diagnostics: first.diagnostics, notes: all }
   }
-  const kept = hasDisk(mode) ? readGood(machine.root) : undefined
+  const kept = hasDisk(mode) ? jsonAt<readonly GatheredSource[]>(machine.root, goodPath) : undefined
   const reading = kept === undefined ? undefined : readConfig(kept, 'machine')
   if (kept !== undefined && reading?.config !== undefined) {
     const note = 'the configuration has errors: using the one from the last good boot'
@@ -312,8 +312,4 @@ function keepGood(root: string, sources: readonly GatheredSource[]): string | un
   } catch (error) {
     return `cannot save it as the last good configuration: ${errorText(error)}`
   }
-}
-
-function readGood(root: string): readonly GatheredSource[] | undefined {
-  return jsonAt(root, goodPath)
 }

@@ -10,10 +10,11 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, expect, it } from 'vitest'
-import { putObject, type S3Target } from '../../../src/adapters/backups/s3.ts'
+import { putObject } from '../../../src/adapters/backups/s3.ts'
 import { newNetwork } from '../../../src/client/operator.ts'
 import { readConfig } from '../../../src/config/index.ts'
 import { withoutSecrets } from '../../../src/config/secrets.ts'
+import type { S3Target } from '../../../src/core/ports.ts'
 
 const credentials = { accessKeyId: 'AKIAEXAMPLE', secretAccessKey: 'very/secret+key' }
 const objects = new Map<string, Buffer>()

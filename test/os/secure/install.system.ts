@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { tokenPrimitives } from '../../../src/adapters/crypto.ts'
-import { readToken } from '../../../src/agent/token-config.ts'
+import { tokenOf } from '../../../src/components/keys.ts'
 import { formatToken } from '../../../src/core/token/text.ts'
 import type { SecureBootKeys } from '../../../src/os/image/secure-boot-keys.ts'
 import { type InstallRequest, runInstall } from '../../../src/os/install/commands.ts'
@@ -253,7 +253,7 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     expect(() => encryptionOwner({ token: undefined })).toThrow(
       'must be in the configuration that is installed',
     )
-    const token = formatToken({ ...readToken(site.token), operatorKey: 'none' }, tokenPrimitives, 'muster1')
+    const token = formatToken({ ...tokenOf(site.token), operatorKey: 'none' }, tokenPrimitives, 'muster1')
     expect(() => encryptionOwner({ token })).toThrow('names no operator key')
     const { options } = readInstallOptions({ encrypt: 'tpm' })
     const init = { options } as Parameters<typeof installOnPath>[2]

@@ -260,7 +260,7 @@ export interface CutReport {
 }
 
 /** The kinds of loss that are tried at an operation. A sample has one, and the next one at the next operation. */
-export function lossesAt(operation: number): typeof losses {
+export function lossesAt(operation: number): readonly WriteLoss[] {
   return sample(losses, losses.length, operation)
 }
 
