@@ -1,6 +1,6 @@
 import type { Admission } from '../../../src/core/model/access.ts'
-import { hex } from '../../../src/core/token/primitives.ts'
-import { tokenIn } from '../../../src/site-config/later-token.ts'
+import { hex } from '../../../src/core/model/bytes.ts'
+import { tokenIn } from '../../../src/os/site-config/later-token.ts'
 import { demand, fresh, minus, plus } from '../beliefs.ts'
 import type { Command, Owner } from '../owner.ts'
 import { sleep } from '../sandbox/time.ts'
