@@ -34,7 +34,7 @@ export const accessCommands: readonly Command[] = [
     aliases: [['admit']],
     subject: 'agent',
     summary: 'Admit pending nodes to the cluster',
-    description: `MACHINE is the fingerprint that the machine's console shows, its hostname, or its node id. \`muster access\` lists the
+    description: `NODE is the fingerprint that the machine's console shows, its hostname, or its node id. \`muster access\` lists the
 pending nodes. Check the fingerprint: anyone who has the token can choose any hostname.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,

@@ -55,8 +55,8 @@ rollout needs your attention, and 3 after --timeout.`,
     aliases: [['upgrade', 'resume']],
     subject: 'agent',
     summary: 'Resume a paused or halted rollout',
-    description: `A node that failed retries, unless you exclude it with --without. The other flags change the rollout strategy; settings
-that you do not give keep their values.`,
+    description: `A node does not retry a release that it has rolled back: exclude it with --without. The other flags change the rollout
+strategy; settings that you do not give keep their values.`,
     flags: { ...strategyFlags, ...requestFlags },
     examples: [
       'muster rollout resume --operator-key muster-operator.key',

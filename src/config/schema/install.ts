@@ -62,7 +62,7 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     data_disks: dataDisksSchema,
     reboot: flag('Reboot after installing.', true),
     poweroff: flag('Power off after installing.'),
-    source: text('Image to install: `dir:…` or `file:…`. Default: the image on the install media.'),
+    source: text('Image to install: `dir:…`, `file:…` or `oci:…`. Default: the image on the install media.'),
     firmware: text('Only `efi` is supported.'),
     'part-table': text('Only `gpt` is supported.'),
     partitions: z
