@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { shownSystem } from '../../../core/model/rollout.ts'
 import { errorText } from '../../../errors/index.ts'
+import { within } from '../../../system/time.ts'
 import { version } from '../../../version.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { Scrubber } from '../site/scrub.ts'
@@ -8,6 +9,9 @@ import { secretsOf } from '../site/secrets.ts'
 import { Journal } from './journal.ts'
 import { Recorder } from './recorder.ts'
 import { machineBoot, startEvents } from './start-events.ts'
+
+/** How long a stop waits for a disk that does not respond. */
+const flushMs = 1_000
 
 export interface EventsFeature extends Feature {
   readonly journal: Journal
@@ -52,7 +56,7 @@ export async function eventsFeature(context: Context): Promise<EventsFeature> {
   const stop = (isClean: boolean): Promise<void> => {
     if (isClean) record(() => recorder.record({ code: 'AgentStopped', text: 'stopped its agent.' }))
     isRunning = false
-    return journal.flush()
+    return within(time, flushMs, journal.flush())
   }
   return { journal, counts: recorder.counts, secrets, scrub, record, start, stop }
 }

@@ -29,7 +29,13 @@ export function statusFeature(
   let latest: NodeStatus | undefined
   // Also without a request, so that it is known when a condition has changed.
   const observe = (): NextPass => {
-    const current = (latest = status())
+    try {
+      latest = status()
+    } catch (error) {
+      // Nothing could show this failure, so the agent ends, and its supervisor starts it again.
+      return context.restart(error as Error)
+    }
+    const current = latest
     events.record((recorder) => recorder.observe(current))
     agent.showUnreached()
     return { afterMs: 1_000 * Math.max(1, Math.ceil(view().membership.members.length / nodesPerSecond)) }
