@@ -33,7 +33,7 @@ export function statusFeature(
       latest = status()
     } catch (error) {
       // Nothing could show this failure, so the agent ends, and its supervisor starts it again.
-      return context.restart(error as Error)
+      return context.restart(error)
     }
     const current = latest
     events.record((recorder) => recorder.observe(current))
