@@ -263,8 +263,8 @@ export class Systems {
     this.#runCheck(process)
     this.#report(machine, process, state)
     const isBusy = state === 'getting' || state === 'trial' || process.turn !== null || intent.check !== null
-    // The core may have answered the report at once.
-    process.isStepping = isBusy || intent !== process.intent
+    // The core may have answered the report at once, even with another release.
+    process.isStepping = isBusy || intent !== this.#processes.get(machine.index)?.intent
     if (process.isStepping) again()
   }
 
