@@ -1,3 +1,4 @@
+import { seeded } from './generate.ts'
 import type { keySections, OperationName } from './operations/names.ts'
 import type { Sequence, Step } from './sequence.ts'
 
@@ -121,4 +122,5 @@ export const cases: readonly Sequence[] = [
       'An operator key is stolen',
     ),
   ),
+  { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
 ]

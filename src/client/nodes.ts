@@ -12,10 +12,7 @@ import { warnOfStranding } from './volumes.ts'
 export async function remove(session: Session, name: string): Promise<RemoveResult> {
   const current = await session.call('GET /v1/spec')
   requireOperator(current)
-  const { items, now } = await session.call('GET /v1/members')
-  // Names in the plan are unique; hostnames need not be.
-  const dead = items.find((item) => item.name === name) ?? findNode(name, items)
-  if (dead === undefined) throw unknownNode(name)
+  const { dead, now } = await findDead(session, name, current.spec.timers.antiEntropyIntervalMs)
   await warnOfStranding(session, [dead.name])
   await reviewNodes(session, 'remove', [namedNode(name, dead.nodeId)])
   const { message } = await session.submit(await removeRequest(await session.key(), current, dead))
@@ -27,6 +24,29 @@ export async function remove(session: Session, name: string): Promise<RemoveResu
     silentMs: dead.lastHeard === null ? undefined : now - dead.lastHeard,
     deadAfterMs: current.spec.timers.deadAfterMs,
   }
+}
+
+/** A request names the node's last incarnation. A node that has just joined or started first learns that from its peers. */
+async function findDead(
+  session: Session,
+  name: string,
+  syncMs: number,
+): Promise<{ dead: MemberItem; now: number }> {
+  const read = async (): Promise<{ dead: MemberItem; now: number; hasPeers: boolean }> => {
+    const { items, now } = await session.call('GET /v1/members')
+    // Names in the plan are unique; hostnames need not be.
+    const dead = items.find((item) => item.name === name) ?? findNode(name, items)
+    if (dead === undefined) throw unknownNode(name)
+    return { dead, now, hasPeers: items.filter(({ liveness }) => liveness === 'alive').length > 1 }
+  }
+  const first = await read()
+  if (first.dead.liveness !== 'unknown' || !first.hasPeers) return first
+  session.emit({
+    type: 'waiting',
+    message: `waiting for what the other nodes know of ${name}`,
+    status: undefined,
+  })
+  return session.poll(read, ({ dead }) => !['unknown', 'suspect'].includes(dead.liveness), 2 * syncMs)
 }
 
 export async function keepIdentity(session: Session): Promise<string> {

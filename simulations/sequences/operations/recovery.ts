@@ -187,13 +187,13 @@ export const recovery = {
     await owner.must(`recover --lost ${idsOf(others).join()} ${owner.signed} ${unattended}`, lone)
     // After `dead_after`, the others have data of their own, and no longer yield.
     await sleep(12_000)
+    // A side without a quorum can neither be kept nor revoke anything.
+    const { conditions } = await server.get('GET /v1/status')
+    const isStuck = conditions.some(({ type, status }) => type === 'VotersQuorum' && status === 'false')
     const [kept, dropped] =
-      owner.choose('keeps', ['lone', 'others']) === 'lone' ? [lone, server] : [server, lone]
-    const change = await revoke(
-      owner,
-      owner.choose('side', ['kept', 'dropped']) === 'kept' ? kept : dropped,
-      revoked,
-    )
+      owner.choose('keeps', ['lone', 'others']) === 'lone' || isStuck ? [lone, server] : [server, lone]
+    const side = owner.choose('side', ['kept', 'dropped']) === 'kept' || isStuck ? kept : dropped
+    const change = await revoke(owner, side, revoked)
     site.tell(`${lone.name} is connected again`)
     site.lan.isolate(undefined)
     await site.quietFor(5_000)
