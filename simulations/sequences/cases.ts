@@ -123,4 +123,5 @@ export const cases: readonly Sequence[] = [
     ),
   ),
   { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
+  { ...seeded(52_901_122), name: '--case backup-of-a-server-from-a-network-boot' },
 ]

@@ -52,3 +52,12 @@ export function configForNewMachine(text: string, { token, voucher, isJoining }:
     remove(`install.${key}`)
   return isChanged ? document.toString({ lineWidth: 0 }) : text
 }
+
+/** Such a file for a new site, whose machines have no cluster to wait for. */
+export function withoutJoinDelay(text: string): string {
+  const document = parseDocument(text, { schema: 'failsafe' })
+  const bootstrap = document.getIn(['muster', 'bootstrap'])
+  if (!isMap(bootstrap) || bootstrap.get('delay') !== joinDelay) return text
+  document.deleteIn(['muster', 'bootstrap', ...(bootstrap.items.length > 1 ? ['delay'] : [])])
+  return document.toString({ lineWidth: 0 })
+}

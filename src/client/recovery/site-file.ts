@@ -1,6 +1,6 @@
 import { newSecret, tokenPrimitives } from '../../components/keys.ts'
 import { foreignVoucherTerms, newVoucher } from '../../components/vouchers.ts'
-import { readConfig } from '../../config/index.ts'
+import { readConfig, withoutJoinDelay } from '../../config/index.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { accessOf } from '../../core/model/access.ts'
 import { keysOf, rotated } from '../../core/token/key-schedule.ts'
@@ -27,7 +27,11 @@ export async function backupConfig(
   const access = accessOf(plan.body)
   const file = await session.key()
   const key = await file.open([(await readOperatorKey(file.path)).publicKey])
-  return forNewSite(siteConfig, { access, key, machines, isExposed: backupKey !== undefined }, session)
+  return forNewSite(
+    withoutJoinDelay(siteConfig),
+    { access, key, machines, isExposed: backupKey !== undefined },
+    session,
+  )
 }
 
 interface NewSite {
