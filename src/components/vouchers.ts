@@ -29,18 +29,21 @@ export function newVoucher({ networkId, machines, until, operator }: VoucherTerm
   return formatVoucher({ ...claim, seed, signature }, tokenPrimitives)
 }
 
-/** The terms of a voucher that another key has signed; undefined if this one has, or if it is none. */
-export function foreignVoucherTerms(
+/** Terms in place of a voucher of another key, or for too few machines; undefined if it will do, or is none. */
+export function renewedTerms(
   text: string,
   networkId: Hash,
   operator: string,
+  expected: number,
 ): VoucherTerms | undefined {
   const parsed = parseVoucher(text, tokenPrimitives)
   if (typeof parsed === 'string') return undefined
   const claim = voucherClaim(networkId, { ...parsed, key: operatorKeyFromSeed(parsed.seed).publicKey })
   // Ed25519 is deterministic.
-  if (Buffer.compare(signRequest(operator, claim).signature, parsed.signature) === 0) return undefined
-  return { networkId, operator, machines: parsed.machines, until: new Date(parsed.until * 1_000) }
+  const isOwn = Buffer.compare(signRequest(operator, claim).signature, parsed.signature) === 0
+  const machines = Math.max(parsed.machines, expected)
+  if (isOwn && machines === parsed.machines) return undefined
+  return { networkId, operator, machines, until: new Date(parsed.until * 1_000) }
 }
 
 /** The join ticket that a node derives from its voucher, valid for this node only. Throws ERR_VOUCHER. */

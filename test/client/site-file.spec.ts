@@ -49,6 +49,10 @@ it('replaces a token that spans several lines', () => {
   expect(withValue(folded, token, 'new')).toBe(text.replace(token, '"new"'))
 })
 
+it('enlarges a voucher that is too small for the machines', () => {
+  expect(printed({ machines: 4 }).file).not.toContain(voucher)
+})
+
 it('expects the machines that are at hand', () => {
   expect(printed({ machines: 1 }).token).toEqual({ ...first, bootstrap: { mode: 'expect', expect: 1 } })
 })

@@ -1,5 +1,5 @@
 import { newSecret, tokenPrimitives } from '../../components/keys.ts'
-import { foreignVoucherTerms, newVoucher } from '../../components/vouchers.ts'
+import { newVoucher, renewedTerms } from '../../components/vouchers.ts'
 import { readConfig, withoutJoinDelay } from '../../config/index.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { accessOf } from '../../core/model/access.ts'
@@ -72,11 +72,12 @@ export function forNewSite(
   }
   const file = withLaterToken(text, formatToken(token, tokenPrimitives))
   const voucher = readConfig([{ path: 'site.yaml', text }], 'agent').config?.voucher ?? ''
-  const terms = foreignVoucherTerms(voucher, keysOf(token, tokenPrimitives).networkId, privateKeyText)
+  const expected = token.bootstrap !== undefined && 'expect' in token.bootstrap ? token.bootstrap.expect : 0
+  const terms = renewedTerms(voucher, keysOf(token, tokenPrimitives).networkId, privateKeyText, expected)
   if (terms === undefined) return file
   session.warn(
     'not-token-key',
-    `another key had signed the voucher. This file has one of yours, for ${terms.machines} machines until ${terms.until.toISOString().slice(0, 10)}`,
+    `the voucher was another key's, or too small. This file has a new one, for ${terms.machines} machines until ${terms.until.toISOString().slice(0, 10)}`,
   )
   return withValue(file, voucher, newVoucher(terms))
 }
