@@ -85,6 +85,8 @@ export class RemoteAgent implements RemoteSocket {
     const session = connect('http://agent', {
       createConnection: () => Duplex.from({ readable: stdout!, writable: stdin! }),
     })
+    // Otherwise Node shuts the socket down at its end, and crashes if the session is destroyed meanwhile.
+    session.socket.allowHalfOpen = true
     // Each affected request fails with its own error. The next one reconnects.
     session.on('error', () => undefined)
     session.on('close', () => {
