@@ -5,7 +5,7 @@ import type { Invocation } from './command.ts'
 
 /**
  * Runs a command that may replace the token, and prints the new one. Until the command has succeeded, a copy lies beside
- * the key: whoever repeats `muster … > new.token` empties that file first.
+ * the key: repeating `muster … > new.token` empties that file first.
  */
 export async function printingNewToken<T>(
   invocation: Invocation,

@@ -1,4 +1,4 @@
-/** What is wrong with an archive or a root. Whoever opened it turns this into an error with a code and its name. */
+/** What is wrong with an archive or a root. The caller turns this into an error with a code and its name. */
 export class DamagedInput extends Error {}
 
 /** A name from the input for an error message: on one line, and of bounded length. */
