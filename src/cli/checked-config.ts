@@ -12,16 +12,11 @@ export async function checkedConfig(
   { stdin, stderr }: Terminal,
   reader: 'machine' | 'agent' = 'machine',
 ): Promise<string> {
-  const { flagValuesRule, formatDiagnostic, readConfig } = await import('../config/index.ts')
-  const { installRule } = await import('../os/install/install-options.ts')
-  const { tokenRule } = await import('../agent/token-config.ts')
-  const { loginRule } = await import('../os/image/login-rule.ts')
-  const { machineRule } = await import('../os/image/machine-rule.ts')
+  const { formatDiagnostic } = await import('../config/index.ts')
+  const { validateConfig } = await import('../client/validate-config.ts')
   const saved = savedText(await readGivenBytes(path, stdin))
   const exposure = path === '-' ? undefined : exposureOf(path)
-  const rules =
-    reader === 'machine' ? [installRule, tokenRule, loginRule, machineRule] : [tokenRule, flagValuesRule]
-  const { diagnostics } = readConfig([{ path, ...saved, exposure }], reader, rules)
+  const { diagnostics } = validateConfig([{ path, ...saved, exposure }], reader)
   const errors = diagnostics.filter(({ severity }) => severity === 'error')
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })

@@ -38,6 +38,8 @@ export interface Diagnostic extends Position {
 export interface Report {
   error(position: Position, path: string, message: string, suggestion?: string): void
   warning(position: Position, path: string, message: string, suggestion?: string): void
+  /** An error in a new configuration, and a warning on a machine that has it already. What is read must be safe to use. */
+  refuse(position: Position, path: string, message: string, suggestion?: string): void
   /** Hides a text in all excerpts. */
   hide(secret: string): void
   /** All that was reported, in the order of files, lines and columns. */
@@ -58,8 +60,11 @@ const excerptColumnsMax = 160
 /** How much of a line is searched for secrets: one can begin in the excerpt and end after it. */
 const searchedColumnsMax = 4_096
 
+/** `new`: a person can still correct the configuration. `in-use`: a machine has it already, and must boot. */
+export type ConfigAge = 'new' | 'in-use'
+
 /** A report over these files (path to text). */
-export function createReport(texts: ReadonlyMap<string, string>): Report {
+export function createReport(texts: ReadonlyMap<string, string>, age: ConfigAge = 'new'): Report {
   const entries: Entry[] = []
   const secrets = new Set<string>()
   const lines = new Map([...texts].map(([file, text]) => [file, text.split(/\r?\n/)]))
@@ -81,6 +86,7 @@ export function createReport(texts: ReadonlyMap<string, string>): Report {
   return {
     error: add('error'),
     warning: add('warning'),
+    refuse: add(age === 'new' ? 'error' : 'warning'),
     hide: (secret) => {
       // A secret can be folded over several lines: hide each part.
       for (const part of secret.split(/\s+/)) if (part.length >= 4) secrets.add(part)

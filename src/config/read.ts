@@ -3,7 +3,7 @@ import { assemble } from './assemble.ts'
 import { withoutBundleSettings } from './bundles.ts'
 import { fromCloudInit } from './cloud-init.ts'
 import { createReport } from './diagnostics.ts'
-import type { Diagnostic, Position, Report, RuleViolation } from './diagnostics.ts'
+import type { ConfigAge, Diagnostic, Position, Report, RuleViolation } from './diagnostics.ts'
 import { warnOfExposure } from './exposure.ts'
 import { reportIssues, withoutRefused, withWrittenTexts } from './issues.ts'
 import { writtenFlags } from './k3s-args.ts'
@@ -55,8 +55,9 @@ export function readConfig(
   sources: readonly ConfigSource[],
   reader: Reader = 'agent',
   rules: readonly Rule[] = [],
+  age: ConfigAge = 'in-use',
 ): ConfigReading {
-  const report = createReport(new Map(sources.map(({ path, text }) => [path, text])))
+  const report = createReport(new Map(sources.map(({ path, text }) => [path, text])), age)
   const files = sources
     .map((source) => locate(source, report))
     .filter((root) => root !== undefined)

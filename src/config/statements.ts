@@ -9,6 +9,8 @@ export interface Statements {
   keyAt(path: readonly string[]): Position
   error(path: string, message: string, suggestion?: string): void
   warning(path: string, message: string, suggestion?: string): void
+  /** See `Report.refuse`. */
+  refuse(path: string, message: string, suggestion?: string): void
   /** `file:line` of a dotted key, for messages about two places. */
   place(path: string): string
 }
@@ -22,6 +24,7 @@ export function createStatements(root: LocatedMap, report: Report): Statements {
     keyAt,
     error: (path, message, suggestion) => report.error(at(path), path, message, suggestion),
     warning: (path, message, suggestion) => report.warning(keyAt(path.split('.')), path, message, suggestion),
+    refuse: (path, message, suggestion) => report.refuse(at(path), path, message, suggestion),
     place: (path) => {
       const { file, line } = keyAt(path.split('.'))
       return `${path} (${file}:${line})`

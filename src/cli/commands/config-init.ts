@@ -232,12 +232,9 @@ async function refuseFaults(
   method: InstallMethod,
   { stderr }: Invocation['terminal'],
 ): Promise<void> {
-  const { formatDiagnostic, readConfig } = await import('../../config/index.ts')
-  const { installRule } = await import('../../os/install/install-options.ts')
-  const { tokenRule } = await import('../../agent/token-config.ts')
-  const { loginRule } = await import('../../os/image/login-rule.ts')
-  const rules = method === 'iso' ? [installRule, tokenRule, loginRule] : [tokenRule]
-  const { diagnostics } = readConfig([{ path, text }], method === 'iso' ? 'machine' : 'agent', rules)
+  const { formatDiagnostic } = await import('../../config/index.ts')
+  const { validateConfig } = await import('../../client/validate-config.ts')
+  const { diagnostics } = validateConfig([{ path, text }], method === 'iso' ? 'machine' : 'agent')
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   const count = diagnostics.filter(({ severity }) => severity === 'error').length
   if (count > 0) throw new MusterError('ERR_CONFIG_INVALID', { count })

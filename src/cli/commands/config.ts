@@ -1,5 +1,5 @@
 import { apiVersion } from '../../api/resources.ts'
-import type { AgentConfig, ConfigReading, Rule } from '../../config/index.ts'
+import type { AgentConfig, ConfigReading, ConfigSource } from '../../config/index.ts'
 import { orElse } from '../../core/model/or-else.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { readGivenBytes, savedText } from '../../system/saved-text.ts'
@@ -98,20 +98,11 @@ names; \`--origin\` and \`muster config schema\` show the names to use in files.
 async function validate(invocation: Invocation): Promise<ExitCode> {
   const { terminal } = invocation
   const { formatDiagnostic } = await import('../../config/index.ts')
-  const { installRule } = await import('../../os/install/install-options.ts')
-  const { tokenFileRule, tokenRule } = await import('../../agent/token-config.ts')
-  const { loginRule } = await import('../../os/image/login-rule.ts')
-  const { machineRule } = await import('../../os/image/machine-rule.ts')
-  // Without an installation, the system has accounts of its own.
-  const accounts: Rule = (config) =>
-    loginRule(config).filter(({ path }) => path !== '' || config.machine.install !== undefined)
-  const { reading, count } = await read(invocation, [
-    installRule,
-    tokenRule,
-    tokenFileRule(rootOf(invocation)),
-    accounts,
-    machineRule,
-  ])
+  const { validateConfig } = await import('../../client/validate-config.ts')
+  const { tokenFileRule } = await import('../../agent/token-config.ts')
+  const sources = await sourcesOf(invocation)
+  const count = sources.length
+  const reading = validateConfig(sources, 'either', [tokenFileRule(rootOf(invocation))])
   const colour = terminal.stdout.isTTY === true && (terminal.environment['NO_COLOR'] ?? '') === ''
   for (const diagnostic of reading.diagnostics) {
     terminal.stdout.write(`${formatDiagnostic(diagnostic, { colour })}\n`)
@@ -123,8 +114,8 @@ async function validate(invocation: Invocation): Promise<ExitCode> {
 
 async function show(invocation: Invocation): Promise<void> {
   const { terminal, flags } = invocation
-  const { formatDiagnostic, withoutSecrets } = await import('../../config/index.ts')
-  const { reading } = await read(invocation)
+  const { formatDiagnostic, readConfig, withoutSecrets } = await import('../../config/index.ts')
+  const reading = readConfig(await sourcesOf(invocation), 'machine')
   for (const diagnostic of reading.diagnostics) {
     terminal.stderr.write(`${formatDiagnostic(diagnostic, { colour: false })}\n`)
   }
@@ -175,11 +166,7 @@ async function overruledByToken(config: AgentConfig, root: string): Promise<stri
   return orElse(() => loadToken(config, root).bootstrap && config.saidBy.bootstrap, undefined)
 }
 
-async function read(
-  invocation: Invocation,
-  rules: readonly Rule[] = [],
-): Promise<{ reading: ConfigReading; count: number }> {
-  const { readConfig } = await import('../../config/index.ts')
+async function sourcesOf(invocation: Invocation): Promise<readonly ConfigSource[]> {
   const { readConfigFiles } = await import('../../agent/config-files.ts')
   const root = rootOf(invocation)
   const stdin = invocation.words.includes('-')
@@ -197,7 +184,7 @@ async function read(
     throw new MusterError('ERR_USAGE', {
       detail: `${root}/etc/muster contains no configuration: name a file, for example site.yaml`,
     })
-  return { reading: readConfig(sources, 'machine', rules), count: sources.length }
+  return sources
 }
 
 function refuseErrors({ diagnostics }: ConfigReading): void {

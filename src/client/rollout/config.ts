@@ -1,15 +1,12 @@
-import { tokenRule } from '../../agent/token-config.ts'
 import { apiVersion, type RolloutResource } from '../../api/resources.ts'
-import { formatDiagnostic, readConfig, withoutSecrets } from '../../config/index.ts'
+import { formatDiagnostic, withoutSecrets } from '../../config/index.ts'
 import { MusterError } from '../../errors/index.ts'
-import { loginRule } from '../../os/image/login-rule.ts'
-import { machineRule } from '../../os/image/machine-rule.ts'
-import { installRule } from '../../os/install/install-options.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
 import { withLaterToken } from '../../os/site-config/later-token.ts'
 import type { Session } from '../session.ts'
 import { specChanges } from '../spec-changes.ts'
 import type { ConfigPreview, RolloutOptions, RolloutResult, StrategyOptions } from '../types.ts'
+import { validateConfig } from '../validate-config.ts'
 import { assessSiteConfig, hasRotatedToken } from './config-impact.ts'
 import { readClusterRollout, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
@@ -59,8 +56,7 @@ export async function previewConfig(
 
 /** Emits each error as a warning, and throws ERR_CONFIG_INVALID. */
 function validate(session: Session, text: string): void {
-  const rules = [installRule, tokenRule, loginRule, machineRule]
-  const { diagnostics } = readConfig([{ path: 'site.yaml', text }], 'machine', rules)
+  const { diagnostics } = validateConfig([{ path: 'site.yaml', text }])
   const errors = diagnostics.filter(({ severity }) => severity === 'error')
   for (const error of errors) session.warn('invalid-config', formatDiagnostic(error, { colour: false }))
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
