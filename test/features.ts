@@ -12,6 +12,7 @@ export const features: Readonly<Record<string, Step>> = {
   'power loss': lab('main-job', 'a power loss of all hosts changes no decision'),
   'k3s flags': lab('main-job', 'k3s takes new flags'),
   'pods, DNS and volumes': lab('application', 'bootstrap'),
+  'path MTU': lab('application', 'drops large packets'),
   'configuration rollouts': lab('application', 'config apply'),
   'image rollouts': lab('application', 'image rollout'),
   'replacement of a server': lab('application', 'replacement'),

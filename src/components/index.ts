@@ -11,6 +11,7 @@ import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
 import { createNetwork } from '../adapters/libp2p/index.ts'
 import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
+import { enableMtuProbing } from '../adapters/netlink/mtu-probing.ts'
 import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
 import { processServices } from '../adapters/service/processes.ts'
 import { systemdServices } from '../adapters/service/systemd.ts'
@@ -247,6 +248,8 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     )
     closers.push(() => overlay.stop())
     const { port: overlayPort, publicKey: overlayKey } = await overlay.start()
+    const probingWarning = enableMtuProbing()
+    if (probingWarning !== undefined) logger.warn({ reason: 'NoMtuProbing' }, probingWarning)
     const networkInit: NetworkInit = {
       identitySeed: opened.seed,
       secrets: secrets.map((secret) => Buffer.from(secret, 'hex')),

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
 import { connect, isIP, isIPv6 } from 'node:net'
-import type { AddressInfo, Socket } from 'node:net'
+import type { AddressInfo, Server, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect as connectTls } from 'node:tls'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -165,7 +165,7 @@ export interface WebSocketServerInit {
 /** Serves WebSockets over TLS, and answers every other request with 404. Rejects with the error of `listen`. */
 export async function serveWebSockets(
   init: WebSocketServerInit,
-): Promise<{ readonly port: number; stop(): Promise<void> }> {
+): Promise<{ readonly port: number; readonly listener: Server; stop(): Promise<void> }> {
   const webSockets = new WebSocketServer({ ...socketOptions, noServer: true, clientTracking: false })
   const server = createServer({ ...init.tls, noDelay: true }, (_request, response) =>
     response.writeHead(404, { connection: 'close' }).end(),
@@ -207,6 +207,7 @@ export async function serveWebSockets(
   })
   return {
     port: (server.address() as AddressInfo).port,
+    listener: server,
     stop: async () => {
       const closed = new Promise((resolve) => server.close(resolve))
       for (const socket of sockets) socket.destroy()

@@ -4,6 +4,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isPrivate, isRoutable, multiaddrHost } from '../../core/overlay/path.ts'
+import { dialFailures } from '../../core/model/paths.ts'
 import { isInside } from './link-path.ts'
 import { isUnverified, takeUnverified } from './peer-book.ts'
 import type { PeerRecord } from './peer-book.ts'
@@ -126,7 +127,7 @@ function rankOf(endpoint: string, networks: readonly string[]): number {
 }
 
 const reasons: readonly (readonly [RegExp, string])[] = [
-  [/ECONNREFUSED/, 'connection refused'],
+  [/ECONNREFUSED/, dialFailures.refused],
   [/EHOSTUNREACH/, 'no route to host'],
   [/ENETUNREACH/, 'network is unreachable'],
   [/ENOTFOUND|EAI_AGAIN/, 'the name does not resolve'],

@@ -13,6 +13,7 @@ import type {
 import type { AbstractMultiaddrConnection } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Server, Socket } from 'node:net'
+import { dialFailures } from '../../core/model/paths.ts'
 import { nonceIn } from './dial-back.ts'
 import type { NetworkLimits } from './settings.ts'
 
@@ -59,14 +60,21 @@ class LinkLocalTcp implements Transport {
       () => connecting.abort(new TimeoutError(`no connection within ${connectTimeoutMs} ms`)),
       connectTimeoutMs,
     )
+    let isConnected = false
     const bounded: ZonedDialOptions = {
       ...options,
       ...(host === undefined ? {} : { host }),
       signal: AbortSignal.any([options.signal, connecting.signal]),
-      upgrader: intercept(options.upgrader, () => clearTimeout(timer)),
+      upgrader: intercept(options.upgrader, () => {
+        isConnected = true
+        clearTimeout(timer)
+      }),
     }
     try {
       return await this.#inner.dial(address, bounded)
+    } catch (error) {
+      const hasTimedOut = (options.signal.reason as Error | undefined)?.name === 'TimeoutError'
+      throw isConnected && hasTimedOut ? new TimeoutError(dialFailures.stalled) : error
     } finally {
       clearTimeout(timer)
     }

@@ -5,6 +5,7 @@ import type { ProgramResult, RunProgram } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { LinkAddress, LinkState } from './link-plan.ts'
 import { planLinkChanges, queuePackets } from './link-plan.ts'
+import { type IpRoute, type IpRule, routeConflicts, type Routing } from './route-conflicts.ts'
 
 /** The output of `ip -json`, as far as we read it. In older versions any field may be missing. */
 export interface IpLink {
@@ -17,12 +18,6 @@ export interface IpLink {
     readonly prefixlen?: number
     readonly scope?: string
   }[]
-}
-
-interface IpRoute {
-  readonly dst?: string
-  readonly gateway?: string
-  readonly dev?: string
 }
 
 /** The bridge of this machine's own pods, as flannel has it made. */
@@ -43,7 +38,8 @@ class IpLinks implements Links {
   async configure(intent: LinkIntent): Promise<LinkReport> {
     const changes: string[] = []
     const problems = new Set<string>()
-    const routes = await this.#routes(intent.device)
+    const [ipv4, ipv6] = [await this.#routing(intent.device, '-4'), await this.#routing(intent.device, '-6')]
+    const routes = [...ipv4.routes, ...ipv6.routes].filter(({ table }) => table === undefined)
     const state = await this.#inspect(intent.device, routes)
     for (const change of planLinkChanges(state, intent)) {
       const result = await this.#run(['ip', ...change.arguments])
@@ -52,7 +48,11 @@ class IpLinks implements Links {
         problems.add(`IPv6 is disabled on ${intent.device}, so ${intent.address6} cannot be assigned`)
       else throw failure(intent.device, result)
     }
-    return { changes, problems: [...problems], networks: networksBehind(routes, intent.device) }
+    const conflicts = [
+      ...routeConflicts(ipv4, intent, intent.address4),
+      ...routeConflicts(ipv6, intent, intent.address6),
+    ]
+    return { changes, conflicts, problems: [...problems], networks: networksBehind(routes, intent.device) }
   }
 
   isConfigured(intent: LinkIntent): boolean {
@@ -67,12 +67,11 @@ class IpLinks implements Links {
     )
   }
 
-  async #routes(device: string): Promise<readonly IpRoute[]> {
-    const [ipv4, ipv6] = [
-      await this.#query<IpRoute>(device, ['-4', 'route']),
-      await this.#query<IpRoute>(device, ['-6', 'route']),
-    ]
-    return [...ipv4, ...ipv6]
+  async #routing(device: string, family: '-4' | '-6'): Promise<Routing> {
+    const routes = await this.#query<IpRoute>(device, [family, 'route', 'show', 'table', 'all'])
+    // A kernel without policy routing has no rules.
+    const rules = await this.#query<IpRule>(device, [family, 'rule']).catch(() => [])
+    return { routes, rules }
   }
 
   async #inspect(device: string, routes: readonly IpRoute[]): Promise<LinkState> {

@@ -1,4 +1,5 @@
 import type { Instant, NodeId } from '../../core/model/ids.ts'
+import { Fragments } from '../../core/overlay/fragments.ts'
 import type { FrameKind } from '../../core/overlay/frame.ts'
 import { frameKinds, frameOverheadBytes } from '../../core/overlay/frame.ts'
 import type { Greeting } from '../../core/overlay/greeting.ts'
@@ -7,7 +8,7 @@ import type { OverlayIntent, OverlayPeerState } from '../../core/overlay/intent.
 import { offloadHeaderBytes } from '../../core/overlay/offload.ts'
 import { overlayMtuMin } from '../../core/overlay/mtu.ts'
 import { PacketCutter } from '../../core/overlay/packet-cutter.ts'
-import { PathWidth } from '../../core/overlay/path-width.ts'
+import { PathWidth, widthMin } from '../../core/overlay/path-width.ts'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import type { Route, Sending } from '../../core/overlay/peer-path.ts'
 import { isDetour } from '../../core/overlay/peer-path.ts'
@@ -57,8 +58,7 @@ interface Peer {
   /** Its capabilities; undefined until it has sent a greeting, which older versions never do. */
   greeting: Greeting | undefined
   askedAt: Instant
-  /** When it last answered a greeting of any size. */
-  answeredAt: Instant
+  readonly fragments: Fragments
   /** The width of the path that was last used, whose proof this is. */
   width: PathWidth
   widthOf: object | undefined
@@ -85,7 +85,7 @@ interface Plane {
 export type PathSettings = Pick<PathFinderComponents, 'agreement' | 'relayKey' | 'dialer' | 'bytesPerSecond'>
 
 const nothing = nativeBytes(0)
-/** Room for a greeting as large as the largest packet of any ordinary network. */
+/** Room for a greeting or a fragment as large as the largest packet of any ordinary network. */
 const hello = nativeBytes(16_384)
 
 /**
@@ -193,7 +193,7 @@ export class Forwarder {
       const path = this.#plane?.paths.pathOf(way, now)
       const drops = { ...counters.drops }
       const droppedPackets = Object.values(drops).reduce((sum, count) => sum + count, 0)
-      const limit = this.#limitTo(peer, way.path.route(now))
+      const limit = Math.min(this.#limitTo(peer, way.path.route(now)), peer.width.limit)
       const mtu = Number.isFinite(limit) ? limit : 0
       return { id, ...counters, isSilent, ...(path && { path }), mtu, droppedPackets, drops }
     })
@@ -236,16 +236,15 @@ export class Forwarder {
         if (peer.widthOf !== undefined) peer.width = new PathWidth()
         peer.widthOf = proof
       }
-      const probes = peer.width.questions(now, peer.answeredAt)
-      if (hasMtuChanged || probes > 0) this.#greet(peer, 0)
-      for (let count = 0; count < probes; count++) this.#greet(peer, 0, this.#probeBytes(peer))
+      const probes = peer.width.probes(this.#probeBytes(peer), now)
+      if (hasMtuChanged || probes.length > 0) this.#greet(peer, 0)
+      for (const size of probes) this.#greet(peer, 0, size)
     }
     this.#flush()
   }
 
-  /** The largest packet that a peer can be sent. */
-  #limitTo({ greeting, width }: Peer, route: Route<Carrier> | undefined): number {
-    if (width.isNarrow) return overlayMtuMin
+  /** The largest packet that the peer's device and a relay take. */
+  #limitTo({ greeting }: Peer, route: Route<Carrier> | undefined): number {
     // 0: its device is not made yet.
     const limit = greeting === undefined || greeting.mtu === 0 ? Infinity : greeting.mtu
     const narrowerBy = route !== undefined && isDetour(route) ? route.narrowerBy : 0
@@ -299,20 +298,35 @@ export class Forwarder {
       this.#drop('no-path', verdict.peer)
       return
     }
-    const limit = this.#limitTo(peer, path)
-    if (cutter.largest > overlayMtuMin) peer.width.used(now)
-    if (cutter.largest > limit) {
-      this.#drop('too-large', verdict.peer)
-      this.#answerTooBig(input, size, limit)
-      return
+    const deviceLimit = this.#limitTo(peer, path)
+    const limit = Math.min(deviceLimit, peer.width.limit)
+    const { largest } = cutter
+    if (largest > widthMin) peer.width.used(now)
+    const isTooLarge = largest > limit
+    if (isTooLarge) {
+      const isIpv6 = input.bytes[offloadHeaderBytes]! >>> 4 === 6
+      const wanted = isIpv6 ? Math.max(limit, overlayMtuMin) : limit
+      if (largest > wanted) this.#answerTooBig(input, size, wanted)
+      if (largest > deviceLimit || peer.greeting?.takesFragments !== true)
+        return this.#drop('too-large', verdict.peer)
     }
-    while (cutter.next(peer.greeting?.takesPartial === true)) {
+    while (cutter.next(!isTooLarge && peer.greeting?.takesPartial === true)) {
       const kind = cutter.isPartial ? frameKinds.partialPacket : frameKinds.packet
-      if (this.#send(peer.way, kind, input, cutter.at, cutter.size, path)) {
+      const isSent =
+        cutter.size > limit
+          ? this.#sendFragments(peer, input.bytes.subarray(cutter.at, cutter.at + cutter.size), path)
+          : this.#send(peer.way, kind, input, cutter.at, cutter.size, path)
+      if (isSent) {
         peer.counters.sentPackets++
         peer.counters.sentBytes += cutter.size
       } else this.#drop('no-path', verdict.peer)
     }
+  }
+
+  #sendFragments({ way, width, fragments }: Peer, packet: Uint8Array, to: Route<Carrier>): boolean {
+    for (const size of fragments.split(packet, width.limit, hello.bytes))
+      if (!this.#send(way, frameKinds.fragment, hello, 0, size, to)) return false
+    return true
   }
 
   /** Tells the sender of a packet, on this machine, to make smaller ones. */
@@ -387,13 +401,28 @@ export class Forwarder {
     }
     if (isDue || probe) this.#plane?.paths.step(way, now)
     if (opened.frame === frameKinds.greeting || opened.frame === frameKinds.probe) return
-    if (opened.size === 0) return
-    const verdict = this.#routes.incoming(id, tray.bytes, to, opened.size)
+    if (opened.frame === frameKinds.fragment)
+      this.#onFragment(peer, tray.bytes.subarray(to, to + opened.size))
+    else if (opened.size > 0) this.#deliver(peer, to, opened.size, opened.frame === frameKinds.partialPacket)
+  }
+
+  #onFragment(peer: Peer, fragment: Uint8Array): void {
+    const packet = peer.fragments.add(fragment)
+    if (packet === 'incomplete') return
+    if (packet === 'malformed') return this.#drop('malformed', peer.way.id)
+    const to = this.tun?.room(packet.length) ?? 0
+    this.tun?.tray.bytes.set(packet, to)
+    this.#deliver(peer, to, packet.length, false)
+  }
+
+  /** Gives the packet in the device's tray to the kernel, if this peer may send it. */
+  #deliver({ way: { id }, counters }: Peer, at: number, size: number, isPartial: boolean): void {
+    if (this.tun === undefined) return this.#drop('link', id)
+    const verdict = this.#routes.incoming(id, this.tun.tray.bytes, at, size)
     if (verdict.kind === 'drop') this.#drop(verdict.reason, id)
-    else if (this.tun === undefined) this.#drop('link', id)
-    else if (this.tun.write(opened.size, opened.frame === frameKinds.partialPacket)) {
-      peer.counters.receivedPackets++
-      peer.counters.receivedBytes += opened.size
+    else if (this.tun.write(size, isPartial)) {
+      counters.receivedPackets++
+      counters.receivedBytes += size
     } else this.#drop('malformed', id)
   }
 
@@ -402,8 +431,7 @@ export class Forwarder {
     peer.greeting = greeting
     peer.way.path.greeted(greeting.answersPings)
     if (!greeting.isAnswer) return this.#greet(peer, size, greetingBytes, from)
-    peer.answeredAt = this.#clock.now()
-    if (greeting.heardBytes >= this.#probeBytes(peer)) peer.width.proved(peer.answeredAt)
+    peer.width.answered(greeting.heardBytes, this.#probeBytes(peer), this.#clock.now())
   }
 
   /**
@@ -416,7 +444,14 @@ export class Forwarder {
     if (route === undefined) return
     const takesPartial = this.tun?.canOffload === true
     const mtu = this.#components.mtu()
-    const greeting = { isAnswer: heardBytes > 0, takesPartial, answersPings: true, mtu, heardBytes }
+    const greeting = {
+      isAnswer: heardBytes > 0,
+      takesPartial,
+      answersPings: true,
+      takesFragments: true,
+      mtu,
+      heardBytes,
+    }
     writeGreeting(hello.bytes, greeting, 0, size)
     this.#send(way, frameKinds.greeting, hello, 0, size, route)
   }
@@ -450,7 +485,7 @@ function peerOf(way: PeerRoute, previous: Peer | undefined): Peer {
     way,
     greeting: undefined,
     askedAt: Number.NEGATIVE_INFINITY,
-    answeredAt: Number.NEGATIVE_INFINITY,
+    fragments: new Fragments(),
     width: new PathWidth(),
     widthOf: undefined,
     counters: previous?.counters ?? none,

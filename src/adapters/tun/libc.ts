@@ -1,4 +1,5 @@
 import koffi from 'koffi'
+import { nativeBytes } from './native-bytes.ts'
 
 /** System calls, in the terms of their manual pages. Pointers are numbers; see `nativeBytes`. */
 interface Libc {
@@ -76,4 +77,11 @@ export function errnoName(errno: number): string {
 /** Whether a call that failed would only have had to wait. */
 export function isRetry(errno: number): boolean {
   return errno === koffi.os.errno['EAGAIN'] || errno === koffi.os.errno['EINTR']
+}
+
+/** Sets a socket option that is an integer. False if the kernel refuses. */
+export function setOption(descriptor: number, level: number, name: number, value: number): boolean {
+  const memory = nativeBytes(4)
+  memory.bytes.writeInt32LE(value)
+  return libc().setsockopt(descriptor, level, name, memory.address, 4) === 0
 }

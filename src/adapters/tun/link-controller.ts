@@ -1,12 +1,12 @@
 import { overlayDeviceName } from '../../core/k3s/files.ts'
 import type { Instant } from '../../core/model/ids.ts'
 import type { OverlayIntent } from '../../core/overlay/intent.ts'
-import type { LinkIntent, Links, NetworkBehind } from '../../core/overlay/links.ts'
+import type { LinkIntent, Links, NetworkBehind, RouteConflict } from '../../core/overlay/links.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 
 /** Time between two quick checks that the link still has its addresses. Each is one system call. */
 export const watchIntervalMs = 2_000
-/** Time between two full checks (routes, MTU), which run `ip` up to four times. */
+/** Time between two full checks (routes, MTU), which run `ip` up to seven times. */
 const fullCheckIntervalMs = 30_000
 
 /** Something that an operator may want to know. */
@@ -69,6 +69,7 @@ export class LinkController {
   /** What the device was given last. */
   #mtu = 0
   #problems: readonly string[] = []
+  #conflicts: readonly RouteConflict[] = []
   #fullCheckAt: Instant = 0
   /** Resolves after the last change to the link. Changes are applied in the order in which they were requested. */
   #work: Promise<void> = Promise.resolve()
@@ -94,6 +95,10 @@ export class LinkController {
 
   get mtu(): number {
     return this.#mtu
+  }
+
+  get conflicts(): readonly RouteConflict[] {
+    return this.#conflicts
   }
 
   /** Waits for an intent. */
@@ -153,9 +158,15 @@ export class LinkController {
       // The first endpoint of a peer is the one that is known to work.
       const hosts = intent.peers.flatMap(({ endpoints }) => endpoints.slice(0, 1).map(({ host }) => host))
       const mtu = Math.max((await this.#init.mtu?.(hosts)) ?? intent.mtu, intent.mtuMin)
-      const { changes, problems, networks } = await this.#components.links.configure({ ...intent, mtu })
+      const {
+        changes,
+        problems,
+        networks,
+        conflicts = [],
+      } = await this.#components.links.configure({ ...intent, mtu })
       this.#components.onNetworks(networks)
       this.#mtu = mtu
+      this.#conflicts = conflicts
       const hasChanged = problems.join() !== this.#problems.join()
       this.#problems = problems
       this.#up = true

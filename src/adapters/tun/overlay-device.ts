@@ -208,6 +208,7 @@ class TunOverlay implements UserspaceOverlay {
       detail: [this.#link.detail, ...this.#forwarder.slowdowns].filter((text) => text !== '').join('; '),
       peers: this.#forwarder.peers(),
       drops: this.#forwarder.unattributedDrops(),
+      conflicts: this.#link.conflicts,
       ...(this.#paths && { reach: this.#paths.reach() }),
     }
   }

@@ -2,7 +2,7 @@ import { closeSync } from 'node:fs'
 import koffi from 'koffi'
 import type { UdpEndpoint } from '../../core/overlay/path.ts'
 import { MusterError } from '../../errors/index.ts'
-import { errnoName, isRetry, lastError, libc } from './libc.ts'
+import { errnoName, isRetry, lastError, libc, setOption } from './libc.ts'
 import { MessageHeader } from './message.ts'
 import type { NativeBytes } from './native-bytes.ts'
 import { nativeBytes } from './native-bytes.ts'
@@ -300,10 +300,4 @@ class FamilySocket {
     }
     return this.#from
   }
-}
-
-function setOption(descriptor: number, level: number, name: number, value: number): boolean {
-  const memory = nativeBytes(4)
-  memory.bytes.writeInt32LE(value)
-  return libc().setsockopt(descriptor, level, name, memory.address, 4) === 0
 }

@@ -759,6 +759,13 @@ export const conditionCatalogue = {
       },
       {
         status: 'false',
+        reasons: ['RouteConflict'],
+        cause: "A route or routing rule, usually a VPN's, diverts packets for the overlay, pods or Services.",
+        action:
+          'Exclude these networks from the VPN. Against a routing table of its own, `ip rule add priority 100 to NETWORK lookup main` helps until the next boot.',
+      },
+      {
+        status: 'false',
         reasons: ['AddressPoolFull'],
         cause: 'The overlay prefix has too few addresses for all nodes.',
         action: 'Set a larger `addresses.ipv4` on all nodes.',

@@ -66,3 +66,6 @@ export function withUnreached(specKeys: Keys, peers: readonly NodeId[]): Keys {
 export function shownUnreached({ specKeys }: Pick<MemberRecord, 'specKeys'>): readonly string[] {
   return parseList(specKeys['unreached'])
 }
+
+/** Why a dial failed, where that shows a running machine. */
+export const dialFailures = { refused: 'connection refused', stalled: 'the handshake timed out' } as const

@@ -26,6 +26,8 @@ export const frameKinds = {
   packet: 0x01_00,
   /** A packet whose checksum is partial (offload.ts), for a peer that has said that it completes it. */
   partialPacket: 0x01_01,
+  /** A part of a packet (fragments.ts), for a peer that has said that it reassembles them. */
+  fragment: 0x01_02,
   /** What the sender can do (greeting.ts). */
   greeting: 0x02_00,
   /** Finds and proves paths (probe.ts). */
@@ -64,8 +66,8 @@ export function readFrameHeader(
 }
 
 function isFrameKind(kind: number): kind is FrameKind {
-  const { packet, partialPacket, greeting, probe } = frameKinds
-  return kind === packet || kind === partialPacket || kind === greeting || kind === probe
+  const { packet, partialPacket, fragment, greeting, probe } = frameKinds
+  return kind === packet || kind === partialPacket || kind === fragment || kind === greeting || kind === probe
 }
 
 /** A key id as the frame carries it: the first six bytes of `derived`, as a number. */

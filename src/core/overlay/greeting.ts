@@ -17,6 +17,8 @@ export interface Greeting {
   readonly takesPartial: boolean
   /** The sender knows probes. */
   readonly answersPings: boolean
+  /** The sender reassembles fragments. */
+  readonly takesFragments: boolean
   /** The largest packet that the sender's device takes. */
   readonly mtu: number
   /** Size of the greeting that this one answers. */
@@ -29,6 +31,7 @@ export const greetingBytes = 6
 const answerFlag = 1
 const partialFlag = 2
 const pingFlag = 4
+const fragmentFlag = 8
 
 /** Writes a greeting of `size` bytes at `at`. */
 export function writeGreeting(
@@ -41,7 +44,8 @@ export function writeGreeting(
   bytes[at + 1] =
     (greeting.isAnswer ? answerFlag : 0) |
     (greeting.takesPartial ? partialFlag : 0) |
-    (greeting.answersPings ? pingFlag : 0)
+    (greeting.answersPings ? pingFlag : 0) |
+    (greeting.takesFragments ? fragmentFlag : 0)
   writeNumber(bytes, at + 2, greeting.mtu)
   writeNumber(bytes, at + 4, greeting.heardBytes)
 }
@@ -58,6 +62,7 @@ export function readGreeting(
     isAnswer: (flags & answerFlag) !== 0,
     takesPartial: (flags & partialFlag) !== 0,
     answersPings: (flags & pingFlag) !== 0,
+    takesFragments: (flags & fragmentFlag) !== 0,
     mtu: readNumber(bytes, at + 2),
     heardBytes: readNumber(bytes, at + 4),
   }

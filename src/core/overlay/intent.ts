@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
-import type { LinkIntent } from './links.ts'
+import type { LinkIntent, RouteConflict } from './links.ts'
 import type { UdpEndpoint } from './path.ts'
 
 /** One other node of the overlay. */
@@ -38,6 +38,7 @@ export interface OverlayState {
   /** Packets of no peer that were dropped, for each reason. */
   readonly drops?: Readonly<Record<string, number>>
   readonly reach?: OverlayReach
+  readonly conflicts?: readonly RouteConflict[]
 }
 
 /** What is known of this node's UDP port beyond its LAN. */

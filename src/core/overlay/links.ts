@@ -22,6 +22,14 @@ export interface NetworkBehind {
   readonly gateway: string
 }
 
+/** A route or rule of this machine that takes the cluster's packets elsewhere. */
+export interface RouteConflict {
+  /** For example `the route "10.0.0.0/8 dev vpn0" in table 52 (rule 5000)`. */
+  readonly culprit: string
+  /** For example `overlay network 10.144.0.0/16`. */
+  readonly networks: readonly string[]
+}
+
 /** The result of configuring a link. */
 export interface LinkReport {
   /** Each change that was needed, in a few words; empty if the link was right. */
@@ -30,6 +38,7 @@ export interface LinkReport {
   readonly problems: readonly string[]
   /** What the kernel's routes say of the networks of pods. */
   readonly networks: readonly NetworkBehind[]
+  readonly conflicts?: readonly RouteConflict[]
 }
 
 /** Port: addresses, MTU and state of a network link that exists. */

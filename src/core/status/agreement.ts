@@ -208,6 +208,14 @@ export function addressFree(input: StatusInput): ConditionDraft {
       hint,
     )
   }
+  const conflicts = (input.overlay?.conflicts ?? []).map(
+    ({ culprit, networks }) => `Packets for the ${listed(networks, 3)} are diverted by ${culprit}.`,
+  )
+  if (conflicts.length > 0) {
+    const hint =
+      "If that is a VPN's, exclude the cluster's networks from it. Otherwise remove it: `ip rule` and `ip route show table all` list them."
+    return draft('AddressFree', 'false', 'RouteConflict', conflicts.slice(0, 3).join(' '), hint)
+  }
   const mine = input.plan?.plan.body.assignments.find((one) => one.nodeId === input.self)
   return mine === undefined
     ? draft('AddressFree', 'unknown', 'NotAssigned', 'No address is assigned yet.')

@@ -6,6 +6,7 @@ import type { NodeAssignment } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import { lockoutOf } from './lockout.ts'
+import { signOfLife } from './signs-of-life.ts'
 import type { StatusInput } from './types.ts'
 
 /** The other nodes of the plan, without banned ones: those stay in it until the voters can replace them. */
@@ -31,11 +32,25 @@ export function lostMajorityHint(input: StatusInput): string {
   const voters = input.plan?.plan.header.voters ?? []
   const left = voters.filter((id) => !input.gater.banned.includes(id))
   if (left.length < Math.min(voters.length, majorityOf(voters.length))) return bannedHint
-  return isIsolated(input) ? cutOffHint : lostHint
+  const needed = otherNodes(input).filter(
+    ({ nodeId, role }) => role === 'control-plane' || voters.includes(nodeId),
+  )
+  return runningHint(input, needed) ?? (isIsolated(input) ? cutOffHint : lostHint)
+}
+
+/** The hint if one of these nodes is unreachable although its machine runs. Removing it or recovering would do harm. */
+export function runningHint(input: StatusInput, nodes: readonly NodeAssignment[]): string | undefined {
+  const members = membersById(input.view)
+  for (const { nodeId, name } of nodes) {
+    const sign = members.get(nodeId)?.liveness === 'alive' ? undefined : signOfLife(input, nodeId)
+    if (sign !== undefined)
+      return `${name} ${sign} Do not remove or reset any node. If it is beyond repair, power it off first, then see docs/guides/recovery.md.`
+  }
+  return undefined
 }
 
 /** What to do if a majority never comes back. */
-export const recoveryHint: string =
+const recoveryHint =
   'If a majority is permanently lost, run `muster recover --key FILE` on a surviving node (docs/guides/recovery.md).'
 
 const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`

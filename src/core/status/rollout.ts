@@ -11,6 +11,7 @@ import { isChangeMade } from './etcd.ts'
 import { are, listed, namesOf } from './phrases.ts'
 import type { RolloutMachine, RolloutProgress } from './rollout-machine.ts'
 import { machineOf, targetText } from './rollout-machine.ts'
+import { signOfLife } from './signs-of-life.ts'
 import type { StatusInput } from './types.ts'
 
 // The status of a rollout, as text. Every node computes it by the same rules that grant reboot leases.
@@ -30,7 +31,7 @@ export interface RolloutSummary {
 
 type Summary = Omit<RolloutSummary, 'machines'>
 
-export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now' | 'clock'>
+export type RolloutInput = Pick<StatusInput, 'plan' | 'view' | 'planning' | 'now' | 'clock' | 'dials'>
 
 const nothing: Summary = {
   state: 'none',
@@ -56,12 +57,13 @@ export function rolloutSummary(input: RolloutInput): RolloutSummary {
     .filter((id) => !banned.includes(id))
     .map((id) => machineOf(id, rollout, input))
   if (!hasTarget(rollout)) return { ...nothing, machines }
-  const context = { rollout, machines, lacking, name: namesOf(input), what: targetText(rollout) }
+  const context = { input, rollout, machines, lacking, name: namesOf(input), what: targetText(rollout) }
   return { ...(ended(context) ?? underWay(context, next, wait)), machines }
 }
 
 /** What the sentences are made of. */
 interface RolloutContext {
+  readonly input: RolloutInput
   readonly rollout: Rollout
   readonly machines: readonly RolloutMachine[]
   readonly lacking: readonly NodeId[]
@@ -179,6 +181,8 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
       const text = `for ${listed(wait.nodes.map(name))}, which rebooted and did not come back`
       const names = wait.nodes.map(name)
       const removal = `\`muster remove ${names[0]} --key FILE\``
+      const sign = signOfLife(context.input, wait.nodes[0] ?? '')
+      if (sign !== undefined) return { reason: 'NotBack', text, isCalm: false, hint: `${names[0]} ${sign}` }
       const hint = `Check that machine's console. To continue without it, run ${resumeCommand(names)} for a worker, or ${removal} for a server.`
       return { reason: 'NotBack', text, isCalm: false, hint }
     }

@@ -13,6 +13,7 @@ import {
   namesOf,
   otherNodes,
   rebootHint,
+  runningHint,
 } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
@@ -53,6 +54,8 @@ function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): stri
     return silent.some(({ role }) => role === 'control-plane')
       ? 'Removal is requested. A server stays in the plan until another node has replaced it.'
       : 'Removal is requested: waiting for the voters to apply it.'
+  const running = runningHint(input, missed)
+  if (running !== undefined) return running
   const again = missed.flatMap((one) => {
     const successor = successorOf(input, one, silent)
     return successor === undefined

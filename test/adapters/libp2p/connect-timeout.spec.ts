@@ -15,7 +15,7 @@ const connection = {} as Connection
 const silent = (): void => undefined
 
 /** Dials with an upgrader whose handshake takes three times as long as a connection may. */
-async function dial(port: number): Promise<Connection> {
+async function dial(port: number, timeoutMs = 60_000): Promise<Connection> {
   const components = {
     logger: libp2pLogger({ debug: silent, info: silent, warn: silent }),
   } as unknown as TCPComponents
@@ -26,7 +26,7 @@ async function dial(port: number): Promise<Connection> {
   }
   const options = {
     upgrader: { upgradeOutbound } as unknown as Upgrader,
-    signal: AbortSignal.timeout(60_000),
+    signal: AbortSignal.timeout(timeoutMs),
   } as unknown as DialTransportOptions
   return linkLocalTcp({ connectTimeoutMs, firstBytesTimeoutMs: 60_000 })(components).dial(
     multiaddr(`/ip4/127.0.0.1/tcp/${port}`),
@@ -34,12 +34,15 @@ async function dial(port: number): Promise<Connection> {
   )
 }
 
-it('a slow handshake is waited for', async () => {
+it('a slow handshake is waited for, and one that stalls is named', async () => {
   const server = createServer()
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   try {
     expect(await dial((server.address() as AddressInfo).port)).toBe(connection)
+    await expect(dial((server.address() as AddressInfo).port, 2 * connectTimeoutMs)).rejects.toThrow(
+      'the handshake timed out',
+    )
   } finally {
     server.close()
   }

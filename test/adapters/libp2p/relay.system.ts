@@ -1,5 +1,6 @@
 // Proves that nodes find and reach each other through the real `muster relay`, and whom it turns away. Everything runs
 // on the loopback device of a namespace, so the nodes have no address at which they could dial each other.
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -75,6 +76,15 @@ describe.skipIf(!canNetns)('muster relay (skipped without root and network names
       expect(event.endpoint).not.toContain('127.0.0.1')
     }
     await a.status('a round trip', (_, { relays }) => (relays[0]?.rttMs ?? 0) > 0)
+    // Both ends keep their packets small enough for a tunnel.
+    const sockets = execFileSync('ss', [
+      '--net',
+      net.name,
+      '--tcp',
+      '--info',
+      'sport 443 or dport 443',
+    ]).toString()
+    expect(new Set(sockets.match(/\bmss:\d+/g))).toEqual(new Set(['mss:1208']))
     await first.kill()
     await a.event('peer-down')
     const from = a.process.lines.length

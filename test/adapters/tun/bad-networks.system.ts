@@ -76,13 +76,13 @@ describe.skipIf(!canNetns)(`the overlay over bad networks${skipReason}`, () => {
     'finds out that a path drops large packets, and has smaller ones sent',
     { timeout: 90_000 * timeFactor },
     async () => {
-      await setWeather({ largest: 1_400 })
+      await setWeather({ largest: 1_272 })
       await stream(b.address4, megabyte)
       await stream(b.address6, megabyte)
-      expect((await a.report()).state.peers[0]).toMatchObject({ mtu: 1_280 })
+      expect((await a.report()).state.peers[0]).toMatchObject({ mtu: 1_204 })
       // A packet that may be cut is, by the kernel that sends it: also the answer, as soon as the other side knows.
       await eventually('a large ping', () => a.ping(b.address4, '-s', '1392'))
-      expect(() => a.run('ping', '-c', '1', '-W', '1', '-M', 'do', '-s', '1392', b.address4)).toThrow(/1280/)
+      expect(() => a.run('ping', '-c', '1', '-W', '1', '-M', 'do', '-s', '1392', b.address4)).toThrow(/1204/)
     },
   )
 

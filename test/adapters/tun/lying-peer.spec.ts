@@ -67,7 +67,7 @@ it('greetings are read back as written, and any bytes without an error', () => {
   const number = fc.integer({ min: 0, max: 65_535 })
   const anyGreeting = fc.record({
     ...{ isAnswer: fc.boolean(), takesPartial: fc.boolean(), answersPings: fc.boolean() },
-    ...{ mtu: number, heardBytes: number },
+    ...{ takesFragments: fc.boolean(), mtu: number, heardBytes: number },
   })
   fc.assert(
     fc.property(anyGreeting, fc.integer({ min: 6, max: 100 }), (greeting, size) => {

@@ -23,7 +23,7 @@ async function turnsNarrow(a: PlayedNode, b: PlayedNode, ms: number): Promise<bo
   for (const end = Date.now() + ms; Date.now() < end;) {
     a.onPacket(ipPacket(a.asPeer().address4, b.asPeer().address4, 1_380))
     await b.reaches(a, 100)
-    isNarrow ||= a.overlay.state().peers[0]?.mtu === 1_280
+    isNarrow ||= ![0, 1_420].includes(a.overlay.state().peers[0]!.mtu)
   }
   return isNarrow
 }
@@ -40,3 +40,21 @@ it.each([
     void (datagram.length <= carriesBytes && onDatagram(datagram, ...from))
   expect(await turnsNarrow(a, b, 20_000)).toBe(isNarrow)
 })
+
+it.each([1_400, 1_272, 548])(
+  'delivers large packets of both families in datagrams of %i bytes',
+  async (carriesBytes) => {
+    const [a, b] = await pair()
+    await Promise.all([a.apply([b]), b.apply([a])])
+    const { onDatagram } = b
+    b.onDatagram = (datagram, ...from) =>
+      void (datagram.length <= carriesBytes && onDatagram(datagram, ...from))
+    await turnsNarrow(a, b, 10_000)
+    for (const family of ['address4', 'address6'] as const) {
+      const packet = ipPacket(a.asPeer()[family], b.asPeer()[family], 1_370)
+      a.onPacket(packet)
+      await vi.advanceTimersByTimeAsync(5)
+      expect(b.packets.at(-1)?.bytes).toEqual(packet)
+    }
+  },
+)

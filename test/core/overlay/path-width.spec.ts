@@ -6,48 +6,50 @@ import { PathWidth } from '../../../src/core/overlay/path-width.ts'
 import { tooBigBytesMax, writeTooBig } from '../../../src/core/overlay/too-big.ts'
 import { ipPacket } from './packets.ts'
 
-/** Looks at a path every two seconds for a while; `carries` says which questions are answered. */
-function watch(
-  width: PathWidth,
-  from: number,
-  seconds: number,
-  carries: { readonly large: boolean; readonly small: boolean },
-): { readonly questions: number; readonly narrowAfter: number | undefined } {
-  let questions = 0
-  let heardAt = from
-  let narrowAfter: number | undefined
-  for (let now = from; now < from + seconds * 1_000; now += 2_000) {
+/** Sends large packets over a path that carries so many bytes. Returns the number of probes. */
+function watch(width: PathWidth, fromSecond: number, seconds: number, carriesBytes: number): number {
+  let count = 0
+  for (let now = fromSecond * 1_000; now < (fromSecond + seconds) * 1_000; now += 2_000) {
     width.used(now)
-    const asked = width.questions(now, heardAt)
-    questions += asked
-    if (asked > 0 && carries.small) heardAt = now + 1
-    if (asked > 0 && carries.large) width.proved(now + 1)
-    if (width.isNarrow) narrowAfter ??= now - from
+    const sizes = width.probes(1_420, now)
+    count += sizes.length
+    if (sizes.length === 0) continue
+    for (const size of [6, ...sizes]) if (size <= carriesBytes) width.answered(size, 1_420, now + 1)
   }
-  return { questions, narrowAfter }
+  return count
 }
 
 describe('a path', () => {
-  it('is wide while large questions are answered, and few are asked', () => {
-    const { questions, narrowAfter } = watch(new PathWidth(), 0, 600, { large: true, small: true })
-    expect(narrowAfter).toBeUndefined()
-    expect(questions).toBeLessThanOrEqual(300)
-  })
-
-  it('is narrow within five seconds if only small ones are, and wide again when it carries large ones', () => {
+  it('has no limit while large probes are answered, and few are sent', () => {
     const width = new PathWidth()
-    expect(watch(width, 0, 300, { large: false, small: true }).narrowAfter).toBeLessThanOrEqual(5_000)
-    expect(width.isNarrow).toBe(true)
-    watch(width, 300_000, 62, { large: true, small: true })
-    expect(width.isNarrow).toBe(false)
+    expect(watch(width, 0, 600, 1_420)).toBeLessThanOrEqual(300)
+    expect(width.limit).toBe(Infinity)
   })
 
-  it('is not narrow if nothing comes at all', () => {
-    expect(watch(new PathWidth(), 0, 300, { large: false, small: false }).narrowAfter).toBeUndefined()
+  it('is measured within ten seconds whenever it shrinks, and in about a minute when it grows', () => {
+    const width = new PathWidth()
+    for (const [from, seconds, bytes] of [
+      [0, 10, 1_340],
+      [10, 10, 1_240],
+      [20, 10, 500],
+      [30, 70, 1_000],
+    ] as const) {
+      watch(width, from, seconds, bytes)
+      expect(width.limit).toBeLessThanOrEqual(bytes)
+      expect(width.limit).toBeGreaterThan(0.95 * bytes)
+    }
+    watch(width, 100, 70, 1_420)
+    expect(width.limit).toBe(Infinity)
   })
 
-  it('is asked nothing while no large packets are sent', () => {
-    expect(new PathWidth().questions(1_000_000, 1_000_000)).toBe(0)
+  it('has no limit if nothing comes at all', () => {
+    const width = new PathWidth()
+    watch(width, 0, 300, 0)
+    expect(width.limit).toBe(Infinity)
+  })
+
+  it('is not probed while no large packets are sent', () => {
+    expect(new PathWidth().probes(1_420, 1_000_000)).toEqual([])
   })
 })
 

@@ -1,6 +1,8 @@
 // Proves that the status promises and advises nothing that cannot happen: where most voters are lost, and where a removal
 // is already ordered. And that it tells what becomes of a server that etcd has removed.
 import { expect, it } from 'vitest'
+import { dialFailures } from '../../../src/core/model/paths.ts'
+import type { OverlayPeerState } from '../../../src/core/overlay/intent.ts'
 import type { StatusInput } from '../../../src/core/status/types.ts'
 import { why } from '../../../src/core/status/why.ts'
 import { node } from '../planner/site.ts'
@@ -105,4 +107,39 @@ it('a restore is not called the creation of a cluster', () => {
   const header = { ...plan.header, epoch: 1, phase: 'granted' as const }
   const restoring = { ...input, plan: { ...input.plan!, plan: { ...plan, header } } }
   expect(condition(restoring, 'ClusterActive')?.message).toContain('is restoring the k3s cluster')
+})
+
+it.each<[string, (id: string, input: StatusInput) => Partial<StatusInput>]>([
+  [
+    'but they stall',
+    (id) => ({ dials: [{ id, endpoint: '', lastError: `192.0.2.2:7946: ${dialFailures.stalled}` }] }),
+  ],
+  [
+    'refuses connections',
+    (id) => ({ dials: [{ id, endpoint: '', lastError: '192.0.2.2:7946: connection refused' }] }),
+  ],
+  [
+    'still answers on the overlay',
+    (id, { overlay }) => ({
+      overlay: { ...overlay!, peers: [{ id, path: { kind: 'lan' } } as OverlayPeerState] },
+    }),
+  ],
+])('suggests nothing destructive for a node that can be heard: %s', (text, heard) => {
+  for (const lost of [[node(2)], [node(2), node(3)]]) {
+    const site = running(3)
+    for (const id of lost) site.set(id, { liveness: 'dead' })
+    const input = inputOf(site)
+    expect(long(input)).toMatch(/muster (remove|recover)/)
+    const told = long({ ...input, ...heard(node(2), input) })
+    expect(told).toContain(text)
+    expect(told).not.toMatch(/muster (remove|reset|recover)/)
+  }
+})
+
+it('names a route that diverts the overlay before anything that follows from it', () => {
+  const input = inputOf(running(3))
+  const conflicts = [{ culprit: 'the route "default dev vpn0"', networks: ['overlay network 10.144.0.0/16'] }]
+  expect(tell({ ...input, overlay: { ...input.overlay!, conflicts } })).toMatch(
+    /^AddressFree: .*overlay.*vpn0/,
+  )
 })

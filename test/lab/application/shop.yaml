@@ -10,6 +10,14 @@ data:
     #!/bin/sh
     printf '\r\n'
     timeout 2 nslookup -type=a ledger.default.svc.cluster.local. | grep -q '^Name:' && echo ok
+  catalogue: |
+    #!/bin/sh
+    printf '\r\n'
+    head -c 10000000 /dev/zero
+  download: |
+    #!/bin/sh
+    printf '\r\n'
+    wget -q -O - http://ledger.default.svc.cluster.local./cgi-bin/catalogue | wc -c
   order: |
     #!/bin/sh
     printf '\r\n'

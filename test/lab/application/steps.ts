@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { address4Of } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabFault } from '../../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
@@ -9,6 +10,7 @@ import { until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { settled } from '../support/disasters.ts'
 import { eventually } from '../support/kubernetes.ts'
+import { withNarrowPath } from '../support/narrow-path.ts'
 import { imageIn, rolloutUntil, startsOf, versionOn } from '../support/rollout.ts'
 import { withShop } from './manifest.ts'
 import { type Outages, outagesOf } from './samples.ts'
@@ -19,6 +21,7 @@ import { checkShop, samplesSince, shopAnswers, volumeHost } from './shop.ts'
 
 export const steps = {
   bootstrap: (): Promise<void> => Promise.resolve(),
+  'a path that drops large packets': downloadOverNarrowPath,
   'config apply': addVolume,
   'image rollout': rollOutImage,
   'power cut of the first node': (lab: Lab): Promise<void> => cutPower(lab, 0),
@@ -68,6 +71,26 @@ async function rollOut(lab: Lab, outcome: 'done' | 'halted', ...words: readonly 
     (now) => now.serial > before.serial && (now.state === 'done' || now.state === 'halted'),
   )
   assert.equal(state, outcome, `the rollout is ${state}: ${message}`)
+}
+
+/** A pod on each node downloads 10 MB from the ledger's pod. */
+async function downloadOverNarrowPath(lab: Lab): Promise<void> {
+  await withNarrowPath(lab, hostsOn(lab), 1_300, async () => {
+    const downloads = lab.hosts
+      .filter(({ name }) => hostsOn(lab).includes(name))
+      .map(({ name, index }) =>
+        succeed(
+          lab,
+          name,
+          'curl',
+          '-sS',
+          '--noproxy',
+          '*',
+          `http://${address4Of(index)}:8053/cgi-bin/download`,
+        ),
+      )
+    assert.deepEqual((await Promise.all(downloads)).map(Number), [1e7, 1e7, 1e7])
+  })
 }
 
 /** From here on, a server with the first ISO's manifest would delete a volume. */
