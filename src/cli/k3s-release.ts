@@ -26,6 +26,19 @@ const reportIntervalMs = 5_000
 /** A file of a release: the program, or the images of the pods that it starts itself. */
 export type K3sAsset = 'program' | 'airgap'
 
+/** The tag of the release that a flag names; undefined for a path. */
+function tagOf(pathOrVersion: string): string | undefined {
+  if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return undefined
+  return pathOrVersion.includes('+') ? pathOrVersion : `${pathOrVersion}+k3s1`
+}
+
+/** Throws ERR_IMAGE_AIRGAP if `--k3s` and `--airgap` name different releases. */
+export function checkSameRelease(k3s: string | undefined, airgap: readonly string[]): void {
+  const tag = tagOf(k3s ?? '')
+  const path = tag && airgap.find((each) => (tagOf(each) ?? tag) !== tag)
+  if (path) throw new MusterError('ERR_IMAGE_AIRGAP', { path, detail: `\`--k3s\` is ${k3s}` })
+}
+
 /**
  * The path of a file of k3s, for a flag that takes a path or a version. A version is downloaded once, and its checksum
  * compared. Throws ERR_K3S_RELEASE.
@@ -36,9 +49,9 @@ export async function k3sFile(
   { terminal, signal }: Pick<Invocation, 'terminal' | 'signal'>,
   processor: string = process.arch,
 ): Promise<string> {
-  if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return pathOrVersion
+  const tag = tagOf(pathOrVersion)
+  if (tag === undefined) return pathOrVersion
   const { environment, stderr } = terminal
-  const tag = pathOrVersion.includes('+') ? pathOrVersion : `${pathOrVersion}+k3s1`
   const known = architectureNamed(processor)
   const architecture = known === undefined ? processor : architectures[known].name
   const program = architecture === 'amd64' ? 'k3s' : `k3s-${architecture}`

@@ -27,4 +27,4 @@ export { isKnownFlag, isOwnedFlag, isServerFlag, meantFlag, secretFlagAdvice } f
 export { flagValueFault, flagValuesRule } from './k3s-values.ts'
 export { closest } from './suggest.ts'
 export { renderTemplate } from './template.ts'
-export { dataPathOf } from './k3s-flags.ts'
+export { dataPathOf, unsupportedK3s } from './k3s-flags.ts'

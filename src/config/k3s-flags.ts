@@ -4,6 +4,18 @@ import { closest } from './suggest.ts'
 // The flags of k3s v1.34 to v1.36, hidden ones included (k3s, pkg/cli/cmds/server.go and agent.go). A flag stays here as
 // long as one of the three newest minor versions has it. `node scripts/k3s-flags.ts PATH` compares a k3s with this table.
 
+const minorVersions = { oldest: 34, newest: 36 } as const
+
+/** A warning for a version of k3s that these tables do not cover. */
+export function unsupportedK3s(version: string): string | undefined {
+  const [, major, minor] = (/^v?(\d+)\.(\d+)/.exec(version) ?? []).map(Number)
+  const { oldest, newest } = minorVersions
+  if (major === undefined || minor === undefined || (major === 1 && minor >= oldest && minor <= newest))
+    return undefined
+  const age = major > 1 || minor > newest ? 'newer' : 'older'
+  return `k3s ${version} is ${age} than the supported versions, v1.${oldest} to v1.${newest}: it is untested, and \`muster config validate\` may misjudge its flags`
+}
+
 /**
  * Flags that muster derives from the plan, or whose defaults it relies on, such as the ports of k3s.
  */

@@ -408,6 +408,16 @@ const catalogue = {
     hint: 'Rebuild the root filesystem: with `--fresh`, or from its Dockerfile.',
     exitCode: 1,
   },
+  ERR_IMAGE_MODULES: {
+    message: 'The image would have drivers that cannot load: {detail}.',
+    hint: 'Build with `--kernel full`, which keeps all kernel modules, and report this as a bug.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_AIRGAP: {
+    message: '`--airgap {path}` cannot be used: {detail}.',
+    hint: "Take k3s' images from the same release and architecture as `--k3s`. Create other archives with `docker save NAME -o FILE.tar`.",
+    exitCode: 1,
+  },
   ERR_IMAGE_SQUASHFS: {
     message: 'mksquashfs {version} cannot build an image for this user.',
     hint: 'Install squashfs-tools 4.6 or later. Version 4.5 works only as root, or where `unshare --map-root-user` is allowed.',

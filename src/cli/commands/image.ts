@@ -16,7 +16,7 @@ import { isInRegistry } from '../../os/model/source-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
-import { k3sFile } from '../k3s-release.ts'
+import { checkSameRelease, k3sFile } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
 import { imageDiffCommand } from './image-diff.ts'
 import { imageKeysCommand } from './image-keys.ts'
@@ -213,6 +213,7 @@ async function build(invocation: Invocation): Promise<void> {
   if (config !== undefined && typeof root !== 'string' && !root.wifi) await refuseWifi(config)
   const contract = flags.text('k3s') === 'contract' ? await contractTree(output) : undefined
   const named = contract === undefined ? flags.text('k3s') : undefined
+  checkSameRelease(named, flags.texts('airgap'))
   const k3s = named && (await k3sFile(named, 'program', invocation, architecture))
   const airgap: string[] = []
   for (const each of flags.texts('airgap'))

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { spawnSync } from 'node:child_process'
@@ -10,7 +10,7 @@ import {
   type ManifestFile,
   manifestFiles,
 } from '../model/manifest.ts'
-import { MusterError, usage } from '../../errors/index.ts'
+import { MusterError } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { signProgram } from '../secure/authenticode.ts'
 import { agentFiles, repository } from './agent-files.ts'
@@ -25,7 +25,7 @@ import { checkContract, describeViolations } from './root/contract.ts'
 import { trimRoot } from './root/left-out.ts'
 import { openRoot, parseFrom } from './root/open-root.ts'
 import type { Root } from './root/root.ts'
-import { runProgram } from './run.ts'
+import { dropBrokenModules, warnOfBrokenModules } from './root/module-check.ts'
 import { sbomFile } from './sbom/spdx.ts'
 import { readSecureBootKeys } from './secure-boot-keys.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
@@ -41,8 +41,9 @@ import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
 import { treeEntries } from './system-files.ts'
 import { provideTools } from './tools.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
-import { architectureOf } from './elf.ts'
-import { emulated, isForeign } from './emulator.ts'
+import { checkAirgap } from './airgap.ts'
+import { checkK3s, readK3s } from './k3s-program.ts'
+import { isForeign } from './emulator.ts'
 import { raspberryPiFiles } from './card/raspberry-pi.ts'
 import { writeCard } from './card/write-card.ts'
 
@@ -108,7 +109,7 @@ const slotBytesMin = 512 * 2 ** 20
  * Builds an image and its ISO. The same source, options, root and key give the same bytes. Throws coded errors:
  * ERR_IMAGE_TOOLS, ERR_IMAGE_RIGHTS, ERR_IMAGE_MIRROR, ERR_IMAGE_COMMAND, ERR_IMAGE_CONTENT, ERR_IMAGE_KEY,
  * ERR_IMAGE_CHECKOUT, ERR_IMAGE_CONFIG_SIZE, ERR_IMAGE_COMMAND_LINE, ERR_IMAGE_ROOT, ERR_IMAGE_CONTRACT, ERR_REGISTRY_*,
- * ERR_SECURE_BOOT_KEYS.
+ * ERR_IMAGE_AIRGAP, ERR_IMAGE_MODULES, ERR_SECURE_BOOT_KEYS.
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const stages: { name: string; ms: number }[] = []
@@ -142,14 +143,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const at = (name: string): string => join(work, name)
   emptyDirectory(work)
   try {
+    const k3s = options.k3s === undefined ? undefined : await readK3s(options.k3s, architecture, say)
+    if (options.airgap.length > 0)
+      await stage('airgap', () => checkAirgap(options.airgap, { architecture, k3s, work, say }))
     const root = await stage('base', () => provideRoot(options, work))
     const fresh = typeof options.root !== 'string' && options.root.fresh
     const firmware =
       options.board && (await stage('board', () => raspberryPiFiles(root, { ...options, fresh })))
-    const k3s =
-      options.k3s === undefined
-        ? undefined
-        : { program: readFileSync(options.k3s), version: await versionOfK3s(options.k3s, architecture) }
     const [agent, boot] = await stage('programs', () =>
       Promise.all([agentFiles(work, architecture), bootParts(root, work, architecture)]),
     )
@@ -220,6 +220,9 @@ async function provideRoot(
   const violations = describeViolations(checkContract(root, architecture))
   if (violations.length > 0)
     throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
+  await (typeof wanted === 'string'
+    ? warnOfBrokenModules(root, work, say)
+    : dropBrokenModules(root, work, `${parseFrom(source).place}.modules.json`, say))
   return root
 }
 
@@ -249,20 +252,6 @@ function refuseForeign(image: string): void {
   if (foreign === undefined) return
   const detail = `${image} would be replaced, but holds ${foreign}, which is not part of an image: choose another --out`
   throw new MusterError('ERR_USAGE', { detail })
-}
-
-/** Throws ERR_USAGE if the program is for another architecture than the image. */
-function checkK3s(program: string, architecture: Architecture): void {
-  const { name } = architectures[architecture]
-  const found = architectureOf(readFileSync(program)) ?? name
-  if (found === name) return
-  throw usage(`--k3s ${program} is for ${found}, but the image is for ${name}`)
-}
-
-/** What a k3s says of itself; `unknown` if it does not run here. */
-async function versionOfK3s(program: string, architecture: Architecture): Promise<string> {
-  const output = await runProgram(emulated(architecture, [program, '--version'])).catch(() => '')
-  return /k3s version (\S+)/.exec(output)?.[1] ?? 'unknown'
 }
 
 async function writeManifest(

@@ -124,6 +124,7 @@ export function dpkgOptions({ debian, kernel, wifi }: Recipe): readonly string[]
   return [
     ...excludes.map((path) => `path-exclude=${placed(path)}`),
     ...[...pathIncludes, ...(wifi ? wifiIncludes : [])].map((path) => `path-include=${placed(path)}`),
+    ...(kernel === 'full' ? [] : dependentExcludes).map((path) => `path-exclude=${placed(path)}`),
   ]
 }
 
@@ -191,9 +192,35 @@ const driverExcludes: readonly string[] = [
 /** Exceptions. A distributed image must include the copyright files. */
 const pathIncludes: readonly string[] = [
   '/usr/share/doc/*/copyright',
-  // Solarflare's network cards (sfc) need it.
-  '/lib/modules/*/kernel/drivers/mtd/mtd.ko*',
+  // For mesh networks (batman-adv), also over cables.
+  '/lib/modules/*/kernel/net/wireless/cfg80211.ko*',
+  ...[
+    // For the network cards of Intel (ice), Solarflare (sfc) and Broadcom (b44).
+    ...['gnss/gnss', 'mtd/mtd', 'pcmcia/pcmcia', 'pcmcia/pcmcia_core'],
+    // The screen of virtual machines without a framebuffer.
+    ...['virtio/virtio-gpu', 'drm', 'drm_kms_helper', 'drm_shmem_helper'].map((name) => `gpu/drm/${name}`),
+    // For keyboards, serial adapters, and the ports, power supplies and thermometers of boards.
+    ...[
+      'gpu/drm/bridge/aux-*bridge',
+      'iio/industrialio',
+      'iio/adc/qcom-vadc-common',
+      'parport/parport',
+      'w1/wire',
+    ],
+    ...['leds/led-class-multicolor', 'leds/trigger/ledtrig-audio', 'video/backlight/apple_bl'],
+  ].map((path) => `/lib/modules/*/kernel/drivers/${path}.ko*`),
 ]
+
+/** Modules in other folders that could not load without the excluded ones. */
+const dependentExcludes: readonly string[] = [
+  // InfiniBand
+  ...['nvme*-rdma', 'rpcrdma', 'rds_rdma', '9pnet_rdma', 'smc', 'smc_diag'],
+  // Sound and video
+  ...['regmap-sdw*', 'cs42l43-sdw', 'u_audio', 'usb_f_uac?', 'usb_f_midi', 'usb_f_uvc'],
+  ...['hid-prodikeys', 'hid-picolcd', 'thinkpad_acpi'],
+  // Bluetooth, Thunderbolt and raw flash
+  ...['rsi_*', 'thunderbolt?net', 'spi-mtk-snfi'],
+].map((name) => `/lib/modules/*/${name}.ko*`)
 
 const wifiIncludes: readonly string[] = [
   ...['drivers/net/wireless', 'net/mac80211', 'net/wireless'].map(

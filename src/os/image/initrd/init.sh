@@ -208,6 +208,14 @@ open_live() {
   return 1
 }
 
+# A reboot would only clear the screen and end up here again.
+wait_for_medium() {
+  until within_time open_live; do
+    warn "waiting for install media with image $root"
+    warn "write the ISO to a USB stick with dd or Rufus' DD mode, or attach it as a virtual CD: Ventoy and other multi-ISO boot menus do not work"
+  done
+}
+
 # shellcheck source=src/os/image/initrd/card.sh
 . /etc/muster/card.sh
 
@@ -227,7 +235,7 @@ if [ "$mode" = live ] && [ -e /etc/muster/netboot.sh ]; then
   . /etc/muster/netboot.sh
   open_network || fail "the image from $server is damaged"
 elif [ "$mode" = live ]; then
-  within_time open_live || fail "no install media with image $root was found: write the ISO to it unmodified, or attach the ISO as a virtual CD"
+  wait_for_medium
   tell "install media /dev/$medium verified"
 else
   slots="muster-a muster-b"

@@ -202,6 +202,12 @@ prompt() {
   done
 }
 
+# On arm64, the firmware may name only a serial port although there is a screen.
+consoles() {
+  cat /sys/class/tty/console/active
+  grep -q 'tty[0-9]' /sys/class/tty/console/active || [ ! -e /sys/class/graphics/fb0 ] || echo tty0
+}
+
 # Waits for the recovery key on every console, or reboots. The wait is not one of the image's tries.
 wait_for_key() {
   warn "the disk is locked: $why"
@@ -209,7 +215,7 @@ wait_for_key() {
   on_esp return_try && isReturned=1
   forget_handovers
   prompts=''
-  for console in $(cat /sys/class/tty/console/active); do
+  for console in $(consoles); do
     prompt "$console" <>"/dev/$console" >&0 2>&0 &
     prompts="$prompts $!"
   done

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { withHeartbeat } from '../progress.ts'
 import { distributionOf, kernelsOf } from './boot-parts.ts'
 import { checkContract, type Violation } from './contract.ts'
+import { warnOfBrokenModules } from './module-check.ts'
 import { openRoot } from './open-root.ts'
 import { type Architecture, architectures } from '../../../system/architectures.ts'
 import { scratchDirectory } from '../../../system/disposable.ts'
@@ -27,6 +28,7 @@ export async function checkRoot(
   const root = await withHeartbeat('reading', say, () =>
     openRoot(source, work.path, say, signal, architectures[architecture].name),
   )
+  await warnOfBrokenModules(root, work.path, say)
   const { id, version } = distributionOf(root)
   const kernels = kernelsOf(root).map(({ release }) => release)
   return {

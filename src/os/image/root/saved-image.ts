@@ -58,24 +58,51 @@ async function readLayout(files: Root, name: string | undefined, wanted: string)
     await checkDigest(content, digest)
     return fieldsOf(jsonOf(content))
   }
-  const namesOf = ({ annotations }: Fields): readonly string[] =>
-    textsOf(
-      ['org.opencontainers.image.ref.name', 'io.containerd.image.name'].map(
-        (key) => fieldsOf(annotations)[key],
-      ),
-    )
   let next = named(
     forPlatform(wanted, fieldsOf(jsonOf(fileOf(files, 'index.json')))['manifests']),
     name,
-    namesOf,
+    annotatedNames,
   )
   for (let depth = 0; depth < indexDepthMax; depth++) {
     const { manifests, config, layers } = await read(next)
     if (manifests === undefined)
       return { config: await read(config), layers: itemsOf(layers).map((layer) => blob(layer)) }
-    next = named(forPlatform(wanted, manifests).slice(0, 1), undefined, namesOf)
+    next = named(forPlatform(wanted, manifests).slice(0, 1), undefined, annotatedNames)
   }
   throw new DamagedInput('its indexes point only to further indexes')
+}
+
+function annotatedNames({ annotations }: Fields): readonly string[] {
+  return textsOf(
+    ['org.opencontainers.image.ref.name', 'io.containerd.image.name'].map(
+      (key) => fieldsOf(annotations)[key],
+    ),
+  )
+}
+
+/** All images among these files, each with the architectures that were saved of it. Throws DamagedInput. */
+export function listSavedImages(
+  files: Root,
+): readonly { readonly names: readonly string[]; readonly architectures: readonly string[] }[] {
+  const architecturesAt = (path: string, depth = 0): readonly string[] => {
+    // An index also lists the platforms that were not saved.
+    if (depth > indexDepthMax || files.file(path) === undefined) return []
+    const { architecture, manifests, config } = fieldsOf(jsonOf(fileOf(files, path)))
+    if (architecture !== undefined) return textsOf([architecture]).filter((name) => name !== 'unknown')
+    return [...itemsOf(manifests), config].flatMap((each) => architecturesAt(blobOf(each), depth + 1))
+  }
+  const blobOf = (descriptor: unknown): string =>
+    `blobs/${(textOf(fieldsOf(descriptor)['digest']) ?? '').replace(':', '/')}`
+  if (files.file('index.json') === undefined)
+    return itemsOf(jsonOf(fileOf(files, 'manifest.json'))).map((image) => ({
+      names: textsOf(itemsOf(fieldsOf(image)['RepoTags'])),
+      architectures: architecturesAt(textOf(fieldsOf(image)['Config']) ?? ''),
+    }))
+  return itemsOf(fieldsOf(jsonOf(fileOf(files, 'index.json')))['manifests']).map((image) => ({
+    // containerd's annotation has the whole name, and OCI's may have only the tag.
+    names: annotatedNames(fieldsOf(image)).slice(-1),
+    architectures: architecturesAt(blobOf(image)),
+  }))
 }
 
 function forPlatform(wanted: string, manifests: unknown): readonly Fields[] {

@@ -1,12 +1,10 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { constants, gunzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
-import { MusterError } from '../../../errors/index.ts'
+import { readFileSync } from 'node:fs'
+import { constants, zstdCompressSync } from 'node:zlib'
 import { persistentPaths } from '../../model/layout.ts'
 import { librariesOf } from '../elf.ts'
 import { findProgram, type Kernel } from '../root/boot-parts.ts'
 import type { Root } from '../root/root.ts'
-import { runProgram } from '../run.ts'
+import { readModules } from '../root/module-files.ts'
 import { type CpioEntry, cpioArchive, cpioFiles } from './cpio.ts'
 import { alwaysLoaded, initrdModules, moduleLists, watchdogOptions } from './modules.ts'
 
@@ -28,7 +26,7 @@ export const applets: readonly string[] =
  * ERR_IMAGE_CONTENT.
  */
 export async function makeInitrd(root: Root, kernel: Kernel, work: string): Promise<Buffer> {
-  const files = new Map([...programsOf(root), ...(await modulesOf(root, kernel, work))])
+  const files = new Map([...programsOf(root), ...firmwareOf(root), ...(await modulesOf(root, kernel, work))])
   const archive = cpioArchive(cpioFiles(files, 0o755), ownEntries())
   return Buffer.concat([
     microcodeOf(root),
@@ -66,37 +64,19 @@ async function modulesOf(root: Root, kernel: Kernel, work: string): Promise<Read
   const files = new Map<string, Buffer>()
   const place = (path: string): string =>
     `lib/modules/${kernel.release}/${path.replace(/\.(xz|zst|gz)$/, '')}`
-  // Node has no xz. The temporary files have numbers, not names from the root.
-  const packed = new Map<string, string>()
-  mkdirSync(work, { recursive: true })
   const paths = initrdModules(text('modules.dep')).filter(
     (path) => root.file(`${kernel.modules}/${path}`) !== undefined,
   )
-  for (const [index, path] of paths.entries()) {
-    const bytes = root.read(`${kernel.modules}/${path}`) ?? Buffer.alloc(0)
-    if (path.endsWith('.xz')) {
-      packed.set(place(path), join(work, String(index)))
-      writeFileSync(join(work, `${index}.xz`), bytes)
-    } else files.set(place(path), decompressed(path, bytes))
-  }
-  if (packed.size > 0)
-    await runProgram(['xz', '--decompress', '--', ...[...packed.values()].map((file) => `${file}.xz`)])
-  for (const [path, file] of packed) files.set(path, readFileSync(file))
+  for (const [path, bytes] of await readModules(root, kernel, paths, work)) files.set(place(path), bytes)
   for (const [name, list] of moduleLists(text, paths)) files.set(place(name), Buffer.from(list))
   return files
 }
 
-/** The largest drivers of disks have a few megabytes. */
-const moduleBytesMax = 64 * 2 ** 20
-
-function decompressed(path: string, bytes: Buffer): Buffer {
-  const options = { maxOutputLength: moduleBytesMax }
-  try {
-    if (path.endsWith('.zst')) return zstdDecompressSync(bytes, options)
-    return path.endsWith('.gz') ? gunzipSync(bytes, options) : bytes
-  } catch {
-    throw new MusterError('ERR_IMAGE_CONTENT', { detail: `the kernel module ${path} is damaged` })
-  }
+/** Some USB controllers request firmware, and only when their driver is loaded. */
+function firmwareOf(root: Root): readonly (readonly [string, Buffer])[] {
+  return [...root.walk('usr/lib/firmware')]
+    .filter(([path]) => /\/(renesas_usb_fw\.mem|tegra\d+\/xusb\.bin)(\.xz|\.zst)?$/.test(path))
+    .map(([path]) => [path.replace('usr/', ''), root.read(path) ?? Buffer.alloc(0)])
 }
 
 /** What is not from the root. */

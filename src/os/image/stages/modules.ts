@@ -39,17 +39,13 @@ export function watchdogOptions(seconds: number): string {
 
 /** Modules that are loaded when a device or another module needs them. */
 const onDemand: readonly string[] = [
-  // Buses and controllers of disks and media, in addition to the drivers in `diskFolders`.
+  // Buses and controllers of disks and media, in addition to `diskFolders` and `consoleFolders`.
   'virtio_pci',
   'virtio_mmio',
   'virtio_blk',
-  'xhci_pci',
-  'ehci_pci',
-  'ohci_pci',
-  'uhci_hcd',
   'mmc_block',
-  // On arm64 boards, which have USB without PCI, and whose disks wait for the drivers of their power and reset lines.
-  ...['xhci_plat_hcd', 'ehci_platform', 'ohci_platform', 'dwc2', 'dwc3', 'phy_generic'],
+  // On arm64 boards, whose disks and USB ports wait for the drivers of their power and reset lines.
+  ...['onboard_usb_dev', 'onboard_usb_hub', 'usb3503'],
   ...[
     'pcie_brcmstb',
     'reset_raspberrypi',
@@ -58,6 +54,8 @@ const onDemand: readonly string[] = [
     'gpio_regulator',
     'fixed',
   ],
+  // UFS disks request it without depending on it.
+  'governor_simpleondemand',
   'mtip32xx',
   'vmd',
   'pci_hyperv',
@@ -67,10 +65,10 @@ const onDemand: readonly string[] = [
   // For an ISO that the firmware fetched over the network into memory.
   'nfit',
   'nd_pmem',
-  // A keyboard at the console while nothing else runs.
-  'usbhid',
-  'hid_generic',
-  'hyperv_keyboard',
+  // Keyboards that are not on USB.
+  ...['atkbd', 'i8042', 'hyperv_keyboard', 'virtio_input', 'xen_kbdfront'],
+  // Screens: the firmware's framebuffer, and those of virtual machines that have none.
+  ...['simpledrm', 'simplefb', 'virtio_gpu', 'xen_fbfront'],
   // An encrypted disk, and the TPM that unlocks it.
   'dm_crypt',
   'xts',
@@ -104,6 +102,15 @@ const diskFolders: readonly string[] = [
   'usb/storage',
 ].map((folder) => `kernel/drivers/${folder}/`)
 
+/** USB controllers, the chips at their ports, and keyboards: `hid_generic` declines those that have a driver of their own. */
+const consoleFolders: readonly string[] = [
+  'hid',
+  'phy',
+  ...['cdns3', 'chipidea', 'dwc2', 'dwc3', 'host', 'isp1760', 'mtu3', 'musb', 'phy', 'renesas_usbhs'].map(
+    (name) => `usb/${name}`,
+  ),
+].map((folder) => `kernel/drivers/${folder}/`)
+
 /** Modules of these folders that the initrd leaves out. The installer refuses disks that need them. */
 const leftOut: readonly string[] = [
   // Disks on a network, and whatever depends on these: other machines may see the same disks and install on them too.
@@ -122,12 +129,19 @@ const leftOut: readonly string[] = [
   'pata_pcmcia',
   'sdricoh_cs',
   'scsi_debug',
+  'pcmcia',
+  // No keyboards: sensors, instruments and remote controls.
+  ...['amd_sfh', 'hid_sensor_hub', 'industrialio', 'intel_ishtp', 'rc_core', 'snd'],
 ]
 
 /** Names of the modules that drive disks, by depmod's `modules.dep`. */
 export function diskDrivers(modulesDep: string): readonly string[] {
+  return driversIn(diskFolders, modulesDep)
+}
+
+function driversIn(folders: readonly string[], modulesDep: string): readonly string[] {
   return readDependencies(modulesDep)
-    .filter(({ path }) => diskFolders.some((folder) => path.startsWith(folder)))
+    .filter(({ path }) => folders.some((folder) => path.startsWith(folder)))
     .filter(({ path, needs }) => ![path, ...needs].some((each) => leftOut.includes(moduleName(each))))
     .map(({ path }) => moduleName(path))
 }
@@ -150,7 +164,12 @@ export function moduleClosure(modulesDep: string, wanted: readonly string[]): re
 
 /** Paths of all modules of an initrd, sorted. */
 export function initrdModules(modulesDep: string): readonly string[] {
-  return moduleClosure(modulesDep, [...alwaysLoaded, ...onDemand, ...diskDrivers(modulesDep)])
+  return moduleClosure(modulesDep, [
+    ...alwaysLoaded,
+    ...onDemand,
+    ...diskDrivers(modulesDep),
+    ...driversIn(consoleFolders, modulesDep),
+  ])
 }
 
 /** Wired network cards, and the chips between them and the cable. */
