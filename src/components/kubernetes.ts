@@ -10,13 +10,14 @@ import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { Manifests } from '../adapters/k3s/manifests.ts'
 import { StaticProbePod } from '../adapters/k3s/probe-pod.ts'
+import { UpstreamDns } from '../adapters/k3s/upstream-dns.ts'
 import { Volumes } from '../adapters/k3s/volumes.ts'
 import { defaults } from '../config/defaults.ts'
 import { k3sValuesIn } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
 import type { K3sRole } from '../core/k3s/types.ts'
 import type { NameService } from '../core/model/node-names.ts'
-import type { ProbePod, ReadAddons } from '../core/model/pod-ports.ts'
+import type { ProbePod, ReadAddons, ReadyNode, UpstreamFinding } from '../core/model/pod-ports.ts'
 import type { KubeNodes } from '../core/ports.ts'
 
 export type { Manifest } from '../adapters/k3s/manifests.ts'
@@ -31,6 +32,8 @@ export interface Kubernetes {
   readonly probe: ProbePod
   readonly addons: ReadAddons
   readonly externalIp: Pick<ExternalIp, 'publish'>
+  /** Makes CoreDNS on this node follow the machine's name servers. */
+  readonly syncUpstreamDns: (node: ReadyNode) => Promise<UpstreamFinding | undefined>
 }
 
 /** @param root prefix of all paths; empty on a machine */
@@ -52,6 +55,12 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
       configured: k3s.externalIp,
       sharedAddress: k3s.apiAddress?.address,
     }),
+    syncUpstreamDns: async ({ name, spec }) => {
+      const dns = new UpstreamDns(root, () => readFlags(root))
+      const finding = await dns.update(spec)
+      await dns.renewCoreDns(api, name)
+      return finding
+    },
     addons: async () => {
       // A Deployment with the name of a disabled component is the user's own.
       const disabled = (await readFlags(root))('disable').flatMap((names) => names.split(','))
@@ -63,7 +72,7 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
   }
 }
 
-/** The flags of k3s that follow from this node's configuration, not from the plan. */
+/** The flags of k3s that follow from this node's configuration, not from the plan. Writes the file that one names. */
 export async function readNodeFlags(
   root: string,
   { k3s }: AgentConfig,
@@ -72,6 +81,7 @@ export async function readNodeFlags(
   const { externalIp, evictAfterMs = defaults.evictAfterMs } = k3s
   return [
     ...(externalIp === '' || externalIp === 'none' ? [] : ['--node-external-ip', externalIp]),
+    ...(await new UpstreamDns(root, () => readFlags(root)).prepare()),
     ...(role === 'agent' ? [] : failoverFlags(evictAfterMs, await readFlags(root))),
   ]
 }

@@ -101,6 +101,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
     volumes: { list: async () => [], inspect: async () => ({ missing: [], orphaned: [] }), publish: nothing },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
     addons: async () => [],
+    syncUpstreamDns: () => Promise.resolve(undefined),
     externalIp: { publish: nothing },
   }
 }

@@ -1151,6 +1151,30 @@ export const conditionCatalogue = {
       { status: 'unknown', reasons: ['NotObserved', 'NotChecked', 'NoPodNetwork'], cause: podsUnknown },
     ],
   },
+  UpstreamDnsUsable: {
+    meaning: 'Whether CoreDNS on this node has a name server for names outside the cluster.',
+    cases: [
+      { status: 'true', reasons: ['Usable'], cause: 'It has one. Whether that answers is not checked.' },
+      {
+        status: 'false',
+        reasons: ['NoNameServer'],
+        cause: 'The machine has none [that pods can use](../guides/machine.md#name-servers).',
+        action: 'Provide one by DHCP, or with `DNS=` in a network file.',
+      },
+      {
+        status: 'false',
+        reasons: ['Loop'],
+        cause: 'Your `resolv-conf` names a loopback address or the cluster DNS, so CoreDNS exits.',
+        action: 'Remove that setting, or list other servers in its file.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['NotObserved', 'Offline'],
+        cause:
+          'k3s is not ready or was started by an older muster, or the machine has neither a gateway nor a name server.',
+      },
+    ],
+  },
   StateWritable: {
     meaning: 'Whether the agent can write its state directory.',
     cases: [

@@ -50,3 +50,11 @@ export interface Addon {
 
 /** Port: reads the packaged components whose replicas the site leaves to muster. Empty while no API answers. */
 export type ReadAddons = () => Promise<readonly Addon[]>
+
+/** The name servers that a node has for its CoreDNS, and the file that lists them. */
+export interface UpstreamFinding {
+  /** `offline`: there is none, and no gateway either. */
+  readonly kind: 'usable' | 'unusable' | 'loop' | 'offline'
+  readonly path: string
+  readonly servers: readonly string[]
+}

@@ -12,7 +12,7 @@ export const legacyDefaultName = '80-muster.network'
 /** Metric of default routes that networkd uses where a file says nothing: those of a site's own files come first. */
 const usualMetric = 1_024
 
-const defaultNetwork = embeddedText(
+export const defaultNetwork: string = embeddedText(
   new URL('../rootfs/usr/lib/systemd/network/~muster.network', import.meta.url),
 )
 

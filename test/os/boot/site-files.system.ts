@@ -224,8 +224,12 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     /^error: .*`Address`.*@ Address/,
   ],
   ['a gateway with a prefix', one(network, `${card}Gateway=192.0.2.1/24`), /^error: .*`Gateway`/],
-  ['a mistyped key of networkd', one(network, `${card}Adress=192.0.2.7/24`), /^warning: .*`Address`\?/],
-  ['eth0', one(network, '[Match]\nName=eth0'), /^warning: .*enp1s0/],
+  [
+    'a mistyped key of networkd',
+    one(network, `${card}DHCP=yes\nAdress=192.0.2.7/24`),
+    /^warning: .*`Address`\?/,
+  ],
+  ['eth0', one(network, '[Match]\nName=eth0\n[Network]\nDHCP=yes'), /^warning: .*enp1s0/],
   ['a .link file', one('/etc/systemd/network/10-lan.link', '[Link]\nName=lan'), /^warning: udev sets up/],
   [
     'a udev rule for a card',

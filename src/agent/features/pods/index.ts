@@ -1,10 +1,12 @@
+import type { UpstreamFinding } from '../../../core/model/pod-ports.ts'
 import type { NextPass } from '../../runtime/controller.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { kubernetesPace, type NodesFeature } from '../nodes/index.ts'
 import { AddonSpreader } from './addons.ts'
 import { PodHealth, readyNodeOf } from './health.ts'
+import { upstreamDnsUsable } from './upstream-dns.ts'
 
-/** Checks that pods work on this node, keeps DNS and ingress on two nodes, and publishes this node's external IP. */
+/** Checks that pods work on this node, keeps DNS and ingress on two nodes, and publishes its external IP and name servers. */
 export function podsFeature(
   context: Context,
   { reconciler }: NodesFeature,
@@ -17,13 +19,20 @@ export function podsFeature(
     if (node === undefined) return { afterMs: kubernetesPace.everyMs }
     return kubernetes.externalIp.publish(node.name, node.spec)
   }
+  let upstream: UpstreamFinding | undefined
+  const syncDns = async (): Promise<NextPass> => {
+    const node = readyNodeOf(view())
+    upstream = node && (await kubernetes.syncUpstreamDns(node))
+    return node === undefined ? { afterMs: kubernetesPace.everyMs } : undefined
+  }
   return {
     health,
     controllers: [
       { name: 'pod-checks', ...kubernetesPace, reconcile: () => health.tick() },
       { name: 'addons', ...kubernetesPace, reconcile: () => spreader.tick() },
       { name: 'external-ip', ...kubernetesPace, everyMs: 15_000, reconcile: publish },
+      { name: 'upstream-dns', ...kubernetesPace, everyMs: 15_000, reconcile: syncDns },
     ],
-    conditions: (current) => health.conditions(current),
+    conditions: (current) => [...health.conditions(current), upstreamDnsUsable(upstream)],
   }
 }

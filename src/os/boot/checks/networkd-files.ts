@@ -98,6 +98,13 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): R
       'interfaces get predictable names such as enp1s0, unless the image has the kernel argument net.ifnames=0',
       'Match `PermanentMACAddress=`, or `Name=en*`.',
     )
+  if (section === 'Match' && key === 'Name' && value.includes(',')) return invalid('space-separated names')
+  if (section === 'Match' && key === 'Type' && /^(ethernet|eth|wired|wifi|wireless)$/i.test(value))
+    return invalid('`ether` or `wlan`')
+  if (section === 'Network' && key === 'DHCP')
+    return /^([01yntf]|yes|no|true|false|on|off)$/i.test(value) || /^((ip)?v[46]|both|none)$/.test(value)
+      ? undefined
+      : invalid('`yes`, `no`, `ipv4` or `ipv6`')
   if (!['Network', 'Address', 'Route'].includes(section)) return undefined
   if (key === 'Gateway')
     return parseAddress(value) !== undefined || /^_(dhcp[46]?|ipv6ra)$/.test(value)

@@ -1,11 +1,13 @@
 import type { Rule } from '../../../config/index.ts'
 import { flagValuesRule } from '../../../config/index.ts'
 import { checkBothRoles } from './both-roles.ts'
+import { checkDns } from './dns.ts'
 import { readK3sConfig } from './k3s-config.ts'
 import { checkK3sFiles } from './k3s-files.ts'
 import { checkKernelFile } from './kernel-files.ts'
 import { checkLoginFile } from './login-files.ts'
 import { checkNetworkdFile } from './networkd-files.ts'
+import { checkNetworkdLinks } from './networkd-links.ts'
 import { siteOf } from './site.ts'
 import { checkStorage } from './storage.ts'
 import { checkSystemdFiles } from './systemd-files.ts'
@@ -25,6 +27,8 @@ export const siteFilesRule: Rule = (config, written = []) => {
     ...checkBothRoles(site, flags),
     ...checkStorage(site, flags),
     ...checkSystemdFiles(site),
+    ...checkNetworkdLinks(site),
+    ...checkDns(site, flags),
     ...site.files.flatMap((file) => [
       ...checkNetworkdFile(file),
       ...checkLoginFile(file, site),

@@ -17,6 +17,8 @@ export interface SiteFile {
   readonly appends: boolean
   /** Index in `phases`. */
   readonly phase: number
+  /** Its step may not run on every machine. */
+  readonly isConditional?: boolean
 }
 
 /** A shell command of a configuration. */
@@ -75,7 +77,8 @@ export function siteOf(config: AgentConfig): Site {
         })),
         ...overrides.map((file, at) => fileOf(file, keyOf('systemctl', 'overrides', at), phase)),
       ]
-      files.push(...own)
+      const isConditional = Object.keys(step).some((key) => /^(if|only_|node$)/.test(key))
+      files.push(...own.map((file) => ({ ...file, isConditional })))
       commands.push(...(step.commands ?? []).map((text, at) => ({ key: keyOf('commands', at), text })))
       steps.push(step)
     }
