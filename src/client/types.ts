@@ -261,7 +261,7 @@ export interface VoucherOptions extends RequestOptions {
 
 /** How a rollout proceeds. */
 export interface StrategyOptions extends RequestOptions {
-  /** Default for a new rollout: one worker at a time, at any hour, without a check. */
+  /** Default for a new rollout: one worker at a time, at any hour, without a check. `parseWindow` makes a window. */
   readonly strategy?: Partial<RolloutStrategy> | undefined
   /** Names or ids of nodes to exclude. */
   readonly without?: readonly string[] | undefined

@@ -599,6 +599,11 @@ const catalogue = {
     hint: 'Pass the key of its build with `--signing-key FILE`. Nothing was pushed.',
     exitCode: 1,
   },
+  ERR_WINDOW_LEVEL: {
+    message: 'A maintenance window with weekdays or a time zone needs muster 0.4.0 on every node.',
+    hint: 'Until all nodes are upgraded, give only the hours: `--window 22:00-04:00`.',
+    exitCode: 1,
+  },
   ERR_CHANNEL_LEVEL: {
     message: 'Following a channel needs muster 0.3.0 on every node.',
     hint: 'Run the command once without --follow to upgrade the nodes. `muster get conditions` (AllUpgraded) lists the older ones.',

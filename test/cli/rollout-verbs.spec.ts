@@ -9,6 +9,7 @@ import { endOf } from '../../src/client/rollout/follow.ts'
 import { strategyOf, strategyText } from '../../src/cli/rollout/strategy.ts'
 import { rolloutText } from '../../src/cli/rollout/text.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
+import { levelOfStatement } from '../../src/core/model/statement.ts'
 import { statusFixture } from '../support/status-fixture.ts'
 import { muster } from './fake-agent.ts'
 import { FakeSite, machine, release } from './fake-site.ts'
@@ -92,6 +93,16 @@ describe('an order', () => {
       { serial: 5, isPaused: false, pace: { workers: 50, isShare: true, window: null, check: '' } },
     ])
     expect(site.orders[1]!.without.toSorted()).toEqual([machine('h4').nodeId, machine('h5').nodeId])
+  })
+
+  it('with weekdays needs level 4', async () => {
+    const words = ['rollout', 'resume', '--window', 'Sat 22:00-04:00 America/New_York']
+    site.change({ level: 3 })
+    expect((await site.sign(...words)).stderr).toContain('ERR_WINDOW_LEVEL')
+    site.change({ level: 4 })
+    expect(await site.sign(...words)).toMatchObject({ code: 0 })
+    expect(site.orders.map((order) => levelOfStatement(order))).toEqual([4])
+    expect(strategyText(site.orders[0]!.pace)).toContain(words[3])
   })
 
   it('that the voters cannot apply is no success', async () => {

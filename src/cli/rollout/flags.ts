@@ -11,8 +11,8 @@ export const strategyFlags: Readonly<
   },
   window: {
     type: 'string',
-    value: 'HH:MM-HH:MM',
-    summary: "maintenance window for reboots, in this computer's time zone, or `always`",
+    value: 'WINDOW',
+    summary: "when nodes may reboot, such as 'Mon-Fri 22:00-04:00 Europe/Berlin', or `always`",
   },
   check: {
     type: 'string',

@@ -1,10 +1,9 @@
 import { membersMax, textBytesMax } from '../../core/model/limits.ts'
 import type { RolloutStrategy } from '../../core/model/rollout.ts'
-import { clockText } from '../../core/status/rollout.ts'
+import { clockText, minutesOfDay, weeklyText } from '../../core/model/window.ts'
+import { parseWindow } from '../../client/rollout/window.ts'
 import { usage } from '../arguments.ts'
 import type { FlagValues } from '../command.ts'
-
-const minutesOfDay = 1_440
 
 /**
  * The parts of the rollout strategy that the flags set. Throws ERR_USAGE.
@@ -21,7 +20,7 @@ export function strategyOf(
     )
   return {
     ...(workers === undefined ? {} : readWorkers(workers)),
-    ...(window === undefined ? {} : { window: readWindow(window, offset) }),
+    ...(window === undefined ? {} : { window: parseWindow(window, offset) }),
     ...(check === undefined ? {} : { check: check.trim() }),
   }
 }
@@ -34,21 +33,6 @@ function readWorkers(text: string): Pick<RolloutStrategy, 'workers' | 'isShare'>
       `--max-unavailable must be a number of workers such as 3, or a percentage such as 10%, not '${text}'`,
     )
   return { workers, isShare }
-}
-
-/** The plan stores the window in UTC, so that it means the same in every time zone. */
-function readWindow(text: string, offset: number): RolloutStrategy['window'] {
-  if (text === 'always') return null
-  const [from, until] = text.split('-').map(minuteOf)
-  if (text.split('-').length !== 2 || from === undefined || until === undefined || from === until)
-    throw usage(`--window must be two times such as 22:00-04:00, or \`always\`, not '${text}'`)
-  return { from: shifted(from, offset), until: shifted(until, offset) }
-}
-
-function minuteOf(text: string): number | undefined {
-  const [, hours = '', minutes = ''] = /^([01]?\d|2[0-4]):([0-5]\d)$/.exec(text) ?? []
-  const minute = Number(hours) * 60 + Number(minutes)
-  return hours === '' || minute > minutesOfDay ? undefined : minute % minutesOfDay
 }
 
 function shifted(minute: number, by: number): number {
@@ -67,6 +51,7 @@ export function strategyText(pace: RolloutStrategy, offset: number = new Date().
       ? 'one worker at a time'
       : `up to ${workers} workers at a time`
   if (window === null) return count
+  if (window.weekly !== undefined) return `${count}, ${weeklyText(window.weekly)}`
   const times = (by: number): string =>
     [window.from, window.until].map((minute) => clockText(shifted(minute, -by))).join(' to ')
   return `${count}, from ${times(0)} UTC${offset === 0 ? '' : ` (${times(offset)} local time)`}`

@@ -3,9 +3,9 @@ import type { MemberItem } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import type { RolloutStrategy } from '../../core/model/rollout.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
-import { awaitedServers, isOpen } from '../../core/planner/schedule.ts'
+import { isOpen, nextOpeningText } from '../../core/model/window.ts'
+import { awaitedServers } from '../../core/planner/schedule.ts'
 import { are, listed } from '../../core/status/phrases.ts'
-import { clockText } from '../../core/status/rollout.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { ImageSource } from '../../os/ports.ts'
 import type { ImageArchive } from './image-archive.ts'
@@ -251,8 +251,8 @@ class LegacySite {
   /** Why a node must not reboot now; undefined if it may. */
   async #rebootBlocker({ nodeId, role }: MemberItem): Promise<string | undefined> {
     const { pace, without } = this.#upgrade.change
-    if (pace.window !== null && !isOpen(pace, Date.now() / 1_000))
-      return `the maintenance window opens at ${clockText(pace.window.from)} UTC`
+    if (pace.window !== null && !isOpen(pace.window, Date.now() / 1_000))
+      return `the maintenance window opens ${nextOpeningText(pace.window, Date.now() / 1_000)}`
     const { machines, isActive } = await this.#pollCluster()
     if (!isActive) return 'the cluster is not active'
     const servers = machines.filter((one) => one.role === 'control-plane')

@@ -32,7 +32,7 @@ export function resumeRollout(session: Session, options: StrategyOptions): Promi
   return changeRollout(session, (current) => ({
     isPaused: false,
     without: excludedAfter(current, current.without, options),
-    pace: { ...current.pace, ...options.strategy },
+    pace: { ...current.pace, ...supportedStrategy(current, options) },
   }))
 }
 
@@ -78,10 +78,19 @@ export function startSettings(
       ? current
       : { ...rolloutOf({}), without: stillExcluded(current, kind) }
   return {
-    pace: { ...(current.channel ? current : inherited).pace, ...options.strategy },
+    pace: { ...(current.channel ? current : inherited).pace, ...supportedStrategy(current, options) },
     without: excludedAfter(current, inherited.without, options),
     isPaused: inherited.isPaused,
   }
+}
+
+/** Throws ERR_WINDOW_LEVEL. */
+function supportedStrategy(
+  { level }: RolloutResource,
+  { strategy }: StrategyOptions,
+): StrategyOptions['strategy'] {
+  if (strategy?.window?.weekly !== undefined && !(level >= 4)) throw new MusterError('ERR_WINDOW_LEVEL')
+  return strategy
 }
 
 /** The excluded nodes that would otherwise get what this command does not name: the other kind of release, or the channel. */

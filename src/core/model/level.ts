@@ -7,7 +7,8 @@ import type { PlanHeader } from './plan.ts'
 //   1  muster 0.1.0
 //   2  causes are codes, and each kind of change and statement has its own name
 //   3  plans carry the signatures behind their settings, and a request names the settings that it changes
-//   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token
+//   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token;
+//      a maintenance window has weekdays and a time zone
 
 /** The highest level that this version understands. */
 export const levelMax = 4

@@ -114,3 +114,8 @@ export const pollSecondsMin = 5
 
 /** Longest time between two polls of a channel, in seconds: a security fix should not wait for more than a day. */
 export const pollSecondsMax = 86_400
+
+/** Periods of a maintenance window: two for each day of the week. */
+export const windowPeriodsMax = 14
+/** Offsets of its time zone: enough for decades, even with four changes a year. */
+export const zoneOffsetsMax = 128

@@ -1,4 +1,5 @@
 import type { Hash, NodeId, Signature } from './ids.ts'
+import type { MaintenanceWindow } from './window.ts'
 
 // A rollout brings all nodes to an image, a configuration, or both. From level 2 on, the plan names the target and the
 // nodes that may reboot into it now. A node reboots for a rollout only while it holds a lease (`turns` on the wire).
@@ -21,8 +22,8 @@ export interface RolloutStrategy {
   /** How many workers may restart at once: a number, or a share of them in percent (one at least). */
   readonly workers: number
   readonly isShare: boolean
-  /** Minutes of the day, in UTC, between which machines may restart; null: always. It may pass midnight. */
-  readonly window: { readonly from: number; readonly until: number } | null
+  /** When machines may restart; null: always. */
+  readonly window: MaintenanceWindow | null
   /** A command that must succeed on a server before the next machine restarts; empty: none. */
   readonly check: string
 }

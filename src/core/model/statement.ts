@@ -247,6 +247,7 @@ export interface SignedStatement {
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
   if ('attached' in statement || 'revokes' in statement) return 4
+  if (statement.kind === 'rollout' && statement.pace.window?.weekly !== undefined) return 4
   if ('parentHash' in statement || 'channel' in statement || statement.kind === 'release') return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
   return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1

@@ -121,10 +121,16 @@ export const releaseCodec: Codec<Release> = struct({
   k3sVersion: short,
 })
 const minute = integer(0, 1_439)
+const hours = { from: minute, until: minute }
+const weekly = struct({
+  periods: list(struct({ ...hours, days: list(integer(0, 6), 7) }), limits.windowPeriodsMax),
+  zone: pattern(/^[\w/+:-]{1,64}$/, 'a time zone'),
+  offsets: list(struct({ since: count, minutes: integer(-1_439, 1_439) }), limits.zoneOffsetsMax),
+})
 const pace: Codec<RolloutStrategy> = struct({
   workers: integer(1, limits.membersMax),
   isShare: boolean,
-  window: nullable(struct({ from: minute, until: minute })),
+  window: nullable(structWith(hours, { weekly })),
   check: line,
 })
 const channel = struct({

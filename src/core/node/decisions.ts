@@ -21,7 +21,7 @@ import { nextPlanningAt, sameToPlanner } from '../planner/context.ts'
 import { judge } from '../planner/judge.ts'
 import { planNext } from '../planner/next.ts'
 import { hasRemoteLinks } from '../planner/places.ts'
-import { untilWindowChanges } from '../planner/schedule.ts'
+import { untilWindowChanges } from '../model/window.ts'
 import type { Wait } from '../planner/notes.ts'
 import { actionSentence } from '../planner/sentences.ts'
 import { settingsDigest } from './own-record.ts'
@@ -417,7 +417,7 @@ export class Decisions {
       () => {
         const { spec } = parent.plan.body
         const { pace } = rolloutOf(parent.plan.body)
-        const windowAt = context.now + 1_000 * untilWindowChanges(pace, context.clock)
+        const windowAt = context.now + 1_000 * untilWindowChanges(pace.window, context.clock)
         return Math.min(nextPlanningAt(context, spec.timers.promoteAfterMs), windowAt)
       },
     )

@@ -16,7 +16,8 @@ import { rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollou
 import { sameData } from '../model/same-data.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { isNewestKnown } from '../planner/newest.ts'
-import { checkerOf, isOpen, scheduleOf, serversBefore, untilWindowChanges } from '../planner/schedule.ts'
+import { isOpen, untilWindowChanges } from '../model/window.ts'
+import { checkerOf, scheduleOf, serversBefore } from '../planner/schedule.ts'
 import type { History } from './history.ts'
 import type { NodeContext } from './outbox.ts'
 import type { Connectivity } from './connectivity.ts'
@@ -150,8 +151,8 @@ export class RolloutMember {
   #canGo(plan: ClusterPlan, rollout: Rollout, view: MembershipView): boolean {
     const { header, body } = plan
     const { clock, now } = this.#context.moment
-    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace, clock))
-    if (!isOpen(rollout.pace, clock)) return false
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace.window, clock))
+    if (!isOpen(rollout.pace.window, clock)) return false
     const members = membersById(view)
     const isHeard = (id: NodeId): boolean => id === view.self || members.get(id)?.liveness === 'alive'
     const isNewest = isNewestKnown(plan, view)
@@ -185,7 +186,7 @@ export class RolloutMember {
     const { check: command } = rollout.pace
     if (command === '' || checkerOf(body.assignments, view) !== view.self) return null
     const { clock, now } = this.#context.moment
-    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace, clock))
+    this.#nextAt = Math.min(this.#nextAt, now + 1_000 * untilWindowChanges(rollout.pace.window, clock))
     const { assignments } = body
     const { deadAfterMs } = body.spec.timers
     const situation = { header, assignments, rollout, view, now, deadAfterMs, clock, isChanging: false }

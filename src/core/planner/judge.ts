@@ -167,6 +167,7 @@ function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
   if ([header.request ?? [], ...body.evidence].flat().some((one) => levelOfStatement(one.statement) > 3))
     return 4
+  if (body.rollout?.pace.window?.weekly !== undefined) return 4
   if (header.origin !== undefined || header.request !== undefined) return 3
   if (body.rollout?.channel !== undefined || body.rollout?.followed !== undefined) return 3
   if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)

@@ -3,6 +3,7 @@ import { isWitness, membersById } from '../model/member.ts'
 import type { NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { RolloutStrategy, Rollout, ShownCheck, ShownRelease } from '../model/rollout.ts'
 import { hasTarget, shownCheck, shownRelease } from '../model/rollout.ts'
+import { isOpen, nextOpeningText } from '../model/window.ts'
 import { type ChannelWait, channelWait } from './channel.ts'
 import type { PlannedMember, PlannedView } from './context.ts'
 import { isPresent, isReady } from './context.ts'
@@ -10,8 +11,6 @@ import { votersAtOnce } from './rollout.ts'
 
 // Which node reboots next in a rollout, and what it waits for. The planner grants leases by this, and the status shows
 // it.
-
-const minutesOfDay = 1_440
 
 /** What a rollout waits for. */
 export type RolloutWait =
@@ -22,7 +21,7 @@ export type RolloutWait =
   | { readonly code: 'lost'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'paused' | 'not-active' | 'change-open' }
   | { readonly code: 'halted'; readonly failures: Rollout['failures'] }
-  | { readonly code: 'window'; readonly from: number }
+  | { readonly code: 'window'; readonly opens: string }
   /** The operator's check has not succeeded since the last restart. */
   | { readonly code: 'check'; readonly by: NodeId | undefined; readonly detail: string }
   /** These servers are not ready, so rebooting another would put etcd's quorum at risk. */
@@ -71,7 +70,8 @@ export function scheduleOf(input: ScheduleInput): RolloutSchedule {
   if (lost.length > 0) return waiting({ code: 'lost', nodes: lost })
   if (header.phase !== 'active') return waiting({ code: 'not-active' })
   const { window } = rollout.pace
-  if (window !== null && !isOpen(rollout.pace, clock)) return waiting({ code: 'window', from: window.from })
+  if (window !== null && !isOpen(window, clock))
+    return waiting({ code: 'window', opens: nextOpeningText(window, clock) })
   const isServer = new Set(
     assignments.filter(({ role }) => role === 'control-plane').map(({ nodeId }) => nodeId),
   )
@@ -236,26 +236,4 @@ export function checkerOf(assignments: readonly NodeAssignment[], view: PlannedV
     const member = members.get(nodeId)
     return role === 'control-plane' && isPresent(member) && isReady(member) && !isWitness(member.record)
   })?.nodeId
-}
-
-/** Whether machines may restart at this hour. */
-export function isOpen({ window }: RolloutStrategy, clock: number): boolean {
-  if (window === null) return true
-  const { from, until } = window
-  const minute = minuteOf(clock)
-  return from < until ? minute >= from && minute < until : minute >= from || minute < until
-}
-
-function minuteOf(clock: number): number {
-  return Math.floor(clock / 60) % minutesOfDay
-}
-
-/** Seconds until the reboot window next opens or closes; infinite without one. */
-export function untilWindowChanges({ window }: RolloutStrategy, clock: number): number {
-  if (window === null) return Number.POSITIVE_INFINITY
-  const until = (minute: number): number => {
-    const seconds = minute * 60 - (clock % (minutesOfDay * 60))
-    return seconds > 0 ? seconds : seconds + minutesOfDay * 60
-  }
-  return Math.min(until(window.from), until(window.until))
 }

@@ -205,7 +205,7 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
       return { reason: 'TagMovedBack', text, isCalm: false, hint }
     }
     case 'window':
-      return { reason: 'Window', text: `for the reboot window at ${clockText(wait.from)} UTC`, isCalm: true }
+      return { reason: 'Window', text: `for the reboot window ${wait.opens}`, isCalm: true }
     case 'check': {
       const by =
         wait.by === undefined
@@ -259,12 +259,6 @@ function gettingReason(context: RolloutContext, nodes: readonly NodeId[]): Until
     isCalm: false,
     hint: `Workers reboot only after all servers. To continue anyway, run ${resumeCommand(names)}.`,
   }
-}
-
-/** A minute of the day as people write it. */
-export function clockText(minute: number): string {
-  const two = (value: number): string => String(value).padStart(2, '0')
-  return `${two(Math.floor(minute / 60))}:${two(minute % 60)}`
 }
 
 function hasRollout({ plan }: StatusInput): boolean {

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest'
 import type { SystemIntent } from '../../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import type { RolloutStatement } from '../../../src/core/model/statement.ts'
+import type { WeeklyWindow } from '../../../src/core/model/window.ts'
 import { networkId, VirtualCluster, virtualCrypto } from '../../support/virtual-cluster.ts'
 
 const operatorKey = 'f0'.repeat(32)
@@ -36,7 +37,7 @@ class RollingCluster extends VirtualCluster {
     })
   }
 
-  order(from: number, until: number): void {
+  order(from: number, until: number, weekly?: WeeklyWindow): void {
     const { header } = this.view(0).chain.newest!.plan
     const { epoch, clusterId, generation } = header
     const statement: RolloutStatement = {
@@ -48,7 +49,7 @@ class RollingCluster extends VirtualCluster {
       generation,
       image,
       config: null,
-      pace: { workers: 1, isShare: false, window: { from, until }, check: '' },
+      pace: { workers: 1, isShare: false, window: { from, until, ...(weekly && { weekly }) }, check: '' },
       isPaused: false,
       without: [],
     }
@@ -76,4 +77,18 @@ it.each([0, 1, 2])('a machine whose clock is wrong misses the window, and the ot
   for (const index of others) cluster.tell(index, { kind: 'clock', seconds: 11 * hour })
   expect(cluster.run(hour * 1_000, () => cluster.restarted.includes(wrong))).toBe(true)
   expect(rolloutOf(cluster.view(0).chain.newest!.plan.body).failures).toEqual([])
+})
+
+it('nodes reboot when daylight saving time moves the wall clock into the window', () => {
+  const cluster = new RollingCluster(3)
+  expect(cluster.run(120_000, () => cluster.isActive())).toBe(true)
+  for (const { index } of cluster.hosts) cluster.tell(index, { kind: 'clock', seconds: 7 * hour - 120 })
+  const offsets = [
+    { since: 0, minutes: -300 },
+    { since: 7 * hour, minutes: -240 },
+  ]
+  cluster.order(0, 0, { zone: 'No/Database', offsets, periods: [{ days: [3], from: 150, until: 240 }] })
+  cluster.run(110_000)
+  expect(cluster.restarted).toEqual([])
+  expect(cluster.run(300_000, () => cluster.restarted.length === 3)).toBe(true)
 })

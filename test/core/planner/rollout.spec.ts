@@ -229,7 +229,7 @@ describe('leases', () => {
     const site = readySite(3, {
       pace: { ...settings.pace, window: { from: 600, until: 720 }, check: 'true' },
     })
-    expect(site.wait).toEqual({ code: 'window', from: 600 })
+    expect(site.wait).toEqual({ code: 'window', opens: 'at 10:00 UTC' })
     site.clock = 11 * 3_600
     site.settle()
     expect(site.turns).toEqual([])

@@ -12,6 +12,7 @@ import { sameData } from '../../../core/model/same-data.ts'
 import type { EpochStatement, SignedStatement, Statement } from '../../../core/model/statement.ts'
 import { listed } from '../../../core/status/phrases.ts'
 import { targetText } from '../../../core/status/rollout-machine.ts'
+import { weeklyText } from '../../../core/model/window.ts'
 import type { EventDraft } from './entry.ts'
 
 // The audit log: which key signed what, and what that changed. Every node must arrive at the same sentences, so they depend
@@ -211,7 +212,12 @@ function rolloutChanges(
   const channel =
     is.channel === undefined ? 'stopped following the channel' : `set the channel to ${is.channel.reference}`
   // The check is a command line, which may contain a secret.
-  const strategy = differences({ ...was.pace, check: '' }, { ...is.pace, check: '' }, '')
+  const shown = ({ pace }: RolloutSettings): object => ({
+    ...pace,
+    check: '',
+    ...(pace.window?.weekly && { window: weeklyText(pace.window.weekly) }),
+  })
+  const strategy = differences(shown(was), shown(is), '')
   return [
     ...(hasTarget(is) ? [`${verb} the rollout of ${targetText(is)}`] : ending),
     ...(sameData(was.channel, is.channel) ? [] : [channel]),
