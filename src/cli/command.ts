@@ -1,3 +1,4 @@
+import type { SiteFolder } from '../client/folder/site-folder.ts'
 import type { ExitCode } from '../errors/index.ts'
 
 // Commands as data: the parser, the help and the completion scripts are derived from it.
@@ -14,6 +15,8 @@ export interface Flag {
   readonly aliases?: readonly string[]
   readonly choices?: readonly string[]
   readonly default?: string
+  /** Its default in a site folder, given the flags that were typed. */
+  readonly inSite?: (site: SiteFolder, typed: FlagValues) => string | undefined
   readonly multiple?: boolean
 }
 
@@ -84,6 +87,8 @@ export interface Invocation {
   readonly host?: string
   /** All of them, if `--host` is repeated. */
   readonly hosts?: readonly string[]
+  /** The site folder in which the command runs. */
+  readonly site?: SiteFolder
   /** All commands, for `completion`. */
   readonly commands: readonly Command[]
 }
@@ -103,6 +108,10 @@ export class FlagValues {
 
   texts(name: string): readonly string[] {
     return this.#values.get(name) ?? []
+  }
+
+  with(name: string, value: string): FlagValues {
+    return new FlagValues(new Map(this.#values).set(name, [value]))
   }
 
   isSet(name: string): boolean {

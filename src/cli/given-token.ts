@@ -10,6 +10,7 @@ export const tokenFlags: Readonly<Record<'config' | 'token-file', Flag>> = {
   config: {
     type: 'string',
     short: 'c',
+    inSite: (site, typed) => (typed.isSet('token-file') ? undefined : site.path('config')),
     value: 'FILE',
     summary: "the site's configuration, which contains the token",
   },

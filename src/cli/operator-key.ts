@@ -22,6 +22,7 @@ export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
     aliases: ['operator-key'],
     type: 'string',
     value: 'FILE',
+    inSite: (site) => site.path('operatorKey'),
     summary: 'the operator key, from `muster config init` or `muster token new`',
   },
   ...passphraseFlag,

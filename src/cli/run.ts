@@ -4,6 +4,7 @@ import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
+import { inSite, siteOf } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
 
 /** Runs one command line and returns its exit code. Never throws: errors are printed to stderr. */
@@ -33,7 +34,8 @@ export async function runCommandLine(
       terminal.stdout.write(fittedHelp(commandHelp(found.command), terminal.stdout.columns))
       return 0
     }
-    const invocation = { command: found.command, words: given, flags, terminal, signal, commands }
+    const typed = { command: found.command, words: given, flags, terminal, signal, commands }
+    const invocation = inSite(typed, siteOf(terminal))
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
     if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
     const host = hostOf(found.command, given, hosts[0], terminal)

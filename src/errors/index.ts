@@ -150,6 +150,11 @@ const catalogue = {
     hint: 'Enter it at the prompt or, in scripts, pass `--passphrase-file FILE`. The key cannot be used without it.',
     exitCode: 1,
   },
+  ERR_SITE_FOLDER: {
+    message: 'Cannot use {path}: {detail}.',
+    hint: 'Check the free space and the permissions. Restore a damaged file from your backup of the site folder.',
+    exitCode: 1,
+  },
   ERR_PORT_IN_USE: {
     message: 'The address {address} is already in use.',
     hint: 'Another agent or program is listening there. Stop it, or configure a different port or socket.',

@@ -1,0 +1,111 @@
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
+import { writeDurably } from '../../system/files.ts'
+import { readSavedText } from '../../system/saved-text.ts'
+
+/** The files of a site folder. */
+export const layout = {
+  /** Marks the folder, and holds its `SiteSettings`. */
+  settings: 'muster-site.json',
+  /** The cloud-config of every machine, with the current token. */
+  config: 'site.yaml',
+  operatorKey: 'secrets/operator.key',
+  imageKey: 'secrets/image.key',
+  secureBoot: 'secrets/secure-boot',
+  /** Tokens that were sent to the cluster, which may or may not have taken them. */
+  pendingTokens: 'secrets/pending-tokens',
+  nodes: 'nodes.json',
+  /** ISOs and images. */
+  output: 'out',
+} as const
+
+export interface SiteSettings {
+  readonly name: string
+  /** The k3s of the site's images: a version, a path, or `none`. */
+  readonly k3s?: string
+  /** The base image that they are made from. */
+  readonly base?: string
+}
+
+/** Where a node was last seen. Only a hint: DHCP may have given the address to another machine. */
+export interface KnownNode {
+  readonly name: string
+  readonly nodeId?: string
+  readonly role?: string
+  /** IP addresses outside the overlay. */
+  readonly addresses: readonly string[]
+}
+
+/** The folder on the operator's computer that holds one site. */
+export class SiteFolder {
+  readonly directory: string
+
+  constructor(directory: string) {
+    this.directory = resolve(directory)
+  }
+
+  /** The site folder that is or contains a directory. One that another user has put above it, say in /tmp, does not count. */
+  static around(directory: string): SiteFolder | undefined {
+    const ownerOf = (path: string): number | undefined => orElse(() => statSync(path).uid, undefined)
+    for (let place = resolve(directory); ; place = dirname(place)) {
+      const folder = new SiteFolder(place)
+      const owner = ownerOf(folder.path('settings'))
+      if (owner !== undefined && [ownerOf(directory), process.getuid?.()].includes(owner)) return folder
+      if (place === dirname(place)) return undefined
+    }
+  }
+
+  path(file: keyof typeof layout): string {
+    return join(this.directory, layout[file])
+  }
+
+  /** The path, if the file exists. */
+  existing(file: keyof typeof layout): string | undefined {
+    return existsSync(this.path(file)) ? this.path(file) : undefined
+  }
+
+  /** Throws ERR_SITE_FOLDER. */
+  settings(): SiteSettings {
+    try {
+      const settings = JSON.parse(readSavedText(this.path('settings'))) as SiteSettings | null
+      const { name, k3s = '', base = '' } = settings ?? {}
+      const wrong = Object.entries({ name, k3s, base }).find(([, value]) => typeof value !== 'string')
+      if (wrong !== undefined) throw new Error(`"${wrong[0]}" must be a string`)
+      return settings!
+    } catch (error) {
+      throw new MusterError('ERR_SITE_FOLDER', { path: this.path('settings'), detail: messageOf(error) })
+    }
+  }
+
+  async changeSettings(change: Partial<SiteSettings>): Promise<void> {
+    await this.write('settings', jsonText({ ...this.settings(), ...change }))
+  }
+
+  /** None if the file is missing or damaged. */
+  nodes(): readonly KnownNode[] {
+    const read = (): KnownNode[] => JSON.parse(readFileSync(this.path('nodes'), 'utf8')) as KnownNode[]
+    return orElse(() => read().filter(({ addresses }) => addresses.every((each) => each.length > 0)), [])
+  }
+
+  /** Replaces the known nodes. A folder that is read-only keeps those that it has. */
+  async rememberNodes(nodes: readonly KnownNode[]): Promise<void> {
+    const text = jsonText(nodes)
+    if (text !== jsonText(this.nodes())) await this.write('nodes', text).catch(() => undefined)
+  }
+
+  /** Replaces a file, whole or not at all. Throws ERR_SITE_FOLDER. */
+  async write(file: 'settings' | 'config' | 'pendingTokens' | 'nodes', text: string): Promise<void> {
+    const path = this.path(file)
+    try {
+      await writeDurably(path, text, 0o600)
+    } catch (error) {
+      throw new MusterError('ERR_SITE_FOLDER', { path, detail: messageOf(error) }, { cause: error })
+    }
+  }
+}
+
+export function jsonText(value: unknown): string {
+  return `${JSON.stringify(value, undefined, 2)}\n`
+}
