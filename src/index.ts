@@ -31,7 +31,6 @@ export type { CertifiedPlan, ClusterPlan, NodeAssignment, NodeRole } from './cor
 export type { MachineProtection } from './core/model/protection.ts'
 export { causeText } from './core/planner/sentences.ts'
 export { parseWindow } from './client/rollout/window.ts'
-export type { MaintenanceWindow } from './core/model/window.ts'
 export type { Release, RolloutStrategy } from './core/model/rollout.ts'
 export type { BootstrapSetting, ClusterSpec } from './core/model/spec.ts'
 export type {
