@@ -155,6 +155,11 @@ const catalogue = {
     hint: 'Check the free space and the permissions. Restore a damaged file from your backup of the site folder.',
     exitCode: 1,
   },
+  ERR_KUBECONFIG: {
+    message: 'Cannot merge into {path}: {detail}.',
+    hint: 'That file is unchanged. Repair it, name another one in $KUBECONFIG, or run `muster kubeconfig > FILE`.',
+    exitCode: 1,
+  },
   ERR_PORT_IN_USE: {
     message: 'The address {address} is already in use.',
     hint: 'Another agent or program is listening there. Stop it, or configure a different port or socket.',

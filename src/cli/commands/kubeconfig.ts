@@ -11,6 +11,7 @@ and otherwise to an overlay address, which only nodes can reach. From outside, p
 a server, or use --host, which prints an SSH tunnel to keep running. If there is no kubeconfig yet, stdout stays empty
 and the exit code is 3. The client certificate is valid for at most a year; its expiry date goes to stderr.`,
   flags: {
+    merge: { type: 'boolean', summary: 'add it to ~/.kube/config or $KUBECONFIG, as the current context' },
     server: {
       type: 'string',
       value: 'HOST[:PORT]',
@@ -32,7 +33,9 @@ and the exit code is 3. The client certificate is valid for at most a year; its 
     })
     if (tunnel !== undefined) terminal.stderr.write(`kubectl needs this tunnel; keep it running: ${tunnel}\n`)
     if (expiresAt !== undefined) terminal.stderr.write(expiryNote(expiresAt))
-    terminal.stdout.write(kubeconfig)
+    if (flags.isSet('merge'))
+      await (await import('../merge-kubeconfig.ts')).mergeSiteKubeconfig(invocation, kubeconfig)
+    else terminal.stdout.write(kubeconfig)
   },
 }
 

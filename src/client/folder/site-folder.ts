@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { orElse } from '../../core/model/or-else.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { writeDurably } from '../../system/files.ts'
@@ -14,8 +14,12 @@ export const layout = {
   operatorKey: 'secrets/operator.key',
   imageKey: 'secrets/image.key',
   secureBoot: 'secrets/secure-boot',
-  /** Tokens that were sent to the cluster, which may or may not have taken them. */
-  pendingTokens: 'secrets/pending-tokens',
+  /** The configuration as muster last wrote or applied it. */
+  configCopy: 'secrets/site.last.yaml',
+  /** What `config apply --file` has replaced. */
+  configReplaced: 'secrets/site.replaced.yaml',
+  /** A `PendingChange`. */
+  pending: 'secrets/pending.json',
   nodes: 'nodes.json',
   /** ISOs and images. */
   output: 'out',
@@ -27,6 +31,10 @@ export interface SiteSettings {
   readonly k3s?: string
   /** The base image that they are made from. */
   readonly base?: string
+  /** Keys that are not at their usual place, relative to the folder. A new key gets a new file, so none is overwritten. */
+  readonly operatorKey?: string
+  readonly imageKey?: string
+  readonly secureBoot?: string
 }
 
 /** Where a node was last seen. Only a hint: DHCP may have given the address to another machine. */
@@ -58,7 +66,8 @@ export class SiteFolder {
   }
 
   path(file: keyof typeof layout): string {
-    return join(this.directory, layout[file])
+    const isKey = file === 'operatorKey' || file === 'imageKey' || file === 'secureBoot'
+    return resolve(this.directory, (isKey && this.settings()[file]) || layout[file])
   }
 
   /** The path, if the file exists. */
@@ -70,8 +79,9 @@ export class SiteFolder {
   settings(): SiteSettings {
     try {
       const settings = JSON.parse(readSavedText(this.path('settings'))) as SiteSettings | null
-      const { name, k3s = '', base = '' } = settings ?? {}
-      const wrong = Object.entries({ name, k3s, base }).find(([, value]) => typeof value !== 'string')
+      const wrong = Object.entries({ name: undefined, ...settings }).find(
+        ([, value]) => typeof value !== 'string',
+      )
       if (wrong !== undefined) throw new Error(`"${wrong[0]}" must be a string`)
       return settings!
     } catch (error) {
@@ -96,7 +106,7 @@ export class SiteFolder {
   }
 
   /** Replaces a file, whole or not at all. Throws ERR_SITE_FOLDER. */
-  async write(file: 'settings' | 'config' | 'pendingTokens' | 'nodes', text: string): Promise<void> {
+  async write(file: Exclude<keyof typeof layout, `${string}Key`>, text: string): Promise<void> {
     const path = this.path(file)
     try {
       await writeDurably(path, text, 0o600)
