@@ -18,11 +18,13 @@ muster:
     expect: 5
 \`\`\`
 
-* **Multiple files** are merged in alphabetical order. Later files win, key by key, and a key without a value is ignored.
+* **Multiple files** are merged in alphabetical order. Later files win, key by key.
   Lists are concatenated, as in Kairos (\`users\`, \`write_files\`, the steps of a stage, \`k3s.args\`, …), except that lists
   under \`muster:\` are replaced. \`muster config show --origin\` shows which file set each value.
 * **Validation is strict.** Unknown keys, wrong types, conflicting tokens and overlapping networks are all reported in one
   run, with file, line, column and a suggested spelling. \`muster config validate\` checks files without applying them.
+* **A key without a value** is ignored with a warning. It is an error where the default is dangerous: the Wi-Fi password,
+  disks, encryption, access, file modes and the conditions of a step. Quote values that contain \`#\`, \`&\`, \`!\` or \`*\`.
 * **Encodings are detected.** UTF-16, byte-order marks and Windows line endings work, and so do tokens and keys that
   picked up quotes, line breaks or invisible characters in an email or a chat.
 * **Exposed secrets cause warnings:** a token or password in a file that other users can read, password logins over SSH,
@@ -57,7 +59,7 @@ const kairosGuide = `
 
 You can start from a Kairos configuration. \`muster config validate\` warns about keys that have no effect, and reports
 keys that you must remove as errors. If a Kairos key and a muster key control the same setting, they must agree; otherwise
-the error names both. As in Kairos, an empty string (\`role: ""\`) means unset.
+the error names both. As in Kairos, an empty string (\`role: ""\`) means unset, except where the default is dangerous.
 
 There are three deliberate differences:
 

@@ -32,6 +32,17 @@ export function createCrypto({ identity }: { readonly identity: NodeIdentity }):
   }
 }
 
+/** As `Crypto.verifyOperator`, for a program that has no node identity. */
+export function isSignedByOperator(
+  operatorKey: string,
+  label: string,
+  value: object,
+  signature: Uint8Array,
+): boolean {
+  const key = new KeyCache(operatorKeyBytes).get(operatorKey)
+  return key !== undefined && verify(null, signedBytes(label, value), key, signature)
+}
+
 /** The digest of a value, as the port `Crypto` makes it. */
 export function digest(label: string, value: object): Hash {
   return createHash('sha256').update(signedBytes(label, value)).digest('hex')

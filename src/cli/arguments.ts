@@ -127,7 +127,11 @@ export function parseCommand(
       throw usage(`${token.rawName} is not a flag of \`muster ${command.path.join(' ')}\`${advice}`)
     }
     const value = flag.type === 'boolean' ? 'true' : token.value
-    if (value === undefined) throw usage(`${token.rawName} needs a value (${flag.value ?? 'TEXT'})`)
+    const isBlank = value?.trim() === '' && flag.mayBeEmpty !== true
+    // `--device $UNSET --dry-run`
+    const isNextFlag = token.inlineValue === false && flags.has(/^--([^=]+)/.exec(value ?? '')?.[1] ?? '')
+    if (value === undefined || isBlank || isNextFlag)
+      throw usage(`${token.rawName} needs a value (${flag.value ?? 'TEXT'})`)
     if (flag.type === 'boolean' && token.value !== undefined) throw usage(`${token.rawName} takes no value`)
     checkChoice(token.rawName, value, flag.choices)
     const given = values.get(flag.key) ?? []
@@ -179,6 +183,8 @@ function checkWords(command: Command, words: readonly string[], commands: readon
       `\`${name}\` does not take '${surplus}'${isMeant ? `; did you mean \`muster ${beside}\`?` : ''}`,
     )
   }
+  const blank = words.includes('') ? (expected[words.indexOf('')] ?? expected.at(-1)) : undefined
+  if (blank !== undefined && blank.program !== true) throw usage(`${blank.name} is empty`)
   for (const [index, word] of words.entries())
     checkChoice(expected[index]?.name ?? '', word, expected[index]?.choices)
 }

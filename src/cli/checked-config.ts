@@ -22,3 +22,10 @@ export async function checkedConfig(
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
   return saved.text
 }
+
+/** Checks a configuration against the image of an ISO. Throws ERR_USAGE, ERR_IMAGE_UNKNOWN. */
+export async function checkAgainstIso(config: string, iso: string): Promise<void> {
+  const { requireFit } = await import('../os/install/config-fit.ts')
+  const { openMedia } = await import('../os/image/media.ts')
+  requireFit(openMedia(iso), config)
+}

@@ -62,6 +62,9 @@ async function runCommand(invocation: Invocation): Promise<ExitCode> {
   }
 }
 
+/** Commands that must not fall back to this machine because a variable was not set. */
+const destructive: readonly string[] = ['machine reset', 'node leave']
+
 /**
  * The remote machine that a command is for: `--host`, or $MUSTER_HOST where it makes sense. Throws ERR_USAGE for a command
  * that is about this computer or its files.
@@ -73,6 +76,8 @@ function hostOf(
   { environment }: Terminal,
 ): string | undefined {
   const isLocal = subject === undefined || (subject === 'machine' && words.length > 0)
+  if (named === undefined && environment['MUSTER_HOST'] === '' && destructive.includes(path.join(' ')))
+    throw usage('MUSTER_HOST is empty: name a machine, or unset it to mean this one')
   if (!isLocal) return named ?? (environment['MUSTER_HOST'] || undefined)
   if (named === undefined) return undefined
   const call = ['muster', ...path, ...words].join(' ')

@@ -1,9 +1,11 @@
 import { tokenRule } from '../agent/token-config.ts'
-import type { ConfigReading, ConfigSource, Rule } from '../config/index.ts'
+import type { ConfigReading, ConfigSource, Rule, RuleViolation } from '../config/index.ts'
 import { flagValuesRule, readConfig } from '../config/index.ts'
 import { loginRule } from '../os/image/login-rule.ts'
 import { machineRule } from '../os/image/machine-rule.ts'
 import { installRule } from '../os/install/install-options.ts'
+import { mediaConfigBytes } from '../os/model/layout.ts'
+import { joiningRule } from './joining-rule.ts'
 
 /** What will apply a configuration. `either`: a machine with muster's image, or an agent on a system with its own accounts. */
 export type ConfigTarget = 'machine' | 'agent' | 'either'
@@ -11,10 +13,21 @@ export type ConfigTarget = 'machine' | 'agent' | 'either'
 const loginRuleIfInstalled: Rule = (config) =>
   loginRule(config).filter(({ path }) => path !== '' || config.machine.install !== undefined)
 
+const ofMachine = [installRule, tokenRule, joiningRule]
+
 const rules: Readonly<Record<ConfigTarget, readonly Rule[]>> = {
-  machine: [installRule, tokenRule, loginRule, machineRule],
-  either: [installRule, tokenRule, loginRuleIfInstalled, machineRule],
+  machine: [...ofMachine, loginRule, machineRule],
+  either: [...ofMachine, loginRuleIfInstalled, machineRule],
   agent: [tokenRule, flagValuesRule],
+}
+
+/** Only a warning: a `cidata` volume takes a larger file. */
+function sizeFaults({ path, text }: ConfigSource): readonly RuleViolation[] {
+  if (Buffer.byteLength(text) <= mediaConfigBytes) return []
+  const message = `${path} is larger than the ${mediaConfigBytes / 1_024} KiB that an ISO and \`muster config apply\` take`
+  return [
+    { path: '', message, suggestion: 'Compress large files with `encoding: gz+b64`.', severity: 'warning' },
+  ]
 }
 
 /**
@@ -26,5 +39,10 @@ export function validateConfig(
   target: ConfigTarget = 'machine',
   more: readonly Rule[] = [],
 ): ConfigReading {
-  return readConfig(sources, target === 'agent' ? 'agent' : 'machine', [...rules[target], ...more], 'new')
+  return readConfig(
+    sources,
+    target === 'agent' ? 'agent' : 'machine',
+    [...rules[target], () => sources.flatMap(sizeFaults), ...more],
+    'new',
+  )
 }

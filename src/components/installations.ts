@@ -43,7 +43,7 @@ export async function createInstallations({
   say,
 }: InstallationsInit): Promise<Installations & HoldsImageSets> {
   const installer = createInstaller()
-  const writer = [...thisProgram(), 'machine', 'write-release', '--root', root]
+  const writer = [...thisProgram(), 'machine', 'write-release', ...(root ? ['--root', root] : [])]
   const directory = join(root, systemPaths.persistent, persistentNames.imageSet)
   const imageSets = new ImageSetStore({
     directory,

@@ -1,8 +1,9 @@
 import { generateSeed } from '../adapters/crypto/identity.ts'
 import { operatorKeyFromSeed, signRequest } from '../adapters/crypto/operator-key.ts'
-import { tokenPrimitives } from '../adapters/crypto.ts'
+import { isSignedByOperator, tokenPrimitives } from '../adapters/crypto.ts'
 import { admitClaim, voucherClaim, writeTicket } from '../core/model/access.ts'
 import type { Hash, NodeId } from '../core/model/ids.ts'
+import type { SecretVoucher } from '../core/token/voucher.ts'
 import { formatVoucher, parseVoucher } from '../core/token/voucher.ts'
 import { MusterError } from '../errors/index.ts'
 
@@ -44,6 +45,12 @@ export function renewedTerms(
   const machines = Math.max(parsed.machines, expected)
   if (isOwn && machines === parsed.machines) return undefined
   return { networkId, operator, machines, until: new Date(parsed.until * 1_000) }
+}
+
+/** Whether this operator key has signed a voucher for this network. */
+export function isVoucherOf(voucher: SecretVoucher, networkId: Hash, operatorKey: string): boolean {
+  const claim = voucherClaim(networkId, { ...voucher, key: operatorKeyFromSeed(voucher.seed).publicKey })
+  return isSignedByOperator(operatorKey, 'muster/order/1', claim, voucher.signature)
 }
 
 /** The join ticket that a node derives from its voucher, valid for this node only. Throws ERR_VOUCHER. */

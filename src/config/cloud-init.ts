@@ -1,5 +1,6 @@
 import type { Position, Report } from './diagnostics.ts'
 import type { Located, LocatedEntry, LocatedList, LocatedMap } from './positions.ts'
+import { locatedAt } from './positions.ts'
 
 // Translates cloud-init keys into their muster equivalents, keeping each one's position in the file.
 
@@ -13,6 +14,7 @@ export function fromCloudInit(root: LocatedMap, report: Report): LocatedMap {
     entries.delete(key)
     return entry
   }
+  refuseUnreadable(root, report)
   setHostname(entries, take('fqdn'))
   prependCommands(entries, take('bootcmd'))
   const imported = take('ssh_import_id')
@@ -36,6 +38,25 @@ export function fromCloudInit(root: LocatedMap, report: Report): LocatedMap {
     else entries.delete('users')
   } else if (isText(existing?.value, 'default')) entries.delete('users')
   return { ...root, entries }
+}
+
+/** The schema never sees these keys, so a value of the wrong shape would be dropped silently. */
+function refuseUnreadable(root: LocatedMap, report: Report): void {
+  const shapes = { bootcmd: 'list', chpasswd: 'map', 'chpasswd.users': 'list', fqdn: 'scalar' }
+  for (const [key, kind] of Object.entries(shapes)) {
+    const value = locatedAt(root, key.split('.'))
+    if (value !== undefined && value.kind !== kind && !isText(value, ''))
+      report.refuse(value.at, key, `expected a ${kind === 'scalar' ? 'string' : kind}`)
+  }
+  for (const key of ['bootcmd', 'chpasswd.list']) {
+    const value = locatedAt(root, key.split('.'))
+    for (const [index, item] of (value?.kind === 'list' ? value.items : []).entries()) {
+      if (item.kind !== 'map') continue
+      for (const { value: rest } of item.entries.values()) if (rest.kind === 'scalar') report.hide(rest.text)
+      const suggestion = 'Quote it: YAML reads a colon followed by a space as a key.'
+      report.refuse(item.at, `${key}.${index}`, 'expected a string, found a map', suggestion)
+    }
+  }
 }
 
 function scalar(at: Position, text: string): Located {

@@ -125,7 +125,7 @@ export interface DataPath {
 
 /** The data path that one value of a k3s flag sets, if any. */
 export function dataPathOf(name: string, value: string): DataPath | undefined {
-  const [, inner, path] = /^(?:-*([a-z-]+)=)?(\/.*)$/.exec(value) ?? []
+  const [, inner, path] = /^(?:-*([a-z-]+)=)?(\/.*|[\w.~$][^=]*)$/.exec(value) ?? []
   const flag = dataFlags.get(inner === undefined ? name : `${name} ${inner}`)
   return flag === undefined || path === undefined ? undefined : { path, ...flag }
 }

@@ -60,7 +60,16 @@ function componentFlagFault(flag: string, argument: string): ValueFault | undefi
 
 /** Reports flags that would make k3s or the kubelet exit. */
 export const flagValuesRule: Rule = (_, flags = []) =>
-  flags.flatMap(({ path, line, name, value }) => {
+  flags.flatMap(({ path, line, name, value }): ReturnType<Rule> => {
+    if (value === '')
+      return [
+        {
+          path,
+          line,
+          message: `\`${name}\` has no value, so the default of k3s applies`,
+          severity: 'warning',
+        },
+      ]
     const fault = flagValueFault(name, value)
     return fault === undefined ? [] : [{ path, line, ...fault }]
   })

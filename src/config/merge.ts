@@ -36,7 +36,7 @@ export function withoutEmptyTexts(file: LocatedMap, isTop = true): LocatedMap {
     const isEmptyText = value.kind === 'scalar' && value.value === ''
     const isRead = isTop ? kairosBlocks.includes(key) : !variableMaps.includes(key)
     const cleaned = isRead ? withoutEmptyTextsIn(value) : value
-    entries.set(key, { at, value: isEmptyText ? { ...value, value: null } : cleaned })
+    entries.set(key, { at, value: isEmptyText ? { ...value, value: null, wasEmptyText: true } : cleaned })
   }
   return { ...file, entries }
 }

@@ -68,6 +68,8 @@ export function checkNetworks(spec: ClusterSpec, paths: NetworkPaths, statements
     }
   }
   checkDns(spec.k3s.clusterDns, service, paths.service, statements)
+  if (!/^[\w-]+(\.[\w-]+)*\.?$/.test(spec.k3s.clusterDomain))
+    statements.refuse('muster.k3s.cluster_domain', 'is not a domain name', 'Use one such as `cluster.local`.')
 }
 
 /** What is wrong with the overlay network of a token. `path` is the key for the reports. */
@@ -169,6 +171,9 @@ function checkPodCapacity(
   const hasCustomMask = serverArgs['kube-controller-manager-arg']?.some((each) =>
     each.includes('node-cidr-mask'),
   )
+  // The controller manager divides the network into at most 2^16 shares.
+  if (hasCustomMask !== true && cluster.some(({ family, bits }) => family === 6 && (bits < 48 || bits > 63)))
+    statements.refuse(path ?? '', 'its IPv6 network must be /48 to /63: each node needs a /64', 'Use a /56.')
   const small = cluster.find(({ family, bits }) => family === 4 && bits >= podBitsPerNode)
   if (small === undefined || hasCustomMask === true) return
   const room = small.bits === podBitsPerNode ? 'only 1 node' : 'no nodes'

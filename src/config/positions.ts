@@ -1,8 +1,10 @@
+import { isUtf8 } from 'node:buffer'
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
 import type { Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
 import type { Exposure } from '../system/files.ts'
 import type { SavedText } from '../system/saved-text.ts'
 import type { Position, Report } from './diagnostics.ts'
+import { withoutSecretsInLine } from './secrets.ts'
 import { likelyMistake, otherKind, retypeStray, strayIn } from './yaml-mistakes.ts'
 
 /** A value of a configuration file that remembers where it was written. */
@@ -32,6 +34,10 @@ export interface LocatedScalar {
   readonly value: string | number | boolean | null
   /** As it was written: `1.10` is the number 1.1, and may be the name of a version. */
   readonly text: string
+  /** What YAML made of characters that may have been meant as a part of the value. */
+  readonly lostTo?: 'comment' | 'anchor' | 'tag' | undefined
+  /** It was written as `""`, which counts as no value here. */
+  readonly wasEmptyText?: true
 }
 
 /** One file: its path and its text. */
@@ -59,6 +65,7 @@ class BoundReached extends Error {}
 interface Walk {
   readonly position: (offset: number | undefined) => Position
   readonly document: Document
+  readonly text: string
   readonly report: Report
   values: number
 }
@@ -101,6 +108,9 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
     report.error(start, '', other.message, other.suggestion)
     return undefined
   }
+  // After a colon, the parser quotes the text that it stumbled over.
+  const discreet = (message: string, { line }: Position): string =>
+    hasSecret(text, line) ? message.replace(/: .*| ![^ ]+/s, '') : message
   // One mistake can cause many errors after it: report only the first ones.
   const deep = document.errors.find(({ message }) => message.includes('call stack'))
   for (const problem of deep === undefined ? document.errors.slice(0, syntaxErrorsMax) : [deep]) {
@@ -113,13 +123,15 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
       // Parser errors on later lines are only consequences of this one.
       break
     }
-    report.error(at, '', deep === undefined ? syntaxMessage(problem.message) : tooDeep)
+    report.error(at, '', deep === undefined ? syntaxMessage(discreet(problem.message, at)) : tooDeep)
   }
-  for (const problem of document.warnings.slice(0, syntaxErrorsMax))
-    report.warning(position(problem.pos[0]), '', problem.message, inQuotes)
+  for (const problem of document.warnings.slice(0, syntaxErrorsMax)) {
+    const at = position(problem.pos[0])
+    report.warning(at, '', discreet(problem.message, at), inQuotes)
+  }
   if (document.errors.length > 0 || document.contents === null) return undefined
   try {
-    const walk: Walk = { position, document, report, values: 0 }
+    const walk: Walk = { position, document, text, report, values: 0 }
     const root = locateNode(document.contents, walk, '', 0)
     if (root.kind === 'map') return root
     if (root.kind === 'scalar' && root.value === null) return undefined
@@ -140,6 +152,11 @@ const inQuotes = 'If this is a string, quote it.'
 
 const tooDeep = `the values are nested too deeply: more than ${depthMax} levels`
 
+function hasSecret(text: string, line: number): boolean {
+  const written = (text.split('\n')[line - 1] ?? '').slice(0, 1_024)
+  return withoutSecretsInLine(written) !== written
+}
+
 function syntaxMessage(message: string): string {
   return message.includes('multiple documents')
     ? 'the file contains several YAML documents (`---`); put each in its own file'
@@ -154,7 +171,10 @@ function locateNode(node: Node | null, walk: Walk, path: string, depth: number):
     return stop(walk, at, path, `there are too many values: more than ${valuesMax}`)
   if (isAlias(node)) {
     const target = node.resolve(walk.document)
-    if (target === undefined) return stop(walk, at, path, `the alias *${node.source} has no anchor`, inQuotes)
+    if (target === undefined) {
+      const name = hasSecret(walk.text, at.line) ? '…' : node.source
+      return stop(walk, at, path, `the alias *${name} has no anchor`, inQuotes)
+    }
     return locateNode(target, walk, path, depth + 1)
   }
   if (isMap(node)) return { kind: 'map', at, entries: locateEntries(node, walk, path, depth) }
@@ -164,7 +184,28 @@ function locateNode(node: Node | null, walk: Walk, path: string, depth: number):
     )
     return { kind: 'list', at, items }
   }
-  return { kind: 'scalar', at, ...(isScalar(node) ? writtenIn(node) : { value: null, text: '' }) }
+  if (!isScalar(node)) return { kind: 'scalar', at, value: null, text: '' }
+  if (node.value instanceof Uint8Array && !isUtf8(node.value)) {
+    const text = Buffer.from(node.value).toString('base64')
+    // The encoding `gzip` takes base64.
+    if (text.startsWith('H4sI')) return { kind: 'scalar', at, value: text, text }
+    walk.report.refuse(
+      at,
+      path,
+      'would lose bytes that are not text',
+      'Replace `!!binary` with `encoding: b64`.',
+    )
+  }
+  return { kind: 'scalar', at, ...writtenIn(node), lostTo: lostTo(node, walk.text) }
+}
+
+function lostTo({ type, anchor, tag, range }: Scalar, text: string): LocatedScalar['lostTo'] {
+  if (type !== 'PLAIN') return undefined
+  if (anchor !== undefined && !text.includes(`*${anchor}`)) return 'anchor'
+  if (/^!./.test(tag ?? '')) return 'tag'
+  // People put a space after the `#` of a comment.
+  const end = range?.[1] ?? 0
+  return /^[ \t]*#\S/.test(text.slice(end, end + 80)) ? 'comment' : undefined
 }
 
 function stop(walk: Walk, at: Position, path: string, message: string, suggestion?: string): never {

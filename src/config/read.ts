@@ -4,6 +4,7 @@ import { withoutBundleSettings } from './bundles.ts'
 import { fromCloudInit } from './cloud-init.ts'
 import { createReport } from './diagnostics.ts'
 import type { ConfigAge, Diagnostic, Position, Report, RuleViolation } from './diagnostics.ts'
+import { checkEmptyValues } from './empty-values.ts'
 import { warnOfExposure } from './exposure.ts'
 import { reportIssues, withoutRefused, withWrittenTexts } from './issues.ts'
 import { writtenFlags } from './k3s-args.ts'
@@ -11,6 +12,7 @@ import type { WrittenFlag } from './k3s-args.ts'
 import type { Reader } from './machine.ts'
 import { mergeLocated, originsOf, withoutEmptyTexts } from './merge.ts'
 import { warnOfTypographicQuotes } from './typographic-quotes.ts'
+import { checkPorts } from './ports.ts'
 import { locate, locatedAt, toPlain } from './positions.ts'
 import type { ConfigSource, Located, LocatedMap } from './positions.ts'
 import { rootSchema } from './schema/root.ts'
@@ -73,10 +75,11 @@ export function readConfig(
     entries: new Map(),
   }
   const merged = files.reduce((before, file) => mergeLocated(before, file), empty)
-  const root = withoutBundleSettings(fromCloudInit(merged, report), report)
+  const root = withoutBundleSettings(fromCloudInit(checkEmptyValues(merged, files, report), report), report)
   const statements = createStatements(root, report)
   const config = check(root, statements, (block) => {
     const assembled = assemble(block, statements, reader)
+    checkPorts(assembled, statements)
     // What seems to be missing may be in a part with an error.
     const isSound = report.finish().every(({ severity }) => severity !== 'error')
     const flags = rules.length === 0 ? [] : writtenFlags(block)

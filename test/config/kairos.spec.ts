@@ -111,7 +111,7 @@ it('an empty text says nothing, but is a value of a variable and a mistake in ow
   const text = `config_url: ""
 p2p: {role: "", network_token: "", loglevel: ""}
 kubevip: {eip: "", manifest_url: ""}
-install: {device: "", grub_options: {extra_cmdline: ""}}
+install: {source: "", grub_options: {extra_cmdline: ""}}
 k3s: {env: {HTTP_PROXY: ""}}
 ssh_pwauth: false
 users: [{name: kairos, passwd: x, gecos: "", shell: ""}]

@@ -1,5 +1,5 @@
-import { rm, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
+import { rm, stat, statfs } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { KnownBackup } from '../../core/backups/manifest.ts'
 import type { RetentionContext } from '../../core/backups/retention.ts'
 import { expired } from '../../core/backups/retention.ts'
@@ -23,6 +23,9 @@ export interface OffsiteInit {
 
 /** The directory may be on the disk of k3s, whose kubelet evicts pods below 5 % of free space. */
 const reservedShare = 0.06
+
+/** tmpfs, ramfs, and overlayfs, which is the root of a machine (statfs(2)). */
+const volatileTypes: ReadonlySet<number> = new Set([0x01_02_19_94, 0x85_84_58_f6, 0x79_4c_76_30])
 
 /** Copies a backup to every target, even if one fails. Throws the first failure. */
 export async function copyOffsite(
@@ -54,9 +57,15 @@ async function copyToDirectory(
   crypto: OffsiteInit['crypto'],
   context: RetentionContext,
 ): Promise<void> {
-  const { blocks, bavail, bsize } = await statfs(directory).catch((error: unknown) => {
+  const { blocks, bavail, bsize, type } = await statfs(directory).catch((error: unknown) => {
     throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: describeErrno(error) })
   })
+  // A node whose own backups are on that file system, as in a lab, has nothing more durable.
+  if (volatileTypes.has(type) && (await stat(directory)).dev !== (await stat(dirname(backup.path))).dev)
+    throw new MusterError('ERR_BACKUP_WRITE', {
+      path: directory,
+      detail: 'it is in memory, because no disk or share is mounted there',
+    })
   if (bavail * bsize - backup.manifest.bytes < blocks * bsize * reservedShare)
     throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: 'the disk is almost full' })
   const check = new FileCheck({ name: backup.path, crypto, id: backup.id })

@@ -157,6 +157,7 @@ server is down and etcd would lose quorum.`,
     flags: {
       reason: {
         type: 'string',
+        mayBeEmpty: true,
         value: 'TEXT',
         default: 'rolled back manually',
         summary: 'the reason that `muster machine slots` shows',
@@ -241,6 +242,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
   keepHeapSmall()
   const { runInstall, endWith } = await import('../../os/install/commands.ts')
   const { formatDiagnostic } = await import('../../config/index.ts')
+  const { validateConfig } = await import('../../client/validate-config.ts')
   const root = rootOf(invocation)
   const say = loggerFor(invocation, 'install')
   const ends = ['reboot', 'poweroff', 'no-reboot'].filter((name) => flags.isSet(name))
@@ -265,6 +267,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     },
     say,
     onTable: (choice) => void terminal.stderr.write(diskTable(choice, terminal.stderr.columns)),
+    validate: (sources) => validateConfig(sources, 'either'),
     onDiagnostics: (diagnostics) => {
       for (const each of diagnostics) terminal.stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
     },

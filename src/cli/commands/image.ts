@@ -15,7 +15,7 @@ import type { PushedImageFacts } from '../../os/install/inspect-pushed.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
-import { checkedConfig } from '../checked-config.ts'
+import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
 import { checkSameRelease, k3sFile } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
 import { imageDiffCommand } from './image-diff.ts'
@@ -75,7 +75,13 @@ directory, which is the source for upgrades. Only the ISO contains the configura
         summary: 'microcode and firmware of network cards (default: common)',
       },
       wifi: { type: 'boolean', summary: 'add the drivers, firmware and programs for Wi-Fi' },
-      packages: { type: 'string', value: 'A,B', multiple: true, summary: 'additional Debian packages' },
+      packages: {
+        type: 'string',
+        mayBeEmpty: true,
+        value: 'A,B',
+        multiple: true,
+        summary: 'additional Debian packages',
+      },
       fresh: { type: 'boolean', summary: 'fetch the latest Debian packages, including security fixes' },
       tree: { type: 'string', value: 'DIR', multiple: true, summary: 'files to add to the root filesystem' },
       kernel: {
@@ -86,6 +92,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
       },
       'kernel-arguments': {
         type: 'string',
+        mayBeEmpty: true,
         value: 'ARGS',
         summary: "additional kernel arguments, such as 'console=ttyS1,115200'",
       },
@@ -162,6 +169,7 @@ directory, which is the source for upgrades. Only the ISO contains the configura
       const path = flags.text('config')
       if (path === undefined) throw usage('`muster image inject` needs --config FILE')
       const config = await checkedConfig(path, terminal)
+      await checkAgainstIso(config, iso)
       const { injectConfig } = await import('../../os/image/inject.ts')
       const output = flags.text('out') ?? iso
       injectConfig(iso, config, output)
@@ -246,6 +254,7 @@ async function build(invocation: Invocation): Promise<void> {
     ...(k3s === undefined ? {} : { k3s }),
   })
   const { iso, image, card, manifest, isoBytes, stages } = result
+  if (config !== undefined) await checkAgainstIso(config, iso)
   const resource = {
     apiVersion,
     kind: 'ImageBuild',

@@ -5,7 +5,7 @@ import { counted, formatAge } from '../../core/status/phrases.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
-import { checkedConfig } from '../checked-config.ts'
+import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
 import {
   agentFlags,
   type Command,
@@ -141,6 +141,7 @@ async function serveIso(invocation: Invocation): Promise<void> {
   const path = flags.text('config')
   const config = path === undefined ? ofIso : await checkedConfig(path, terminal)
   if (config === '') throw usage(`${iso} has no configuration: pass one with --config FILE`)
+  await checkAgainstIso(config, iso)
   const lan = openLan(flags.text('interface') ?? '')
   const { version, architecture } = image.manifest
   const say = (text: string): void => void terminal.stderr.write(`${text}\n`)

@@ -16,6 +16,7 @@ export const strategyFlags: Readonly<
   },
   check: {
     type: 'string',
+    mayBeEmpty: true,
     value: 'COMMAND',
     summary: 'a shell command that must succeed on a server before the next node reboots',
   },

@@ -4,6 +4,7 @@ import { dataDiskRules } from '../model/data-disks.ts'
 import { systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
+import { linkAirgapImages } from './airgap-links.ts'
 import { gatherConfig, placeGathered, placedSources } from './gather-config.ts'
 import { placeHostKeys } from './host-keys.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -67,6 +68,7 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
         writeWhole(root, `${systemPaths.stageWanted}${name}`, '', { mode: 0o644 })
     })
   }
+  if (mode === 'installed') await attempt('container images', () => linkAirgapImages(root))
   await attempt('ssh', () => placeHostKeys(machine, mode))
   await attempt('iscsi', () => nameInitiator(root))
   const whole: StageResult = {

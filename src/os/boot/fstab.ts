@@ -1,3 +1,5 @@
+import { posix } from 'node:path'
+
 /** One line of /etc/fstab (fstab(5)). */
 export interface FstabEntry {
   /** From 1. */
@@ -18,16 +20,16 @@ export function parseFstab(text: string): readonly FstabEntry[] {
       .split(/\s+/)
       .filter(Boolean)
     if (fields.length === 0) return []
-    const [, place = '', type = 'auto', options = ''] = fields
-    const target = place.replaceAll(String.raw`\040`, ' ').replace(/(.)\/$/, '$1')
-    return [{ line: index + 1, target, type, backing: backingOf(type, options.split(',')), fields }]
+    const [device = '', place = '', type = 'auto', options = ''] = fields
+    const target = posix.normalize(place.replaceAll(String.raw`\040`, ' ')).replace(/(.)\/$/, '$1')
+    return [{ line: index + 1, target, type, backing: backingOf(device, type, options.split(',')), fields }]
   })
 }
 
-function backingOf(type: string, options: readonly string[]): FstabEntry['backing'] {
+function backingOf(device: string, type: string, options: readonly string[]): FstabEntry['backing'] {
   if (type === 'swap' || (options.includes('noauto') && !options.includes('x-systemd.automount')))
     return 'none'
-  if (type === 'tmpfs' || type === 'ramfs') return 'memory'
+  if (type === 'tmpfs' || type === 'ramfs' || /^\/dev\/z?ram\d/.test(device)) return 'memory'
   return options.includes('_netdev') || /^(nfs4?|cifs|smb3|ceph|glusterfs)$/.test(type) ? 'network' : 'disk'
 }
 

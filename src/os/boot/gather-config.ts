@@ -128,7 +128,12 @@ function withoutBroken({ sources, notes, leftOut }: Found, diagnostics: readonly
     left = rest
     const next = readConfig(left, 'machine')
     if (next.config !== undefined) {
-      return { sources: left, config: next.config, diagnostics, notes, leftOut: dropped }
+      // The password may be in a file that was skipped.
+      const { wifi, ...wired } = next.config.machine
+      const skipped = sources.filter((source) => !rest.includes(source))
+      const isDoubtful = wifi?.password === undefined && skipped.some(({ text }) => /\bwifi\b/.test(text))
+      const config = isDoubtful ? { ...next.config, machine: wired } : next.config
+      return { sources: left, config, diagnostics, notes, leftOut: dropped }
     }
     errors = next.diagnostics
   }
@@ -196,17 +201,32 @@ function directorySources(root: string, directory: string, prefix: string): read
 }
 
 const commandLineName = '60_command-line.yaml'
+/** On x86 and arm64. */
+const commandLineBytesMax = 2_047
+/** Where `base64` breaks its lines. */
+const wrappedColumns = 76
 
 /** `muster.config=` of the kernel's command line; the last one counts. */
 function commandLineSource(root: string): Found {
-  const words = (readIfThere(root, '/proc/cmdline') ?? '').trim().split(/\s+/)
+  const line = (readIfThere(root, '/proc/cmdline') ?? '').trimEnd()
+  const words = line.split(/\s+/)
   const key = `${kernelParameters.config}=`
   const value = words.findLast((word) => word.startsWith(key))?.slice(key.length)
-  if (value === undefined || value === '') return nothingFound
-  if (!/^[A-Za-z0-9+/_-]+={0,2}$/.test(value)) {
-    const why = `${kernelParameters.config} on the kernel command line is not valid base64 and was skipped`
-    return { ...nothingFound, leftOut: [why] }
-  }
+  if (value === undefined) return nothingFound
+  const skipped = (fault: string): Found => ({
+    ...nothingFound,
+    leftOut: [`${kernelParameters.config} on the kernel command line ${fault} and was skipped`],
+  })
+  if (value === '') return skipped('has no value')
+  if (!/^[A-Za-z0-9+/_-]+={0,2}$/.test(value)) return skipped('is not valid base64')
+  // The beginning of a file can be valid, and allow a wipe without naming the disk.
+  if (line.length === commandLineBytesMax && line.endsWith(value))
+    return skipped(`is cut off at the kernel's limit of ${commandLineBytesMax} bytes`)
+  if (
+    value.length === wrappedColumns &&
+    /^[A-Za-z0-9+/]{76}$|^[A-Za-z0-9+/]+=+$/.test(words[words.lastIndexOf(key + value) + 1] ?? '')
+  )
+    return skipped('is wrapped (use `base64 -w0`)')
   const saved = savedText(Buffer.from(value, 'base64'))
   const path = `/proc/cmdline (${kernelParameters.config})`
   const exposure = {

@@ -141,6 +141,8 @@ function fileAction(reason: string, file: WriteFile | StepFile, append: boolean)
   const mode = modeOf(file.permissions, isForK3s(file.path) ? 0o600 : 0o644)
   if (mode === undefined) return [noMode(reason, file.permissions)]
   if (!file.path.startsWith('/')) return [notAbsolute(reason, file.path)]
+  if (file.path.endsWith('/'))
+    return [problem(reason, `${file.path} is a directory: add the name of the file`)]
   try {
     const content = decodeContent(file.content ?? '', file.encoding)
     const access =

@@ -26,7 +26,7 @@ export interface Additions extends Omit<SystemContent, 'like'> {
   readonly epochSeconds: number
 }
 
-/** Directory for container images. The initrd links them to where k3s looks, which is on a partition of its own. */
+/** Directory for container images. Each boot links them to where k3s looks, which is on a partition of its own. */
 const airgapDirectory = 'usr/lib/muster/airgap'
 
 /** Puts muster, k3s and the user's files on top of a root, and returns the SBOM, which it also has now. */

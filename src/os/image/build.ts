@@ -15,6 +15,7 @@ import { version as musterVersion } from '../../version.ts'
 import { signProgram } from '../secure/authenticode.ts'
 import { agentFiles, repository } from './agent-files.ts'
 import { assemble } from './assemble.ts'
+import { unusableContent } from './unusable-content.ts'
 import { writeOutputs } from './write-outputs.ts'
 import { paddedConfig } from './media.ts'
 import { openSecrets } from './open-secrets.ts'
@@ -170,6 +171,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
         epochSeconds,
       }
       writeFileSync(at(sbomFile), await assemble(root, additions, work, say))
+      for (const warning of unusableContent(root, kernelArguments)) say(`warning: ${warning}`)
       await makeSquashfs(root, at(imageFiles.root), { epochSeconds, compression: options.compression })
     })
     const verity = await stage('verity', () => addVerity(at(imageFiles.root)))

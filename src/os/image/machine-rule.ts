@@ -174,11 +174,13 @@ function placeOf(all: MachineConfig['stages'], step: StageStep): readonly [strin
   return found === undefined ? ['', -1] : [found[0], found[1].indexOf(step)]
 }
 
-/** Node has the same database as the image. */
+/** Node has the same database as the image, but ignores case, and also knows abbreviations such as PST. */
 function hasTimeZone(path: string): boolean {
+  const name = path.replace('/usr/share/zoneinfo/', '')
+  if (/(^|\/)[a-z]|^(?![CEMW]ET|[EHM]ST|GMT|UCT)[A-Z]{2}T$/.test(name)) return false
   try {
-    new Intl.DateTimeFormat('en', { timeZone: path.replace('/usr/share/zoneinfo/', '') }).format()
-    return true
+    const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions()
+    return timeZone === name || timeZone.toLowerCase() !== name.toLowerCase()
   } catch {
     return false
   }

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import { handOverEtcdLead } from '../wiring/etcd-leader.ts'
 import type { InstallerComponents } from '../ports.ts'
 import { createInstaller } from '../wiring/installer.ts'
-import type { AgentConfig, Diagnostic } from '../../config/index.ts'
+import type { AgentConfig, ConfigReading, ConfigSource, Diagnostic } from '../../config/index.ts'
 import { readConfig } from '../../config/index.ts'
 import { card } from '../model/card.ts'
 import type { DiskChoice } from '../model/disk-choice.ts'
@@ -66,6 +66,8 @@ export interface InstallRequest {
   readonly onProgress: OnProgress
   readonly say: (line: string) => void
   readonly onTable: (choice: DiskChoice) => void
+  /** The checks of `muster config validate`. */
+  readonly validate: (sources: readonly ConfigSource[]) => ConfigReading
   readonly onDiagnostics: (diagnostics: readonly Diagnostic[]) => void
   readonly runStage: InstallMachineInit['runStage']
   readonly beforeErasing?: InstallMachineInit['beforeErasing']
@@ -90,16 +92,15 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   const { root, say } = request
   if (request.unattended) await refuseIncomplete(root)
   const cloudConfig = await readCloudConfig(request)
-  const { config, diagnostics } = readConfig(
-    cloudConfig.map(({ name, text }) => ({ path: name, text })),
-    'machine',
-  )
+  const inImage = await readGathered(root, true)
+  const { config, diagnostics: own } = readConfig(sourcesOf(cloudConfig), 'machine')
+  // The installed machine will read the image's files too.
+  const diagnostics =
+    config === undefined ? own : request.validate(sourcesOf([...inImage, ...cloudConfig])).diagnostics
   request.onDiagnostics(diagnostics)
-  if (config === undefined) {
-    throw new MusterError('ERR_CONFIG_INVALID', {
-      count: diagnostics.filter(({ severity }) => severity === 'error').length,
-    })
-  }
+  const count = diagnostics.filter(({ severity }) => severity === 'error').length
+  if (config === undefined) throw new MusterError('ERR_CONFIG_INVALID', { count })
+  const refusal = count === 0 ? undefined : new MusterError('ERR_CONFIG_INVALID', { count })
   const netboot = await readIfThere(join(root, systemPaths.netboot))
   const options = optionsOf(config, request, netboot === undefined || netboot.trim() === 'named')
   if (request.unattended && !options.auto) {
@@ -109,9 +110,10 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
       afterwards: 'nothing',
     }
   }
-  const inImage = await readGathered(root, true)
   if (options.encrypt === 'none' && wantsEncryption([...inImage, ...cloudConfig]))
     throw cannotEncrypt('`install.encrypt` must be in the configuration that is installed, not in the image')
+  // Install media that stays attached must still hand over to an installed disk.
+  if (refusal && (!request.unattended || (await isFile(options.device)))) throw refusal
   const installer = withRegistries(createInstaller(), { root, say })
   const init = {
     options,
@@ -142,6 +144,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     ...init,
     security: await securityOfMachine(installer, root),
     owner: () => encryptionOwner(config, inImage),
+    refusal,
     again: request.force,
     isFirstOnly: netboot !== undefined && !request.force,
     dryRun: request.dryRun,
@@ -208,11 +211,12 @@ async function readGathered(root: string, isOfImage: boolean): Promise<readonly 
     .map((name) => ({ name, text: readSavedText(join(directory, name)) }))
 }
 
+function sourcesOf(files: readonly CloudConfigFile[]): readonly ConfigSource[] {
+  return files.map(({ name, text }) => ({ path: name, text }))
+}
+
 function wantsEncryption(files: readonly CloudConfigFile[]): boolean {
-  const { config } = readConfig(
-    files.map(({ name, text }) => ({ path: name, text })),
-    'machine',
-  )
+  const { config } = readConfig(sourcesOf(files), 'machine')
   return readInstallOptions(config?.machine.install).options.encrypt === 'tpm'
 }
 

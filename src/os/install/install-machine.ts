@@ -51,6 +51,8 @@ export interface InstallMachineInit {
   readonly again: boolean
   /** Set after a network boot: an installed machine is left alone, whatever the configuration says. */
   readonly isFirstOnly?: boolean
+  /** Why the configuration may not be installed. It is thrown unless the machine has an installation to boot. */
+  readonly refusal?: Error | undefined
   /** Only show the table and what would be done. */
   readonly dryRun: boolean
   readonly onProgress: OnProgress
@@ -89,7 +91,7 @@ export async function installMachine(
       device: options.device,
       selector: options.selector,
       reserved: options.dataDisks.map(({ disk }) => disk),
-      isFirstOnly: init.isFirstOnly === true,
+      isFirstOnly: init.isFirstOnly === true || init.refusal !== undefined,
       minimumBytes: image === undefined ? 0 : minimumBytes(image, options),
       wipe: options.wipe,
       reinstall: options.reinstall,
@@ -99,13 +101,14 @@ export async function installMachine(
       wasInstalled: !init.again && (await installer.firmware.wasInstalled()),
     })
   // With its install media attached, a machine must boot while the registry is down, and must not be wiped by a push.
-  const early = isInRegistry(init.source) ? await choose() : undefined
+  const early = isInRegistry(init.source) || init.refusal ? await choose() : undefined
   if (early?.kind === 'boot-installed') {
     init.onTable(early)
     say(early.reason)
     if (init.dryRun) return { kind: 'dry-run', disk: early.disk.path, reason: early.reason }
     return bootInstalled(installer, early.disk, say)
   }
+  if (init.refusal) throw init.refusal
   await using source = closing(await installer.openSource(init.source))
   await using verified = new VerifiedImage(await openImage(source, init.verify), init)
   const { image } = verified

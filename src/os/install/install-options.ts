@@ -119,6 +119,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
 /** Checks a configuration before there is a machine: reports what the installer or each boot would refuse. */
 export const installRule: Rule = ({ machine: { install } }) => [
   ...readInstallOptions(install).faults,
+  ...smallSlots(readInstallOptions(install).options.partitions),
   ...withoutFileSystem(install?.['extra-partitions']),
   ...planMounts(install).problems.map(({ key, index, message, severity }): RuleViolation => ({
     path: `install.${key}.${index}`,
@@ -126,6 +127,19 @@ export const installRule: Rule = ({ machine: { install } }) => [
     ...(severity === 'warning' ? { severity } : {}),
   })),
 ]
+
+/** A kernel, Node and k3s do not fit into less. */
+const usualImageBytesMin = 128 * mebibyte
+
+function smallSlots({
+  slotBytes = Infinity,
+  recoveryBytes = Infinity,
+}: RequestedPartitions): readonly RuleViolation[] {
+  const bytes = Math.min(slotBytes, recoveryBytes)
+  if (bytes >= usualImageBytesMin) return []
+  const message = `a slot of ${bytes / mebibyte} MiB is too small for a usual image`
+  return [{ path: 'install.partitions', message, suggestion: 'Sizes are in MiB.', severity: 'warning' }]
+}
 
 /** Partitions that Kairos would give a file system. Here they stay empty, for programs that take a whole one. */
 function withoutFileSystem(partitions: unknown): readonly RuleViolation[] {
@@ -257,6 +271,7 @@ function readExtra(
       if (!['name', 'label', 'fs', 'size', 'encrypted'].includes(other))
         no(`${key}.${other}`, 'is not supported')
     }
+    if (typeof given['label'] === 'number') no(`${key}.label`, 'must be a string: put it in quotes')
     if (given['encrypted'] !== false && (encrypt === 'tpm' || given['encrypted'] !== undefined))
       no(
         key,

@@ -3,6 +3,7 @@ import { readConfig } from '../../config/index.ts'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { manifestBytesMax, parseManifest } from '../model/manifest.ts'
 import { MusterError } from '../../errors/index.ts'
+import { foreseenFaults } from './foreseen-faults.ts'
 import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
 
@@ -36,7 +37,12 @@ function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefine
   // Padded with line feeds to its fixed size.
   const text = new TextDecoder().decode(read(imageFiles.config, mediaConfigBytes)).trimEnd()
   if (text === '') return 'has no configuration'
-  const { config } = readConfig([{ path: imageFiles.config, text: `${text}\n` }], 'machine')
+  const { config } = readConfig(
+    [{ path: imageFiles.config, text: `${text}\n` }],
+    'machine',
+    [foreseenFaults],
+    'new',
+  )
   if (config === undefined) return 'has a configuration with errors'
   const { options, faults } = readInstallOptions(config.machine.install)
   if (faults.length > 0) {

@@ -94,6 +94,8 @@ export function planPartitions(
   if (espBytes < (fat32ClustersMin + fat32TableSectorsMax) * disk.sectorBytes)
     return no(`the boot partition is too small for FAT32 with sectors of ${disk.sectorBytes} bytes`)
   if (requested.extra.some(({ bytes }) => bytes <= 0)) return no('an extra partition needs a size')
+  if (requested.persistentBytes && persistent < persistentBytesMin)
+    return no(`the persistent partition needs at least ${persistentBytesMin / mebibyte} MiB`)
   if (persistent < persistentBytesMin || start + fixed + persistent > end) return no('the disk is too small')
   let offset = start
   const partitions = [

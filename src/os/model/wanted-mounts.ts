@@ -67,7 +67,7 @@ export function planMounts(install: Readonly<Record<string, unknown>> | undefine
     return Array.isArray(list) ? list.map((path, index) => ({ kind, key, index, wanted: String(path) })) : []
   }
   for (const { kind, key, index, wanted } of [...requestedMounts('bind'), ...requestedMounts('ephemeral')]) {
-    const path = wanted.length > 1 ? wanted.replace(/\/+$/, '') : wanted
+    const path = wanted.replaceAll(/\/+/g, '/').replace(/(?<=.)\/$/, '')
     const refuse = (message: string, severity: MountProblem['severity'] = 'error'): void => {
       problems.push({ key, index, path: wanted, message, severity })
     }

@@ -1,9 +1,19 @@
 // Proves what the nodes of a cluster do together: who takes a backup and when, where the copies go, and that a damaged copy
 // never counts.
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { BackupItem } from '../../../src/api/resources.ts'
 import { newOperatorKey } from '../../../src/client/operator.ts'
 import { BackupSite, inParts, secrets, snapshotOf, spoil } from '../../support/backup-site.ts'
@@ -314,4 +324,15 @@ it('an off-site directory gets the same file once it exists, and only backups ar
     '7',
     'notes.txt',
   ])
+})
+
+it('an off-site directory in memory gets no copy', async () => {
+  await using site = await started(1, 1, '/share')
+  const { backups, root } = site.node(0)
+  const memory = mkdtempSync('/dev/shm/muster-')
+  onTestFinished(() => rmSync(memory, { recursive: true }))
+  symlinkSync(memory, join(root, 'share'))
+  await site.pass(minuteMs)
+  expect(backups.condition?.message).toContain('it is in memory')
+  expect(readdirSync(memory)).toEqual([])
 })

@@ -125,7 +125,7 @@ it('overwrites all of an encrypted disk that held other data before', () => {
 it('is done by the next boot, before the data are mounted, and only when it was asked for', async () => {
   const steps = /^case \$mode in\n {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `mount_ext4() { echo "$1"; }
-bind() { :; }; put_machine_id() { :; }; link_airgap() { :; }; warn() { echo "$*"; }; cat() { :; }
+bind() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
 erase() { echo erase; exit; }`
   const boot = (): readonly string[] =>
     execFileSync('sh', ['-c', `${stubs}\nmode=installed top=${top}\n${steps}`], { encoding: 'utf8' })

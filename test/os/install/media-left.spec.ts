@@ -278,3 +278,10 @@ describe('a medium that is to replace an installation', () => {
     expect(machines[0]!.content.pages).toEqual(whole.pages)
   })
 })
+
+it('a medium with a refused configuration boots an installed disk, and writes to none', async () => {
+  const refusal = new MusterError('ERR_CONFIG_INVALID', { count: 1 })
+  const insertion = { image, refusal, block: { wipe: 'foreign', reinstall: 'wipe' } }
+  expect((await insertMedia([new MemoryMachine(whole)], insertion)).outcome.kind).toBe('boot-installed')
+  await expect(insertMedia([await withFileSystem()], insertion)).rejects.toBe(refusal)
+})

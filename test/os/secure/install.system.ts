@@ -38,6 +38,7 @@ import {
 } from './support/encrypted-machine.ts'
 import type { SignedImage } from './support/signed-image.ts'
 import { asMedia, isSkipped, newKeys, note, signedImage } from './support/signed-image.ts'
+import { validateConfig } from '../../../src/client/validate-config.ts'
 
 const gatheredDirectory = '/etc/muster'
 
@@ -243,7 +244,13 @@ describe.skipIf(isSkipped)(`an encrypted installation${note}`, () => {
     expect(() => encryptionOwner(site, cloudConfig)).toThrow("in the image's own configuration too")
     board.put(`${gatheredDirectory}/10_image_a.yaml`, '#cloud-config\ninstall: {encrypt: tpm}\n')
     board.put(`${gatheredDirectory}/30_site.yaml`, `#cloud-config\n${cloudConfig[0]!.text}`)
-    const request = { root: board.root, configFiles: [], keys: [], onDiagnostics: () => undefined }
+    const request = {
+      root: board.root,
+      configFiles: [],
+      keys: [],
+      validate: validateConfig,
+      onDiagnostics: () => undefined,
+    }
     await expect(runInstall(request as unknown as InstallRequest)).rejects.toThrow(
       '`install.encrypt` must be in',
     )

@@ -170,7 +170,7 @@ export class Netboot implements Controller {
       voucher,
       isJoining: this.#init.view().chain.newest !== undefined,
     })
-    const error = readConfig([{ path: 'site.yaml', text }], 'machine').diagnostics.find(
+    const error = readConfig([{ path: 'site.yaml', text }], 'machine', [], 'new').diagnostics.find(
       ({ severity }) => severity === 'error',
     )
     if (error !== undefined)

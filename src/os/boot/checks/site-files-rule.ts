@@ -1,5 +1,6 @@
 import type { Rule } from '../../../config/index.ts'
 import { flagValuesRule } from '../../../config/index.ts'
+import { foreseenFaults } from '../../install/foreseen-faults.ts'
 import { checkBothRoles } from './both-roles.ts'
 import { checkDns } from './dns.ts'
 import { readK3sConfig } from './k3s-config.ts'
@@ -21,6 +22,7 @@ export const siteFilesRule: Rule = (config, written = []) => {
   const inFiles = readK3sConfig(site)
   const flags = [...written, ...inFiles.flags]
   return [
+    ...foreseenFaults(config),
     ...inFiles.faults,
     ...flagValuesRule(config, flags),
     ...checkK3sFiles(site, flags),

@@ -1,44 +1,60 @@
-import { posix } from 'node:path'
 import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { dataPathOf } from '../../../config/index.ts'
-import { dataDiskRules } from '../../model/data-disks.ts'
-import { persistentPaths, systemPaths } from '../../model/layout.ts'
-import { isBelow, planMounts } from '../../model/wanted-mounts.ts'
+import { isBelow } from '../../model/wanted-mounts.ts'
 import { parseFstab } from '../fstab.ts'
 import { isManifest } from './k3s-files.ts'
+import { checkMountOverlaps, ownPaths } from './mount-overlaps.ts'
+import { diskBehind, mountsOf } from './site-mounts.ts'
 import { errorIn, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
 
 // The root file system of a machine is in memory. These checks find data that no disk stands behind, and files that a
 // mount hides.
 
-/** A mount point, and whether what is written below it survives a reboot. */
-interface Mount {
-  readonly target: string
-  readonly persists: boolean
-}
+type Place = Pick<RuleViolation, 'path' | 'line'>
 
 /** Checks where data is stored, and /etc/fstab. */
 export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const mounts = mountsOf(site)
-  const persists = (path: string): boolean =>
-    mounts.findLast(({ target }) => isBelow(posix.normalize(path), target))?.persists === true
+  const persists = (path: string): boolean => diskBehind(path, mounts) !== undefined
   const loss = (path: string, holds: string): Pick<RuleViolation, 'message' | 'suggestion'> => ({
     message: `${path} is in memory on a machine that runs muster's image: ${holds} would be lost at each reboot`,
     suggestion:
       'Add its directory to `install.bind_mounts`, or mount a disk there with `install.data_disks`.',
   })
-  const ofFlags = flags.flatMap(({ path, line, name, value }): readonly RuleViolation[] => {
+  const check = (place: Place, path: string, holds: string, isCertain: boolean): readonly RuleViolation[] => {
+    if (/^\/dev\/(?!shm)/.test(path)) return []
+    const disk = diskBehind(path, mounts)
+    if (disk === undefined)
+      return [{ ...place, ...loss(path, holds), ...(isCertain ? {} : { severity: 'warning' }) }]
+    if (
+      disk.mayFail !== true ||
+      diskBehind(
+        path,
+        mounts.filter((each) => each !== disk),
+      )
+    )
+      return []
+    const message = `${disk.target} is mounted with \`nofail\`: without its disk, ${holds} would be in memory`
+    const suggestion = 'Use `install.data_disks`, which k3s waits for, or add `x-systemd.automount`.'
+    return [{ ...place, message, suggestion, severity: 'warning' }]
+  }
+  // Without an installation, the file may be for a system with an ordinary disk.
+  const isInstalled = site.config.machine.install !== undefined
+  const ofFlags = flags.flatMap(({ path, line, name, value }) => {
     const data = dataPathOf(name, value)
-    if (data === undefined || persists(data.path) || data.path.startsWith('/dev/')) return []
-    // Without an installation, the file may be for a system with an ordinary disk.
-    const isCertain = site.config.machine.install !== undefined && data.isLog !== true
-    return [{ path, line, ...loss(data.path, data.holds), ...(isCertain ? {} : { severity: 'warning' }) }]
+    return data ? check({ path, line }, data.path, data.holds, isInstalled && data.isLog !== true) : []
   })
+  // If its mount fails, the agent refuses to copy.
+  const directory = site.config.backup?.directory
+  const ofBackups =
+    directory === undefined || persists(directory)
+      ? []
+      : check({ path: 'muster.backup.directory' }, directory, 'the backups', isInstalled)
   const ofFiles = site.files.flatMap((file) => [
-    ...dataPathsIn(file)
-      .filter(({ path }) => !persists(path))
-      .map(({ path, line }) => ({ ...warningIn(file, line, ''), ...loss(path, 'the data') })),
+    ...dataPathsIn(file).flatMap(({ path, line }) =>
+      check({ path: [...file.key, 'content'], line }, path, 'the data', false),
+    ),
     ...(file.path === '/etc/fstab' ? checkFstab(file) : hiddenFaults(file, site)),
     ...(file.appends && persists(file.path)
       ? [
@@ -51,42 +67,19 @@ export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonl
         ]
       : []),
   ])
-  return [...ofFlags, ...ofFiles]
-}
-
-/** All mounts, those that lie on top of others last. */
-function mountsOf({ config, files, commands }: Site): readonly Mount[] {
-  const fstab = files.filter(({ path }) => path === '/etc/fstab').flatMap(({ text = '' }) => parseFstab(text))
-  const units = files
-    .filter(({ path }) => path.endsWith('.mount'))
-    .flatMap(({ text = '' }) => /^\s*Where\s*=\s*(\S+)/m.exec(text)?.[1] ?? [])
-  // What a command mounts or links cannot be known: any path in such a command counts as a disk.
-  const scripted = [...commands, ...files.filter(({ text }) => text?.startsWith('#!') === true)]
-    .flatMap(({ text = '' }) => text.split('\n'))
-    .filter((line) => /\b(mount|fstab|ln|zfs|zpool)\b/.test(line))
-    .flatMap((line) => line.match(/(?<![\w/])(\/[\w.-]+)+/g) ?? [])
-  const onDisk = (target: string): Mount => ({ target, persists: true })
-  return [
-    ...[systemPaths.config, systemPaths.persistent, ...persistentPaths].map(onDisk),
-    ...planMounts(config.machine.install).mounts.map(({ kind, path }) => ({
-      target: path,
-      persists: kind === 'bind',
-    })),
-    ...dataDiskRules(config.machine.install).map(({ mount }) => onDisk(mount)),
-    ...fstab
-      .filter(({ backing, target }) => backing !== 'none' && target.startsWith('/'))
-      .map(({ target, backing }) => ({ target, persists: backing !== 'memory' })),
-    ...[...units, ...scripted].map(onDisk),
-  ].toSorted((a, b) => a.target.length - b.target.length)
+  return [...ofFlags, ...ofBackups, ...ofFiles, ...checkMountOverlaps(site, mounts)]
 }
 
 /** Settings of Longhorn, Rook, OpenEBS and local-path-provisioner, also inside the values of a chart. */
 const storageSetting =
-  /\b(?:defaultDataPath|default-data-path|dataDirHostPath|basePath|paths)["']?\s*:\s*\[?\s*["']?(\/[\w./-]+)/g
+  /\b(?:defaultDataPath|default-data-path|dataDirHostPath|basePath|sharedFileSystemPath|paths)["']?\s*:\s*[[-]?\s*["']?(\/[\w./-]+)/g
+/** Later items of `paths: [...]`, and the annotation of an OpenEBS storage class. */
+const furtherSetting = /(?:,(?<=\bpaths["']?:\s{0,9}\[[^\]]{0,500})|\bBasePath\s+value:)\s*["']?(\/[\w./-]+)/g
 const hostVolume =
   /\b(?:hostPath|local)["']?:\s*\{?\s*(?:["']?type["']?:\s*\S+\s+)?["']?path["']?:\s*["']?(\/[\w./-]+)/g
 /** Pods mount other directories, such as /sys or /var/run, to reach the system, and not to store data. */
-const dataDirectory = /^\/(data|srv|mnt|media|home|storage|volumes|opt(?!\/cni)|var\/data)/
+const dataDirectory =
+  /^\/(data|srv|mnt|media|home|storage|volumes|opt(?!\/cni)|backup|var\/(data|backup|www|lib\/(postgres|mysql|maria|mongo|redis|minio|influx|grafana|prometheus)))/
 
 function dataPathsIn({
   path,
@@ -101,11 +94,13 @@ function dataPathsIn({
   if (path.endsWith('.toml.tmpl')) return found(/^root\s*=\s*["'](\/[^"']+)/gm)
   if (!isManifest(path)) return []
   return [
-    ...found(storageSetting).filter(({ document }) => /longhorn|rook|openebs|nodePathMap/i.test(document)),
+    ...[storageSetting, furtherSetting]
+      .flatMap(found)
+      .filter(({ document }) => /longhorn|rook|openebs|nodePathMap/i.test(document)),
     ...found(hostVolume).filter(
       (each) => dataDirectory.test(each.path) || /kind: *PersistentVolume\b/.test(each.document),
     ),
-  ].filter((each) => !each.path.startsWith('/dev/'))
+  ]
 }
 
 /** A file below a mount point that is mounted after the file was written. */
@@ -142,14 +137,6 @@ function hiddenFaults(file: SiteFile, { files }: Site): readonly RuleViolation[]
 }
 
 function checkFstab(file: SiteFile): readonly RuleViolation[] {
-  const own = [
-    systemPaths.config,
-    systemPaths.persistent,
-    systemPaths.esp,
-    '/var/lib/muster',
-    '/etc/muster',
-    '/usr/bin',
-  ]
   return parseFstab(file.text ?? '').flatMap(({ line, target, type, backing, fields }) => {
     const form = 'Write `DEVICE MOUNT-POINT TYPE OPTIONS 0 2`, without spaces between the options.'
     if (type !== 'swap' && !target.startsWith('/') && target !== 'none')
@@ -157,19 +144,7 @@ function checkFstab(file: SiteFile): readonly RuleViolation[] {
     if (fields.slice(4, 6).some((field) => !/^\d+$/.test(field)))
       return [warningIn(file, line, 'the options end at the first space, and systemd ignores the rest', form)]
     if (backing === 'none' || target === '/') return []
-    const hidden =
-      own.find((path) => path !== target && isBelow(path, target)) ??
-      (target === '/var/lib/muster' ? target : undefined)
-    if (hidden !== undefined)
-      return [
-        errorIn(
-          file,
-          line,
-          `this mount would hide ${hidden}, which muster needs`,
-          'Mount the disk on a directory for data, such as /var/lib/rancher or /data.',
-        ),
-      ]
-    if (own.includes(target))
+    if (ownPaths.includes(target) && target !== '/var/lib/muster')
       return [warningIn(file, line, `the initrd has already mounted ${target}: this line has no effect`)]
     const helper = { nfs: 'nfs-common', nfs4: 'nfs-common', cifs: 'cifs-utils' }[type]
     return helper === undefined

@@ -329,20 +329,6 @@ erase() {
   while warn "$unerased could not be fully erased: destroy it before you dispose of the machine"; do sleep 600; done
 }
 
-# Links this image's container images to where k3s looks, and removes the links of the previous image.
-link_airgap() {
-  from=/usr/lib/muster/airgap
-  to=$top/var/lib/rancher/k3s/agent/images
-  for link in "$to"/*; do
-    case $(readlink "$link" 2>/dev/null) in $from/*) rm "$link" ;; esac
-  done
-  for file in "$top$from"/*; do
-    [ -e "$file" ] || continue
-    mkdir -p "$to"
-    ln -s "$from/${file##*/}" "$to/${file##*/}"
-  done
-}
-
 # For chroot. The originals are moved to $top at the end.
 mount --bind /dev $top/dev
 mount --bind /proc $top/proc
@@ -364,7 +350,6 @@ case $mode in
     # Pods open devices and run setuid programs here, for example Rook's.
     if mount_ext4 muster-persistent /persist rw; then
       for path in $(cat /etc/muster/persistent); do bind "$top/persist$path" "$path"; done
-      link_airgap
     else
       warn "k3s will not start: /persist cannot be mounted. It has not been reformatted; booting without it"
       : >$state/persist-failed

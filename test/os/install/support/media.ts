@@ -29,7 +29,10 @@ export interface FakeFirmware {
 /** Firmware that does what it is told. */
 export const obedientFirmware = (): FakeFirmware => ({ counter: 0, startsNext: true, registered: 0 })
 
-export interface Insertion extends Pick<InstallMachineInit, 'security' | 'owner' | 'beforeErasing'> {
+export interface Insertion extends Pick<
+  InstallMachineInit,
+  'security' | 'owner' | 'beforeErasing' | 'refusal'
+> {
   readonly image: FakeImage
   /** `install:` of its configuration, beside `auto`. */
   readonly block?: Readonly<Record<string, unknown>>
