@@ -69,12 +69,23 @@ function truncated(): DamagedInput {
   return new DamagedInput('the tar archive is truncated')
 }
 
+const otherFormats: readonly (readonly [magic: string, name: string])[] = [
+  ['PK\x03\x04', 'a ZIP archive, such as a CI artifact: unzip it first'],
+  ['hsqs', 'a squashfs image: convert it with sqfs2tar'],
+  ['QFI\xfb', 'a qcow2 disk image'],
+  ['07070', 'a cpio archive'],
+  ['\x1f\x8b', 'compressed once more with gzip'],
+  ['\xff\xfe', "UTF-16 text, as PowerShell's `>` writes it: export it with --output"],
+]
+
 function checkSum(header: Buffer, at: number): void {
   let sum = 0
   for (let index = 0; index < blockBytes; index++)
     sum += index >= 148 && index < 156 ? 0x20 : (header[index] ?? 0)
   if (sum === Number.parseInt(header.toString('latin1', 148, 156), 8)) return
-  throw new DamagedInput(at === 0 ? 'it is not a tar archive' : `the tar header at byte ${at} is damaged`)
+  if (at > 0) throw new DamagedInput(`the tar header at byte ${at} is damaged`)
+  const format = otherFormats.find(([magic]) => header.toString('latin1').startsWith(magic))?.[1]
+  throw new DamagedInput(`it is not a tar archive${format === undefined ? '' : `, but ${format}`}`)
 }
 
 /** Links, devices and directories have no content, whatever their header says. */

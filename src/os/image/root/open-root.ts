@@ -9,6 +9,7 @@ import { closing } from '../../../system/disposable.ts'
 import type { FileRange } from '../../../system/tar-index.ts'
 import { readDirectory } from './directory.ts'
 import { applyLayer, entriesMax } from './layer.ts'
+import { undoPacking } from './packing.ts'
 import { Root } from './root.ts'
 import { isSavedImage, otherPlatform, platformOf, readSavedImage } from './saved-image.ts'
 import { checkDigest, Spool } from './spool.ts'
@@ -53,7 +54,7 @@ export async function openRoot(
   const spool = new Spool(work)
   try {
     const root = await (kind === 'dir' || kind === 'tar'
-      ? openPlain(kind, place, spool)
+      ? openPlain(kind, place, spool, say)
       : openImage(kind, place, spool, { architecture, say, signal }))
     const found = architectureOfRoot(root) ?? architecture
     if (found !== architecture) throw otherPlatform(`linux/${found}`, `linux/${architecture}`)
@@ -64,8 +65,9 @@ export async function openRoot(
   }
 }
 
-async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool): Promise<Root> {
+async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool, say: Say): Promise<Root> {
   const root = await filesAt(path, kind === 'dir', spool)
+  undoPacking(root, say)
   if (!isSavedImage(root) || root.find('usr') !== undefined) return root
   throw new DamagedInput(
     `it is a container image, not a root file system: use ${kind === 'dir' ? 'oci' : 'docker-archive'}:${path}`,

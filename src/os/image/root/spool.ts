@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
-import { PassThrough, type Transform } from 'node:stream'
+import { type Duplex, PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { readContent, streamContent } from './content.ts'
+import { decompressWith } from './decompress-with.ts'
 import { DamagedInput } from '../../../system/damaged.ts'
 import type { FileRange } from '../../../system/tar-index.ts'
 import { cutAtFrames, isSkippable } from './zstd-frames.ts'
@@ -74,13 +75,13 @@ export class Spool {
   }
 }
 
-function decompressor(head: Buffer): Transform {
+function decompressor(head: Buffer): Duplex {
   const compression = compressionOf(head)
   const options = { chunkSize: 1_048_576 }
   if (compression === undefined) return new PassThrough()
   if (compression === 'gzip') return createGunzip(options)
   if (compression === 'zstd') return createZstdDecompress(options)
-  throw new DamagedInput(`it is compressed with ${compression}: use gzip, zstd or no compression`)
+  return decompressWith(compression)
 }
 
 /** The first bytes of a stream, and the whole stream. */
