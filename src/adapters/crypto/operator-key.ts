@@ -6,7 +6,7 @@ import { savedText } from '../../system/saved-text.ts'
 import type { SigningLabel } from '../../core/model/crypto.ts'
 import type { Signature } from '../../core/model/ids.ts'
 import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
-import { kindOf, pastedOwnWord, strangerIn } from '../../core/token/pasted.ts'
+import { kindOf, pastedOwnWord, pastedWord, strangerIn } from '../../core/token/pasted.ts'
 import { signedBytes, tokenPrimitives } from '../crypto.ts'
 import { privateKeyFromSeed, rawPublicKey, seedBytes } from './identity.ts'
 import { lockedPrefix, lockedText, parseLockedKey, refused } from './locked-key.ts'
@@ -42,7 +42,7 @@ export function operatorKeyFromSeed(seed: Uint8Array): OperatorKey {
 
 /** Parses the text of a private key. Throws ERR_OPERATOR_KEY, which never contains the text. */
 export function parseOperatorKey(text: string): OperatorKey & { readonly seed: Uint8Array } {
-  const line = pastedOwnWord(text) ?? ''
+  const line = pastedOwnWord(text) ?? pastedWord(text)
   if (!line.startsWith(prefix)) {
     const kind = kindOf(line)
     throw refused(kind === undefined ? `it does not start with \`${prefix}\`` : `it is ${kind}`)

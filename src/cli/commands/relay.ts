@@ -1,6 +1,7 @@
 import { relayPortDefault } from '../../core/model/relay.ts'
 import { MusterError } from '../../errors/index.ts'
-import { readSavedText } from '../../system/saved-text.ts'
+import { pastedWord } from '../../core/token/pasted.ts'
+import { readSavedBytes, readSavedText } from '../../system/saved-text.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import type { Command, FlagValues, Invocation } from '../command.ts'
 import { givenToken, tokenFlags } from '../given-token.ts'
@@ -78,7 +79,7 @@ async function relay({ flags, terminal, signal }: Invocation): Promise<void> {
   const bytesPerSecond = bytesPerSecondOf(flags.text('rate') ?? '')
   if (bytesPerSecond === undefined) throw usage('--rate must be a rate such as 500kbit, 250Mbit or 1Gbit')
   const dhtBootstrap = await dhtBootstrapOf(flags)
-  const [tls, relayKeys] = [tlsOf(flags), readRelayKeys(flags.text('keys') ?? '')]
+  const [tls, relayKeys] = [await tlsOf(flags), readRelayKeys(flags.text('keys') ?? '')]
   const { runRelay } = await import('../../agent/relay.ts')
   const logFormat = terminal.stderr.isTTY === true ? 'text' : 'json'
   await runRelay(
@@ -98,9 +99,13 @@ async function dhtBootstrapOf(flags: FlagValues): Promise<readonly string[] | un
   return undefined
 }
 
-function tlsOf(flags: FlagValues): { readonly cert: string; readonly key: string } | undefined {
+async function tlsOf(
+  flags: FlagValues,
+): Promise<{ readonly cert: string; readonly key: string } | undefined> {
+  const { tlsText } = await import('../../system/pem.ts')
   const [cert, key] = [flags.text('tls-cert'), flags.text('tls-key')]
-  if (cert !== undefined && key !== undefined) return { cert: readSavedText(cert), key: readSavedText(key) }
+  if (cert !== undefined && key !== undefined)
+    return { cert: tlsText(readSavedBytes(cert)), key: tlsText(readSavedBytes(key)) }
   if ((cert ?? key) !== undefined) throw usage('--tls-cert and --tls-key must be given together')
   return undefined
 }
@@ -110,7 +115,7 @@ function readRelayKeys(path: string): readonly Uint8Array[] {
   const refused = (detail: string): MusterError => new MusterError('ERR_RELAY_KEYS', { path, detail })
   const keys = new Set<string>()
   for (const [index, line] of readSavedText(path).split('\n').entries()) {
-    const key = line.replace(/#.*/s, '').trim()
+    const key = pastedWord(line.replace(/#.*/s, '')).toLowerCase()
     if (/muster\d+-/.test(key)) throw refused(`line ${index + 1} is a token, which must not be on a relay`)
     if (!/^([0-9a-f]{64})?$/.test(key)) throw refused(`line ${index + 1} is not a relay key`)
     if (key !== '') keys.add(key)

@@ -1,8 +1,8 @@
 // Secrets travel through mails, chats and web pages, which wrap them, quote them and put invisible characters into them.
 // None of that is in the alphabet of a token, a voucher or a key, and each has a checksum. So it is safe to drop.
 
-/** A line break of a mail that was copied as its source. */
-const softBreaks = /=\r?\n/g
+/** A line break of a mail that was copied as its source, or of a JSON string. */
+const softBreaks = /=\r?\n|\\[nr]/g
 
 /** White space, invisible characters, and the signs that people and programs put around a word. */
 const wrapping = /[\s\p{Cf}\p{Quotation_Mark}`<>|*,;]/gu
@@ -17,16 +17,17 @@ export function pastedWord(text: string): string {
 
 /**
  * A pasted text of a form that begins with `muster` and has small letters only. What stands before it, such as the name
- * of a key, is dropped. Undefined if it has no such beginning.
+ * of a key, is dropped, and so are comments. Undefined if it has no such beginning.
  */
 export function pastedOwnWord(text: string): string | undefined {
-  const word = pastedWord(text)
-  const at = word.search(/muster(-[a-z]+)*\d+-/i)
-  return at === -1 ? undefined : word.slice(at).toLowerCase()
+  const ownWord = (part: string): string | undefined =>
+    /muster(-[a-z]+)*\d+-.*/i.exec(pastedWord(part))?.[0].toLowerCase()
+  return ownWord(text.replaceAll(/(^|\s)#.*/g, '')) ?? ownWord(text)
 }
 
 /** What a text of muster is, for one that stands where another belongs. Undefined if it is none that is known here. */
 export function kindOf(word: string): string | undefined {
+  if (word.startsWith('bXVzdGVy')) return 'encoded in base64: decode it with `base64 -d`'
   if (word.startsWith('muster-operator')) return 'an operator key, which must not be stored on a node'
   if (word.startsWith('muster-voucher')) return 'a voucher'
   return /^muster\d+-/.test(word) ? 'a network token' : undefined

@@ -1,7 +1,7 @@
 import type { Voucher } from '../model/access.ts'
 import { concat, hex } from '../model/bytes.ts'
 import { base32, decodeBase, encodeBase } from './base-n.ts'
-import { kindOf, pastedOwnWord, strangerIn } from './pasted.ts'
+import { kindOf, pastedOwnWord, pastedWord, strangerIn } from './pasted.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { utf8 } from './primitives.ts'
 
@@ -39,7 +39,7 @@ export function formatVoucher(voucher: SecretVoucher, { sha256 }: TokenPrimitive
 
 /** Reads a voucher. Returns what is wrong with the text if it is none. */
 export function parseVoucher(text: string, { sha256 }: TokenPrimitives): SecretVoucher | string {
-  const line = pastedOwnWord(text) ?? ''
+  const line = pastedOwnWord(text) ?? pastedWord(text)
   if (!line.startsWith(voucherPrefix)) {
     const kind = kindOf(line)
     return kind === undefined ? `it does not start with \`${voucherPrefix}\`` : `it is ${kind}`

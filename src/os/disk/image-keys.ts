@@ -4,6 +4,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { VerifySignature } from '../model/manifest.ts'
 import { MusterError } from '../../errors/index.ts'
+import { pemIn } from '../../system/pem.ts'
 
 /**
  * Returns a check of signatures with the public keys (`*.pem`, Ed25519) in these files and directories. Throws
@@ -14,7 +15,9 @@ export async function readImageKeys(paths: readonly string[]): Promise<VerifySig
   for (const path of paths) {
     for (const file of await filesOf(path)) {
       try {
-        const key = createPublicKey(await readFile(file))
+        const pem = pemIn(await readFile(file))
+        if (pem === '') throw new Error('it is not a whole key in PEM')
+        const key = createPublicKey(pem)
         if (key.asymmetricKeyType !== 'ed25519') throw new Error(`it is of type ${key.asymmetricKeyType}`)
         keys.push(key)
       } catch (error) {

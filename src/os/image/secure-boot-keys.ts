@@ -1,7 +1,8 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto'
+import type { X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
+import { certificateIn, privateKeyIn } from '../../system/pem.ts'
 import { certificateList, keyOwners, readUpdate, signUpdate } from '../secure/firmware-keys.ts'
 import type { ImageTrust } from '../secure/image-trust.ts'
 import type { Signer } from '../secure/signed-data.ts'
@@ -42,7 +43,7 @@ export interface NewKeysOptions {
 export async function makeSecureBootKeys(directory: string, options: NewKeysOptions): Promise<void> {
   if (existsSync(directory)) throw unusable(directory, 'it already exists, and keys are never overwritten')
   const previous = options.replaces === undefined ? undefined : readPrevious(options.replaces)
-  const trusted = options.trusted.map((path) => reading(path, () => new X509Certificate(readFileSync(path))))
+  const trusted = options.trusted.map((path) => reading(path, () => certificateIn(readFileSync(path))))
   const microsoft = await options.microsoft()
   const make = (name: Name): Promise<Signer> => newSigner(`${options.name} ${name}`)
   const [PK, KEK, db] = await Promise.all([make('PK'), make('KEK'), make('db')])
@@ -92,7 +93,7 @@ function readPrevious(directory: string): { PK: Signer; KEK: Signer; db: X509Cer
   return reading(directory, () => ({
     PK: readSigner(directory, 'PK'),
     KEK: readSigner(directory, 'KEK'),
-    db: new X509Certificate(readFileSync(join(directory, 'db.cer'))),
+    db: certificateIn(readFileSync(join(directory, 'db.cer'))),
     time: readUpdate(readFileSync(join(directory, 'db.auth'))).time,
   }))
 }
@@ -107,14 +108,14 @@ export function readSecureBootKeys(directory: string): SecureBootKeys {
     if (!existsSync(join(directory, 'replaces')))
       return { signer, enrolment, trust: own, addition: undefined }
     const updates = { KEK: read('replaces/KEK.auth'), PK: read('replaces/PK.auth'), db: read('db.auth') }
-    const replaces = { signer: new X509Certificate(read('replaces/db.cer')), updates }
+    const replaces = { signer: certificateIn(read('replaces/db.cer')), updates }
     return { signer, enrolment, trust: { ...own, replaces }, addition: read('replaces/add.auth') }
   })
 }
 
 function readSigner(directory: string, name: Name): Signer {
-  const key = createPrivateKey(readFileSync(join(directory, `${name}.key`)))
-  const certificate = new X509Certificate(readFileSync(join(directory, `${name}.cer`)))
+  const key = privateKeyIn(readFileSync(join(directory, `${name}.key`)))
+  const certificate = certificateIn(readFileSync(join(directory, `${name}.cer`)))
   const { modulusLength, publicExponent } = key.asymmetricKeyDetails ?? {}
   // The only kind that every firmware and every TPM can verify.
   if (modulusLength !== 2_048 || publicExponent !== 65_537n) throw new Error(`${name}.key is not RSA 2048`)

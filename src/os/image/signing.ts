@@ -1,7 +1,8 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
+import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { messageOf, MusterError, unreadable } from '../../errors/index.ts'
+import { privateKeyIn } from '../../system/pem.ts'
 
 /** The private key that signs images, and the public key that is put into them. */
 export interface SigningKey {
@@ -21,7 +22,7 @@ export function signingKey(path: string, mayMake: boolean): SigningKey {
     writeFileSync(path, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flag: 'wx' })
   }
   try {
-    const privateKey = createPrivateKey(readFileSync(path))
+    const privateKey = privateKeyIn(readFileSync(path))
     if (privateKey.asymmetricKeyType !== 'ed25519')
       throw new Error(`it is of type ${privateKey.asymmetricKeyType}`)
     const publicPem = String(createPublicKey(privateKey).export({ type: 'spki', format: 'pem' }))
