@@ -35,7 +35,10 @@ it.skipIf(isSkipped)(
         return [server, /ready (\S+)/.exec(await server.printed('ready', waitMs))![1]!]
       }
       const run = (host: string, options: object): Promise<Background> =>
-        lab.spawn(host, [...fixture('public-dht'), JSON.stringify(options)])
+        lab.spawn(host, [
+          ...fixture('public-dht'),
+          JSON.stringify({ ...options, directory: join(directory, host) }),
+        ])
       const missing = join(directory, 'missing')
       writeFileSync(missing, '')
 
@@ -70,9 +73,13 @@ it.skipIf(isSkipped)(
       }
       await expect.poll(isQuiet, { timeout: waitMs }).toBe(true)
 
-      await near.stop('SIGKILL')
+      // Without its bootstrap server, a restarted node enters through the other one.
+      await Promise.all([near.stop('SIGKILL'), searcher.stop('SIGKILL')])
       writeFileSync(missing, '')
-      await searcher.printed('state unreachable', waitMs)
+      const restarted = await run('h2', { owner: 'searcher', bootstrap, missing })
+      await expect.poll(() => restarted.output(), { timeout: waitMs }).toMatch(/state (found|nothing)/)
+      await far.stop('SIGKILL')
+      await restarted.printed('state unreachable', waitMs)
     })
   },
 )
@@ -92,7 +99,8 @@ it.skipIf(isSkipped)(
       ])
       const liar = await lab.spawn('liar', [...fixture('lying-dht-server'), ...addresses])
       const bootstrap = /ready (\S+)/.exec(await liar.printed('ready', waitMs))![1]
-      const options = { owner: node, bootstrap, missing: join(lab.state.directory, 'never') }
+      const { directory } = lab.state
+      const options = { owner: node, bootstrap, directory, missing: join(directory, 'never') }
       const searcher = await lab.spawn('h1', [...fixture('public-dht'), JSON.stringify(options)])
       await searcher.printed('state nothing', 4 * waitMs)
       const dials = liar.output().split('dialled').length - 1

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { noise } from '@chainsafe/libp2p-noise'
 import { identify } from '@libp2p/identify'
-import type { Libp2p } from '@libp2p/interface'
+import type { Libp2p, PeerId } from '@libp2p/interface'
 import { type KadDHT, kadDHT, type KadDHTComponents, type QueryEvent } from '@libp2p/kad-dht'
 import { peerIdFromMultihash, peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { type Ping, ping } from '@libp2p/ping'
@@ -31,6 +31,8 @@ type Host = Libp2p<{ dht: KadDHT; ping: Ping }>
 
 /** A short-lived client of the public DHT. It listens on no port, and shares nothing with the node's own host. */
 export class PublicDhtHost {
+  /** Multiaddrs of the servers that have responded to a query. */
+  readonly responders: Set<string> = new Set()
   #libp2p: Host | undefined
   #bootstrap: ReadonlySet<string> = new Set()
   #provided: Multiaddr[] = []
@@ -123,6 +125,7 @@ export class PublicDhtHost {
       for (let hasAsked = false; ; await sleep(100, undefined, { signal })) {
         for await (const event of run(dht, { signal })) {
           hasAsked ||= event.name === 'DIAL_PEER'
+          if (event.name === 'PEER_RESPONSE') this.#noteResponder(event.from)
           yield event
         }
         if (hasAsked) return
@@ -130,6 +133,11 @@ export class PublicDhtHost {
     } catch (error) {
       if (outer.aborted || !signal.aborted) throw error
     }
+  }
+
+  #noteResponder(peer: PeerId): void {
+    for (const { remoteAddr } of this.#libp2p?.getConnections(peer) ?? [])
+      this.responders.add(remoteAddr.toString())
   }
 
   #create(seed: Uint8Array, logger: NetworkLogger): Promise<Host> {

@@ -2,10 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { PublicDhtState } from '../../core/model/peer.ts'
 import { type RelayAddress, splitRelays } from '../../core/model/relay.ts'
 import { nextBackoffMs } from '../../system/backoff.ts'
+import { cacheHome } from '../../system/cache-home.ts'
 import { endpointName, tcpEndpoint } from './endpoints.ts'
 import { describe } from './peer-link.ts'
 import type { PublicDhtHost } from './public-dht-host.ts'
 import { dayKeys, dayOf, type Hint, openHint, sealHint, throwAwaySeed } from './public-dht-record.ts'
+import { KnownServers } from './public-dht-servers.ts'
 import type { NetworkLogger } from './settings.ts'
 
 /** Tests shorten them. */
@@ -45,6 +47,8 @@ export interface PublicDhtInit {
   readonly relayKeys: readonly Uint8Array[]
   /** Multiaddrs with `/p2p`. */
   readonly bootstrap: readonly string[]
+  /** Where it remembers servers. Default: the cache of this user or unit. */
+  readonly directory?: string
   /** The throw-away identities follow from it. */
   readonly secret: Uint8Array
   /** This node's id, or `relay`. */
@@ -70,6 +74,7 @@ export function relayIn({ endpoint, owner }: Hint): RelayAddress | undefined {
 export class PublicDht {
   readonly #init: PublicDhtInit
   readonly #times: PublicDhtTimes
+  readonly #servers: KnownServers
   readonly #stopping = new AbortController()
   readonly #running: Promise<void>
   #state: PublicDhtState = { kind: 'searching' }
@@ -81,6 +86,7 @@ export class PublicDht {
   constructor(init: PublicDhtInit) {
     this.#init = init
     this.#times = { ...defaultTimes, ...init.times }
+    this.#servers = new KnownServers(init.directory ?? cacheHome(process.env), init.bootstrap)
     this.#running = this.#run(this.#stopping.signal)
   }
 
@@ -129,14 +135,14 @@ export class PublicDht {
   }
 
   async #round(signal: AbortSignal): Promise<void> {
-    const { secret, bootstrap, logger } = this.#init
-    const day = this.#today()
-    let host: PublicDhtHost | undefined
+    const { bootstrap, logger } = this.#init
     try {
-      host = new (await import('./public-dht-host.ts')).PublicDhtHost()
-      await host.start(throwAwaySeed(secret, day), bootstrap, logger, signal)
-      const found = await this.#search(host, day, signal)
-      if (this.#isRecordDue()) await this.#advertise(host, day, signal)
+      // The known servers are strangers, so they only stand in for the configured ones.
+      const found = await this.#visit(bootstrap, signal).catch(async (error: unknown) => {
+        const known = await this.#servers.list()
+        if (signal.aborted || known.length === 0) throw error
+        return this.#visit(known, signal)
+      })
       if (found > 0 && this.#state.kind !== 'found')
         logger.info({ reason: 'PublicDht' }, `the public DHT has ${found} address(es) of this network`)
       this.#state = found === 0 ? { kind: 'nothing' } : { kind: 'found', addresses: found }
@@ -148,9 +154,23 @@ export class PublicDht {
           'no server of the public DHT responds; retrying',
         )
       this.#state = { kind: 'unreachable' }
+    }
+  }
+
+  /** Enters the DHT through these servers, searches and advertises. Returns the number of hints. */
+  async #visit(servers: readonly string[], signal: AbortSignal): Promise<number> {
+    const { secret, logger } = this.#init
+    const day = this.#today()
+    const host = new (await import('./public-dht-host.ts')).PublicDhtHost()
+    try {
+      await host.start(throwAwaySeed(secret, day), servers, logger, signal)
+      const found = await this.#search(host, day, signal)
+      if (this.#isRecordDue()) await this.#advertise(host, day, signal)
+      await this.#servers.add(host.responders)
+      return found
     } finally {
       await host
-        ?.stop()
+        .stop()
         .catch((error: unknown) => logger.debug({ error: describe(error) }, 'the DHT host did not stop'))
     }
   }

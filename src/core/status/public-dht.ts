@@ -17,4 +17,4 @@ export function publicDhtSentence(state: PublicDhtState | undefined): string {
 }
 
 export const publicDhtRemedy =
-  'The public DHT needs DNS and outgoing TCP connections without a proxy. Allow them, or name a relay under `muster.discovery.relays`.'
+  'The public DHT needs DNS and outgoing TCP connections without a proxy. If it has them, its bootstrap servers may be gone: list others under `muster.discovery.dht_bootstrap`, or name a relay under `muster.discovery.relays`.'
