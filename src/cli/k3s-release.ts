@@ -1,15 +1,15 @@
 import { createHash } from 'node:crypto'
 import { chmodSync, createWriteStream, existsSync, mkdirSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { Readable, Transform } from 'node:stream'
+import { Transform } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import type { ReadableStream } from 'node:stream/web'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { architectureNamed, architectures } from '../system/architectures.ts'
 import { replaceFile } from '../system/files.ts'
-import { downloadFault, openUrl } from '../system/http.ts'
+import { cacheHome } from '../system/cache-home.ts'
+import type { Download } from '../system/download.ts'
 
 /** The release that hints name. */
 export const k3sVersion = 'v1.36.3'
@@ -56,17 +56,18 @@ export async function k3sFile(
   const architecture = known === undefined ? processor : architectures[known].name
   const program = architecture === 'amd64' ? 'k3s' : `k3s-${architecture}`
   const name = file === 'program' ? program : `k3s-airgap-images-${architecture}.tar.zst`
-  const cache =
-    environment['CACHE_DIRECTORY'] ??
-    join(environment['XDG_CACHE_HOME'] ?? join(environment['HOME'] ?? homedir(), '.cache'), 'muster')
   // A lab takes the images from the folder `images` beside the program.
   const foreign = known === architectureNamed(process.arch) ? '' : architecture
-  const directory = join(cache, 'k3s', tag, foreign, file === 'airgap' ? 'images' : '')
+  const directory = join(cacheHome(environment), 'k3s', tag, foreign, file === 'airgap' ? 'images' : '')
   const path = join(directory, name)
   if (existsSync(path)) return path
-  const from = `${environment['MUSTER_K3S_RELEASES'] ?? releases}/${encodeURIComponent(tag)}`
+  const from = `${(environment['MUSTER_K3S_RELEASES'] || releases).replace(/\/+$/, '')}/${encodeURIComponent(tag)}`
+  const { openUrl, shownUrl } = await import('../system/download.ts')
+  const { connectionFault } = await import('../system/tunnel.ts')
+  const open = (asset: string): Promise<Download> =>
+    openUrl(`${from}/${asset}`, { environment, signal, say: (line) => stderr.write(`${line}\n`) })
   try {
-    const sums = await (await open(`${from}/sha256sum-${architecture}.txt`, signal)).text()
+    const sums = await text((await open(`sha256sum-${architecture}.txt`)).body)
     const sum = sums
       .split('\n')
       .map((line) => line.trim().split(/\s+\*?/))
@@ -75,7 +76,7 @@ export async function k3sFile(
     stderr.write(`downloading ${name} from release ${tag}\n`)
     mkdirSync(directory, { recursive: true })
     await replaceFile(path, async (part) => {
-      const found = await download(await open(`${from}/${name}`, signal), part, signal, (line) =>
+      const found = await download(await open(name), part, signal, (line) =>
         stderr.write(`${name}: ${line}\n`),
       )
       if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
@@ -83,24 +84,18 @@ export async function k3sFile(
     })
     return path
   } catch (error) {
-    throw new MusterError('ERR_K3S_RELEASE', { version: tag, detail: downloadFault(error) }, { cause: error })
+    const detail = `${shownUrl(from)}: ${connectionFault(error)}`
+    throw new MusterError('ERR_K3S_RELEASE', { version: tag, detail }, { cause: error })
   }
-}
-
-async function open(url: string, signal: AbortSignal): Promise<Response> {
-  const response = await openUrl(url, signal)
-  if (!response.ok) throw new Error(`${url} returned HTTP ${response.status}`)
-  return response
 }
 
 /** Writes a response to a file, and returns its SHA-256. */
 async function download(
-  response: Response,
+  { body, bytes: total }: Download,
   path: string,
   signal: AbortSignal,
   report: (line: string) => void,
 ): Promise<string> {
-  const total = Number(response.headers.get('content-length') ?? 0)
   const hash = createHash('sha256')
   let [bytes, reportedAt] = [0, performance.now()]
   const count = new Transform({
@@ -115,7 +110,6 @@ async function download(
       done(null, chunk)
     },
   })
-  const body = Readable.fromWeb(response.body as ReadableStream)
   await pipeline(body, count, createWriteStream(path, { mode: 0o600 }), { signal })
   return hash.digest('hex')
 }

@@ -12,6 +12,7 @@ import type { K3sSecrets } from '../core/k3s/types.ts'
 import type { Crypto } from '../core/model/crypto.ts'
 import { MusterError } from '../errors/index.ts'
 import { machineMarks } from '../system/machine-marks.ts'
+import type { Environment } from '../system/proxy.ts'
 
 // Composition root of the agent's backups. The code for age, compression and S3 is loaded when it is first needed.
 
@@ -39,13 +40,22 @@ export interface BackupFiles {
 export interface BackupFilesInit {
   readonly root: string
   readonly config: AgentConfig['backup']
+  /** Has the machine's proxy variables. */
+  readonly environment?: Environment
   readonly crypto: Crypto
   /** Of this node's identity key. */
   readonly seed: Uint8Array
   readonly logger: Logger
 }
 
-export function createBackupFiles({ root, config, crypto, seed, logger }: BackupFilesInit): BackupFiles {
+export function createBackupFiles({
+  root,
+  config,
+  environment,
+  crypto,
+  seed,
+  logger,
+}: BackupFilesInit): BackupFiles {
   const store = new BackupStore({
     directory: join(root, backupDirectory),
     crypto,
@@ -88,7 +98,7 @@ export function createBackupFiles({ root, config, crypto, seed, logger }: Backup
         : async (backup, context, signal) => {
             const { copyOffsite } = await import('../adapters/backups/offsite.ts')
             const directory = config.directory === undefined ? undefined : join(root, config.directory)
-            await copyOffsite(backup, { directory, s3: config.s3, crypto }, { context, signal })
+            await copyOffsite(backup, { directory, s3: config.s3, environment, crypto }, { context, signal })
           },
   }
 }

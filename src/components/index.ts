@@ -288,6 +288,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     )
     network.watchRelays((relays) => overlay.setRelays(relays))
     const outreach = await createOutreach({
+      root,
       config,
       network,
       overlay,
@@ -367,7 +368,14 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       registry: (imageKeys, signal) => publishedImages(root, imageKeys, signal),
       startBootServer: async (job, onMachine) =>
         (await import('./netboot.ts')).startBootProcess(root, job, onMachine),
-      backupFiles: createBackupFiles({ root, config: config.backup, crypto, seed: opened.seed, logger }),
+      backupFiles: createBackupFiles({
+        root,
+        config: config.backup,
+        environment: proxyEnvironment(config),
+        crypto,
+        seed: opened.seed,
+        logger,
+      }),
       run: runProgram,
       apiAddress:
         config.k3s.apiAddress &&
@@ -393,7 +401,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
   }
 }
 
-/** The proxy variables for reaching relays: the agent's own, or else those that the configuration gives to k3s. */
+/** The proxy variables for relays and S3: the agent's own, or else those that the configuration gives to k3s. */
 function proxyEnvironment({ k3s }: AgentConfig): Environment {
   return { ...k3s.agentEnvironment, ...k3s.serverEnvironment, ...process.env }
 }

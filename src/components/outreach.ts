@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import type { NetworkHooks } from '../adapters/libp2p/index.ts'
 import type { Logger } from '../adapters/log.ts'
 import type { PortMapperInit } from '../adapters/port-mapping/port-mapper.ts'
@@ -6,7 +7,8 @@ import type { NodeId } from '../core/model/ids.ts'
 import type { PublicDhtState } from '../core/model/peer.ts'
 
 export interface OutreachInit {
-  readonly config: Pick<AgentConfig, 'listen' | 'discovery'>
+  readonly root: string
+  readonly config: Pick<AgentConfig, 'listen' | 'discovery' | 'stateDirectory'>
   readonly network: NetworkHooks
   readonly overlay: { setMapped(endpoint: { host: string; port: number } | undefined): void }
   readonly overlayPort: number
@@ -40,6 +42,7 @@ export async function createOutreach(init: OutreachInit): Promise<Outreach> {
     const started = new searching.PublicDht({
       relayKeys: [init.relayKey],
       bootstrap: publicDht.bootstrap,
+      directory: join(init.root, config.stateDirectory),
       secret: init.identitySeed,
       owner: init.self,
       addresses: () => {

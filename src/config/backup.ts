@@ -1,4 +1,5 @@
 import type { S3Target } from '../core/ports.ts'
+import { readS3Address } from './s3-address.ts'
 import type { BackupBlock } from './schema/backup.ts'
 import type { Statements } from './statements.ts'
 
@@ -20,9 +21,17 @@ export function readBackup(
   const missing = requiredKeys.filter((key) => s3[key] === undefined)
   if (missing.length > 0)
     statements.error('muster.backup.s3', `needs ${missing.map((key) => `\`${key}\``).join(', ')}`)
-  if (s3.endpoint !== undefined && !URL.canParse(s3.endpoint))
-    statements.error('muster.backup.s3.endpoint', 'is not a valid URL')
-  const { endpoint = '', region = 'us-east-1', bucket = '', prefix = '' } = s3
-  const { access_key_id: accessKeyId = '', secret_access_key: secretAccessKey = '' } = s3
-  return { backup: { directory, s3: { endpoint, region, bucket, prefix, accessKeyId, secretAccessKey } } }
+  const [accessKeyId = '', secretAccessKey = ''] = [s3.access_key_id, s3.secret_access_key].map((key) =>
+    key?.replaceAll(/\p{Cf}/gu, '').trim(),
+  )
+  if (/^ASIA[A-Z\d]{16}$/.test(accessKeyId))
+    statements.warning(
+      'muster.backup.s3.access_key_id',
+      'is a temporary key of AWS, which needs a session token and expires',
+      'Use the access key of an IAM user.',
+    )
+  if (/^AKIA[A-Z\d]{16}$/.test(secretAccessKey))
+    statements.warning('muster.backup.s3.secret_access_key', 'is the ID of an access key, not its secret')
+  const address = readS3Address(s3, statements)
+  return { backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy } } }
 }

@@ -209,6 +209,10 @@ export interface S3Target {
   readonly prefix: string
   readonly accessKeyId: string
   readonly secretAccessKey: string
+  /** Whether the endpoint's host names the bucket, so that the path does not. */
+  readonly hasBucketInHost?: boolean
+  /** A URL, or true for the machine's proxy. Default: none. */
+  readonly proxy?: string | boolean | undefined
 }
 
 /** Port: this node's backups, as far as a restore needs them. Both methods throw a `MusterError`. */

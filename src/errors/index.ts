@@ -348,7 +348,7 @@ const catalogue = {
   },
   ERR_FETCH: {
     message: 'Cannot fetch {url}: {detail}.',
-    hint: 'Check the network. For offline machines, put the file in the configuration or the image.',
+    hint: 'Check the network, HTTPS_PROXY and NO_PROXY. For offline machines, put the file in the configuration or the image.',
     exitCode: 1,
   },
   ERR_NOT_A_MACHINE: {
@@ -450,7 +450,7 @@ const catalogue = {
   },
   ERR_IMAGE_KEY: {
     message: 'The signing key {path} cannot be used: {detail}.',
-    hint: 'It must be an Ed25519 key in PEM format: `openssl genpkey -algorithm ed25519 -out FILE`.',
+    hint: 'Installed machines trust only the Ed25519 key that signed their image: restore that file. A first build without --signing-key creates one.',
     exitCode: 1,
   },
   ERR_SECURE_BOOT_KEYS: {
@@ -580,7 +580,7 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_REGISTRY_RATE_LIMIT: {
-    message: 'The registry {registry} is limiting the rate of requests.',
+    message: 'The registry {registry} is limiting the rate of requests: {detail}.',
     hint: 'Retry in {wait}. Registries allow more requests after a login, and a mirror avoids the limit.',
     exitCode: 1,
   },

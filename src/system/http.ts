@@ -1,7 +1,8 @@
 import { type ClientRequest, type IncomingMessage, request as plainRequest } from 'node:http'
 import type { RequestOptions } from 'node:https'
 
-// The HTTP client. Each caller chooses its own time limits, authorities and pool of connections.
+// The HTTP client. Each caller chooses its own time limits, authorities and pool of connections. For servers
+// outside the cluster, outbound.ts has the agent.
 
 export interface Outgoing extends Omit<RequestOptions, 'timeout'> {
   /** Left out for a unix socket, or a connection that is already open. */
@@ -36,25 +37,19 @@ export function sendRequest({ url, body, silence, ...rest }: Outgoing): Promise<
   })
 }
 
-/** Gets a URL as a browser would, with redirects and compression. */
-export function openUrl(url: string, signal: AbortSignal): Promise<Response> {
-  return fetch(url, { signal })
-}
-
-/** Why `openUrl` or its body failed. The error says only that it did; its cause says why. */
-export function downloadFault(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
-  return (error.cause instanceof Error && error.cause.message) || error.message
+/** The content of a `data:` URL. */
+export async function readDataUrl(url: string): Promise<Buffer> {
+  return Buffer.from(await (await fetch(url)).arrayBuffer())
 }
 
 /** Reads a body; undefined if it is longer than `bytesMax`. */
 export async function readBody(
-  body: AsyncIterable<Uint8Array> | null,
+  body: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): Promise<Buffer | undefined> {
   const parts: Uint8Array[] = []
   let bytes = 0
-  for await (const part of body ?? []) {
+  for await (const part of body) {
     bytes += part.byteLength
     if (bytes > bytesMax) return undefined
     parts.push(part)

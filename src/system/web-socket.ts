@@ -6,9 +6,10 @@ import type { AddressInfo, Server, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect as connectTls } from 'node:tls'
 import { WebSocket, WebSocketServer } from 'ws'
-import { sendRequest } from './http.ts'
 import type { Environment } from './proxy.ts'
 import { proxyOf } from './proxy.ts'
+import { bodyStart, reasonIn, Refusal } from './refusal.ts'
+import { connected, step, tunnel } from './tunnel.ts'
 
 export interface HostAndPort {
   readonly host: string
@@ -19,6 +20,12 @@ export interface HostAndPort {
 export const webSocketMessageBytesMax = 256 * 1_024
 
 const socketOptions = { maxPayload: webSocketMessageBytesMax, perMessageDeflate: false } as const
+
+/** A site may depend on its relay, so a longer `Retry-After` is cut to this. */
+const holdMsMax = 300_000
+
+/** The refusal of each server whose `Retry-After` has not passed. Callers retry at their own pace. */
+const held = new Map<string, Error>()
 
 export interface OpenOptions {
   /** Ends the attempt. It has no effect on the open stream. */
@@ -32,6 +39,23 @@ export interface OpenOptions {
  * end and protect what it sends. Rejects with an error whose message says which step failed.
  */
 export async function openWebSocket(
+  server: HostAndPort,
+  path: string,
+  options: OpenOptions,
+): Promise<Duplex> {
+  const name = `${server.host} ${server.port}`
+  const refusal = held.get(name)
+  if (refusal !== undefined) throw refusal
+  return openOnce(server, path, options).catch((error: unknown) => {
+    if (error instanceof Error && error.cause instanceof Refusal && error.cause.afterMs) {
+      held.set(name, error)
+      setTimeout(() => held.delete(name), Math.min(error.cause.afterMs, holdMsMax)).unref()
+    }
+    throw error
+  })
+}
+
+async function openOnce(
   { host, port }: HostAndPort,
   path: string,
   { signal, environment = process.env }: OpenOptions,
@@ -52,69 +76,12 @@ export async function openWebSocket(
   })
   return step(socket, `WebSocket to ${authority}`, signal, (resolve, reject) => {
     webSocket.on('error', reject)
+    webSocket.once('unexpected-response', (_request, response) => {
+      void bodyStart(response).then((body) =>
+        reject(new Refusal(`it responded with ${response.statusCode}${reasonIn(body)}`, response)),
+      )
+    })
     webSocket.once('open', () => resolve(streamOf(webSocket)))
-  })
-}
-
-/** Runs one step of opening a connection. If it fails or is aborted, the socket is destroyed. */
-async function step<Result>(
-  socket: Socket,
-  name: string,
-  signal: AbortSignal,
-  run: (resolve: (result: Result) => void, reject: (error: Error) => void) => void,
-): Promise<Result> {
-  const { promise, resolve, reject } = Promise.withResolvers<Result>()
-  const abort = (): void => reject(new Error('no response'))
-  signal.addEventListener('abort', abort)
-  socket.on('error', reject)
-  try {
-    run(resolve, reject)
-    if (signal.aborted) abort()
-    return await promise
-  } catch (error) {
-    socket.destroy()
-    const { code, message } = error as NodeJS.ErrnoException
-    throw new Error(`${name}: ${reasons[code ?? ''] ?? (message || code)}`, { cause: error })
-  } finally {
-    signal.removeEventListener('abort', abort)
-  }
-}
-
-const reasons: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'connection reset',
-  EHOSTUNREACH: 'no route to host',
-  ENETUNREACH: 'network is unreachable',
-  ENOTFOUND: 'the name does not resolve',
-  EAI_AGAIN: 'the name does not resolve',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'this port does not speak TLS',
-}
-
-function connected(socket: Socket, name: string, signal: AbortSignal): Promise<Socket> {
-  return step(socket, name, signal, (resolve) => socket.once('connect', () => resolve(socket)))
-}
-
-/** A connection to `authority` through an HTTP proxy. Errors never show the proxy's credentials. */
-async function tunnel(proxy: string, authority: string, signal: AbortSignal): Promise<Socket> {
-  const url = URL.parse(proxy)
-  if (url === null || !['http:', 'https:'].includes(url.protocol))
-    throw new Error('HTTPS_PROXY is not an http:// or https:// URL')
-  const host = url.hostname.replace(/^\[(.*)\]$/, '$1')
-  const name = `proxy ${url.host}`
-  const socket =
-    url.protocol === 'https:'
-      ? connectTls({ host, port: Number(url.port || 443), ...(isIP(host) === 0 ? { servername: host } : {}) })
-      : connect({ host, port: Number(url.port || 80) })
-  await connected(socket, name, signal)
-  return step(socket, name, signal, (resolve, reject) => {
-    const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`)).toString('base64')
-    const headers = { host: authority, ...(url.username ? { 'proxy-authorization': `Basic ${login}` } : {}) }
-    sendRequest({ method: 'CONNECT', path: authority, headers, createConnection: () => socket })
-      .then(({ statusCode, statusMessage }) => {
-        if (statusCode === 200) resolve(socket)
-        else reject(new Error(`it responded to CONNECT ${authority} with ${statusCode} ${statusMessage}`))
-      })
-      .catch(reject)
   })
 }
 

@@ -13,9 +13,9 @@ import { realTime } from '../../src/system/time.ts'
 
 describe('fetchBytes', () => {
   it('says what cannot be fetched without the secrets of its URL', async () => {
-    for (const url of ['http://me:secret@127.0.0.1/a', 'http://127.0.0.1:2/a?signature=secret']) {
+    for (const url of ['http://me:secret@127.0.0.1:2/a', 'http://127.0.0.1:2/a?signature=secret']) {
       const message = await fetchBytes(url, 5_000).catch((error: Error) => error.message)
-      expect(message).toMatch(/^Cannot fetch http:\/\/127\.0\.0\.1(:2)?\/a: /)
+      expect(message).toMatch(/^Cannot fetch http:\/\/127\.0\.0\.1:2\/a: /)
       expect(message).not.toContain('secret')
     }
   })

@@ -1,6 +1,9 @@
 // The Debian packages that system, lab and machine tests need. `npm test` needs none.
+import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { promisify } from 'node:util'
+import { cacheDirectory } from '../../src/lab/tools.ts'
 import { installDebianPackages } from '../../src/system/debian-packages.ts'
 
 /** Packages, each with a program or a file by which it is recognised. */
@@ -10,6 +13,7 @@ export const testPackages: Packages = {
   age: 'age',
   binutils: 'objcopy',
   'busybox-static': '/usr/share/doc/busybox-static',
+  bzip2: 'bzip2',
   chromium: 'chromium',
   conntrack: 'conntrack',
   'cryptsetup-bin': 'veritysetup',
@@ -47,6 +51,7 @@ export const testPackages: Packages = {
   systemd: 'systemd-analyze',
   'systemd-boot-efi': '/usr/lib/systemd/boot/efi',
   tcsh: 'tcsh',
+  'tinyproxy-bin': 'tinyproxy',
   'tpm2-tools': 'tpm2',
   'util-linux-extra': 'fincore',
   xorriso: 'xorriso',
@@ -81,4 +86,16 @@ export async function providePackages(packages: Packages): Promise<void> {
   console.log(`installing Debian packages: ${missing.join(' ')}`)
   const failure = await installDebianPackages(missing, console.log)
   if (failure !== '') throw new Error(`These tests need the Debian packages ${missing.join(' ')}: ${failure}`)
+}
+
+const minioVersion = '2025.01.20.14.49.07'
+
+/** Path of MinIO, an S3 server. Debian has none, so it is installed from conda-forge. */
+export async function provideMinio(): Promise<string> {
+  const prefix = cacheDirectory(`minio-${minioVersion}`)
+  const program = join(prefix, 'bin/minio')
+  const from = ['--override-channels', '--channel', 'conda-forge', `minio-server=${minioVersion}`]
+  if (!existsSync(program))
+    await promisify(execFile)('micromamba', ['create', '--yes', '--prefix', prefix, ...from])
+  return program
 }

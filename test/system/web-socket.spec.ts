@@ -103,3 +103,21 @@ describe('the WebSocket server', () => {
     await expect(openWebSocket({ host, port }, '/echo', direct)).rejects.toThrow('WebSocket to')
   })
 })
+
+it("shows a proxy's reason, and leaves it alone for as long as it asks", async () => {
+  let requests = 0
+  await using proxy = createServer().on('connect', (_, client) => {
+    requests++
+    client.resume().end('HTTP/1.1 503 Busy\r\nRetry-After: 300\r\nX-Squid-Error: ERR_DNS_FAIL\r\n\r\n')
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const options = {
+    ...direct,
+    environment: { HTTPS_PROXY: `127.0.0.1:${(proxy.address() as AddressInfo).port}` },
+  }
+  for (const path of ['/one', '/two'])
+    await expect(openWebSocket({ host: 'busy.invalid', port: 443 }, path, options)).rejects.toThrow(
+      '503 Busy (ERR_DNS_FAIL)',
+    )
+  expect(requests).toBe(1)
+})

@@ -8,6 +8,7 @@ import type { S3Target } from '../../core/ports.ts'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { namesIn } from '../../system/files.ts'
+import type { Environment } from '../../system/proxy.ts'
 import { borrowedParts, FileCheck, readPart } from './file-check.ts'
 import { headerBytesMax, readHeader } from './header.ts'
 import { putObject } from './s3.ts'
@@ -18,6 +19,7 @@ export interface OffsiteInit {
   /** It must exist: a missing one may be a network share that is not mounted. */
   readonly directory: string | undefined
   readonly s3: S3Target | undefined
+  readonly environment?: Environment | undefined
   readonly crypto: Pick<Crypto, 'verify'>
 }
 
@@ -30,13 +32,13 @@ const volatileTypes: ReadonlySet<number> = new Set([0x01_02_19_94, 0x85_84_58_f6
 /** Copies a backup to every target, even if one fails. Throws the first failure. */
 export async function copyOffsite(
   backup: StoredBackup,
-  { directory, s3, crypto }: OffsiteInit,
+  { directory, s3, crypto, environment }: OffsiteInit,
   { context, signal }: { readonly context: RetentionContext; readonly signal: AbortSignal },
 ): Promise<void> {
   const upload = { path: backup.path, bytes: backup.manifest.bytes, name: offsiteName(backup), signal }
   const results = await Promise.allSettled([
     directory === undefined ? undefined : copyToDirectory(backup, directory, crypto, context),
-    s3 === undefined ? undefined : putObject(s3, upload),
+    s3 === undefined ? undefined : putObject(s3, { ...upload, environment }),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }

@@ -1,10 +1,13 @@
 import { createHash, createHmac } from 'node:crypto'
+import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
-import type { IncomingMessage } from 'node:http'
-import type { Writable } from 'node:stream'
+import type { ClientRequest, IncomingMessage } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import type { S3Target } from '../../core/ports.ts'
 import { sendRequest } from '../../system/http.ts'
+import { outboundAgent, unreached } from '../../system/outbound.ts'
+import { type Environment, proxyOf } from '../../system/proxy.ts'
+import { bodyStart, printable, reasonIn, Refusal, withRetries } from '../../system/refusal.ts'
 import { borrowedParts } from './file-check.ts'
 
 export interface S3Upload {
@@ -13,42 +16,93 @@ export interface S3Upload {
   /** The object's name below the prefix. */
   readonly name: string
   readonly signal: AbortSignal
+  /** Has the machine's proxy variables. */
+  readonly environment?: Environment | undefined
 }
 
-const silenceMs = 120_000
+interface Digests {
+  readonly sha256: string
+  /** A bucket with Object Lock takes no upload without it. */
+  readonly md5: string
+}
 
-/** Uploads a file with one path-style PUT. The server checks its SHA-256. Errors never contain a credential. */
-export async function putObject(target: S3Target, { path, bytes, name, signal }: S3Upload): Promise<void> {
-  const hash = createHash('sha256')
-  for await (const part of borrowedParts(path)) hash.update(part)
-  const segments = [target.bucket, ...target.prefix.split('/'), name].filter((segment) => segment !== '')
-  const url = new URL(`/${segments.map(encodeSegment).join('/')}`, target.endpoint)
-  const headers = { ...signedHeaders(target, url, hash.digest('hex')), 'content-length': bytes }
-  const silence = { ms: silenceMs, message: `${url.host} is not responding` }
-  const body = (request: Writable): Promise<void> => pipeline(createReadStream(path), request)
-  const response = await sendRequest({ url, method: 'PUT', headers, agent: false, silence, signal, body })
-  const { socket } = response
-  try {
-    if (response.statusCode !== 200)
-      throw new Error(`${url.host} responded with ${response.statusCode} ${await errorCodeOf(response)}`)
-  } finally {
-    socket.destroy()
+const silence = { ms: 120_000, message: 'it is not responding' }
+
+/** Not every server or proxy answers `Expect`. */
+const continueMsMax = 1_000
+
+/** A server that refuses in the middle of an upload resets the connection, which may overtake its reason. */
+const resetsMax = 3
+
+/** Uploads a file with one PUT. The server checks its digests. Errors never contain a credential. */
+export async function putObject(target: S3Target, upload: S3Upload): Promise<void> {
+  const [sha256, md5] = [createHash('sha256'), createHash('md5')]
+  for await (const part of borrowedParts(upload.path)) for (const hash of [sha256, md5]) hash.update(part)
+  const digests = { sha256: sha256.digest('hex'), md5: md5.digest('base64') }
+  const segments = [target.hasBucketInHost ? '' : target.bucket, ...target.prefix.split('/'), upload.name]
+  const url = new URL(`${target.endpoint}/${segments.filter(Boolean).map(encodeSegment).join('/')}`)
+  for (let resets = 0; ; resets++) {
+    try {
+      return await withRetries(() => putOnce(target, url, digests, upload), upload.signal)
+    } catch (error) {
+      const { code = '' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
+      if (resets === resetsMax || !['ECONNRESET', 'EPIPE'].includes(code)) throw error
+    }
   }
 }
 
-/** Only the code: the rest of S3's error repeats the access key. */
-async function errorCodeOf(response: IncomingMessage): Promise<string> {
-  const { value } = await response[Symbol.asyncIterator]().next()
-  return /<Code>([A-Za-z0-9]{1,40})<\/Code>/.exec(String(value))?.[1] ?? ''
+/** Most refusals come before the first byte is sent. */
+async function sendFile(request: ClientRequest, { path }: S3Upload): Promise<void> {
+  await once(request, 'continue', { signal: AbortSignal.timeout(continueMsMax) }).catch(() => undefined)
+  if (!request.destroyed) await pipeline(createReadStream(path), request)
+}
+
+async function putOnce(target: S3Target, url: URL, digests: Digests, upload: S3Upload): Promise<void> {
+  const { bytes, signal, environment: ofMachine = {} } = upload
+  const { proxy } = target
+  const environment = proxy === true ? ofMachine : { HTTPS_PROXY: proxy || '', HTTP_PROXY: proxy || '' }
+  const headers = { ...signedHeaders(target, url, digests), 'content-length': bytes, expect: '100-continue' }
+  const body = (request: ClientRequest): Promise<void> => sendFile(request, upload)
+  const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
+  try {
+    const response = await sendRequest({ url, method: 'PUT', headers, agent, silence, signal, body }).catch(
+      (error: unknown) => {
+        const failure = unreached(url, environment, error)
+        if (proxy === undefined && proxyOf(url, ofMachine) !== undefined)
+          failure.message += '; to use the proxy, set muster.backup.s3.proxy: true'
+        throw failure
+      },
+    )
+    await checkResponse(target, url, response)
+  } finally {
+    agent.destroy()
+  }
+}
+
+async function checkResponse(target: S3Target, { host }: URL, response: IncomingMessage): Promise<void> {
+  const { statusCode, headers } = response
+  const text = await bodyStart(response)
+  const reason = reasonIn(text, [target.accessKeyId, target.secretAccessKey])
+  if (statusCode === 200) {
+    // Consoles and login portals answer every request with their page.
+    if (/<(!doctype )?html/i.test(text))
+      throw new Error(`${host} responded with a web page, not as an S3 service${reason}`)
+    return
+  }
+  const field = (name: string): string | undefined => new RegExp(`<${name}>([\\w-]{1,40})<`).exec(text)?.[1]
+  const region = printable(String(headers['x-amz-bucket-region'] ?? field('Region') ?? target.region))
+  const elsewhere = region === target.region ? '' : `: the bucket is in region ${region}`
+  const status = [statusCode, field('Code')].join(' ').trim()
+  throw new Refusal(`${host} responded with ${status}${elsewhere}${reason}`, response)
 }
 
 /** AWS Signature Version 4, for a PUT without a query. */
-function signedHeaders(target: S3Target, url: URL, bodyHash: string): Record<string, string> {
+function signedHeaders(target: S3Target, url: URL, { sha256, md5 }: Digests): Record<string, string> {
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  const headers = { host: url.host, 'x-amz-content-sha256': bodyHash, 'x-amz-date': time }
+  const headers = { 'content-md5': md5, host: url.host, 'x-amz-content-sha256': sha256, 'x-amz-date': time }
   const names = Object.keys(headers).join(';')
   const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`)
-  const request = ['PUT', url.pathname, '', ...lines, '', names, bodyHash].join('\n')
+  const request = ['PUT', url.pathname, '', ...lines, '', names, sha256].join('\n')
   const scope = [time.slice(0, 8), target.region, 's3', 'aws4_request']
   const signed = [
     'AWS4-HMAC-SHA256',

@@ -50,6 +50,7 @@ import type { Readiness } from './diagnosis.ts'
 import { Diagnosis } from './diagnosis.ts'
 import { UnpackedVersions } from './unpacked.ts'
 import { BinaryVersion } from './version.ts'
+import { withoutProxy } from './proxy-environment.ts'
 
 /** What the driver needs from outside. */
 export interface K3sComponents {
@@ -412,16 +413,6 @@ class K3sDriver implements Distribution {
   version(): Promise<string | undefined> {
     return this.#version.read()
   }
-}
-
-/** Excludes these networks from a proxy, if one is set. By itself, only a server does so, for pods and services. */
-function withoutProxy(
-  environment: Readonly<Record<string, string>>,
-  networks: readonly string[],
-): Readonly<Record<string, string>> {
-  if (!Object.keys(environment).some((name) => /^https?_proxy$/i.test(name))) return environment
-  const named = [environment['NO_PROXY'], environment['no_proxy']].filter(Boolean)
-  return { ...environment, NO_PROXY: [...named, ...networks].join(',') }
 }
 
 function noBackups(): never {

@@ -1,12 +1,20 @@
 import { z } from 'zod'
-import { path, pattern, text } from './fields.ts'
+import { flag, path, pattern, text } from './fields.ts'
 
 type S3Key = 'endpoint' | 'region' | 'bucket' | 'prefix' | 'access_key_id' | 'secret_access_key'
+
+/** The block `muster.backup.s3:`. */
+export type S3Block = { [Key in S3Key]?: string | undefined } & {
+  path_style?: boolean | undefined
+  proxy?: string | boolean | undefined
+}
+
+const proxyError = 'expected true, false, or a URL such as http://proxy.example.org:3128'
 
 /** Off-site copies of backups. */
 export interface BackupBlock {
   directory?: string | undefined
-  s3?: { [Key in S3Key]?: string | undefined } | undefined
+  s3?: S3Block | undefined
 }
 
 /** Schema of the block `muster.backup:`. */
@@ -18,19 +26,39 @@ export const backupSchema: z.ZodType<BackupBlock | undefined> = z
     s3: z
       .strictObject({
         endpoint: pattern(
-          /^https?:\/\/[^\s/?#@]+\/?$/,
-          'a URL without a path, such as https://s3.example.org',
-          'URL of the S3 service, without the bucket.',
+          /^\s*(https?:\/\/|(?!.*:\/\/))[^\s/?#@][^\s?#@]*\s*$/,
+          'the URL of an S3 service, such as https://s3.example.org',
+          'URL of the S3 service, or of the bucket.',
         ),
-        region: pattern(/^[\w-]+$/, 'a region such as eu-central-1', 'Region of the bucket.', 'us-east-1'),
-        bucket: pattern(/^\w[\w.-]+$/, 'the name of a bucket', 'Name of the bucket.'),
+        region: pattern(
+          /^[\w-]+$/,
+          'a region such as eu-central-1',
+          'Region of the bucket, unless the endpoint of a well-known provider names it.',
+          'us-east-1',
+        ),
+        bucket: pattern(
+          /^\s*(s3:\/\/|arn:[\w-]+:s3:::)?\w[\w.-]+(\/[^*]*)?\s*$/,
+          'the name of a bucket',
+          'Name of the bucket, or its `s3://` URL.',
+        ),
         prefix: text('Folder in the bucket.', 'sites/hamburg'),
         access_key_id: pattern(
-          /^[!-~]+$/,
+          /^\s*[!-~]+\s*$/,
           'a key without blanks',
           'ID of an access key. It needs only `s3:PutObject`.',
         ),
         secret_access_key: text('Secret of the access key.'),
+        path_style: flag(
+          'Whether uploads name the bucket in the path, not in the host. By default they do, unless the endpoint is that of the bucket.',
+        ),
+        proxy: z
+          .union([z.boolean(), z.string().regex(/^https?:\/\/\S+$/, { error: proxyError })], {
+            error: proxyError,
+          })
+          .optional()
+          .describe(
+            "`true` uploads through the machine's proxy, and a URL through that one. By default, uploads are direct.",
+          ),
       })
       .optional()
       .describe(

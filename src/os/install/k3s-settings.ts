@@ -1,30 +1,62 @@
 import { join } from 'node:path'
 import type { AgentConfig } from '../../config/index.ts'
-import { isK3sFile, k3sValueIn, readConfig, withEnvironmentFiles } from '../../config/index.ts'
+import {
+  isK3sFile,
+  k3sValueIn,
+  parseEnvironment,
+  readConfig,
+  withEnvironmentFiles,
+} from '../../config/index.ts'
 import { configPath } from '../../core/k3s/files.ts'
 import { namesIn, readIfPossible } from '../../system/files.ts'
+import type { Environment } from '../../system/proxy.ts'
 import type { PullSettings } from '../registry/node-access.ts'
 
 const k3sConfig = '/etc/rancher/k3s/config.yaml'
 
-/** How k3s pulls images on this machine, or will once it runs. */
-export async function pullSettingsOf(root: string): Promise<PullSettings> {
-  const read = (path: string): string => readIfPossible(join(root, path)) ?? ''
-  const pathsIn = async (directory: string): Promise<string[]> =>
-    (await namesIn(join(root, directory)).catch(() => [])).map((name) => `${directory}/${name}`)
-  const paths = (await pathsIn('/etc/muster')).filter((path) => /\.ya?ml$/.test(path))
+const readerOf =
+  (root: string) =>
+  (path: string): string =>
+    readIfPossible(join(root, path)) ?? ''
+
+async function pathsIn(root: string, directory: string): Promise<string[]> {
+  return (await namesIn(join(root, directory)).catch(() => [])).map((name) => `${directory}/${name}`)
+}
+
+async function configOf(root: string): Promise<AgentConfig | undefined> {
+  const read = readerOf(root)
+  const paths = (await pathsIn(root, '/etc/muster')).filter((path) => /\.ya?ml$/.test(path))
   const { config } = readConfig(
     paths.toSorted().map((path) => ({ path, text: read(path) })),
     'machine',
   )
+  return config && withEnvironmentFiles(config, read)
+}
+
+/** The agent's variables. Only its own unit gets them from systemd. */
+function ownEnvironment(root: string): Environment {
+  const variables = parseEnvironment(readerOf(root)('/etc/default/muster'))
+  return { ...Object.fromEntries(variables.map(({ name, value }) => [name, value])), ...process.env }
+}
+
+/** The proxy variables for downloads on this machine: muster's own, or else those of k3s. */
+export async function proxyEnvironmentOf(root: string): Promise<Environment> {
+  const k3s = (await configOf(root))?.k3s
+  return { ...k3s?.agentEnvironment, ...k3s?.serverEnvironment, ...ownEnvironment(root) }
+}
+
+/** How k3s pulls images on this machine, or will once it runs. muster's own variables take precedence. */
+export async function pullSettingsOf(root: string): Promise<PullSettings> {
+  const read = readerOf(root)
+  const config = await configOf(root)
   // An installer, a recovery system and a node without a role lack muster's drop-in. They take the flags of both roles.
   const planned = JSON.stringify({ ...config?.spec.k3s.agentArgs, ...config?.spec.k3s.serverArgs })
-  const files = [...new Set([k3sConfig, configPath, ...(await pathsIn(`${k3sConfig}.d`))])]
+  const files = [...new Set([k3sConfig, configPath, ...(await pathsIn(root, `${k3sConfig}.d`))])]
     .filter((path) => isK3sFile(path))
     .toSorted()
     .map((path) => ({ path, text: read(path) || (path === configPath ? planned : '') }))
   return {
-    environment: config === undefined ? {} : environmentOf(withEnvironmentFiles(config, read)),
+    environment: { ...(config && environmentOf(config)), ...ownEnvironment(root) },
     privateRegistry: k3sValueIn(files, 'private-registry'),
     disablesDefaultEndpoint: /^(1|t|true)$/i.test(k3sValueIn(files, 'disable-default-registry-endpoint')),
   }

@@ -34,7 +34,7 @@ export async function openInRegistry(
 export async function accessOf(root: string): Promise<RegistryAccess> {
   if (!existsSync(join(root, machineMarks.boot))) return dockerAccess(process.env)
   const { environment, ...flags } = await pullSettingsOf(root)
-  const access = await nodeAccess(root, { ...environment, ...process.env }, flags)
+  const access = await nodeAccess(root, environment, flags)
   if (!existsSync(join(root, machineMarks.live))) return access
   return { ...access, patience: { ...defaultPatience, pausesMs: livePausesMs } }
 }

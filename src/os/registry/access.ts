@@ -1,3 +1,4 @@
+import { retryAfterMsMax, retryPausesMs } from '../../system/refusal.ts'
 import type { RegistryReference } from './reference.ts'
 import { dockerHub } from './reference.ts'
 
@@ -34,8 +35,8 @@ export interface Patience {
 
 export const defaultPatience: Patience = {
   silenceMs: 30_000,
-  pausesMs: [500, 2_000, 5_000],
-  retryAfterMsMax: 60_000,
+  pausesMs: retryPausesMs,
+  retryAfterMsMax,
 }
 
 /** How this machine reaches registries. The methods throw ERR_REGISTRY_SETTINGS. */
@@ -44,7 +45,7 @@ export interface RegistryAccess {
   mirrorsOf(reference: RegistryReference): readonly Endpoint[]
   /** Whether a registry that has mirrors is never asked itself. */
   readonly usesOnlyMirrors?: boolean
-  credentialsOf(host: string): Promise<Credentials | undefined>
+  credentialsOf(host: string, repository?: string): Promise<Credentials | undefined>
   tlsOf(host: string): Promise<HostTls>
   /** Has the proxy variables. */
   readonly environment: Readonly<Record<string, string | undefined>>
@@ -55,8 +56,8 @@ export function endpointOf({ registry, repository }: RegistryReference): Endpoin
   return { url: `https://${registry === dockerHub ? 'registry-1.docker.io' : registry}/v2`, repository }
 }
 
-/** Reads base64 of `USER:PASSWORD`. */
+/** Reads base64 of `USER:PASSWORD`, without the line break that `echo` adds. */
 export function decodeLogin(encoded: string): Credentials {
   const [username = '', ...rest] = Buffer.from(encoded, 'base64').toString().split(':')
-  return { username, password: rest.join(':') }
+  return { username, password: rest.join(':').replace(/\r?\n$/, '') }
 }

@@ -17,19 +17,19 @@ export interface Challenge {
 }
 
 /**
- * Answers a challenge for basic or token authentication with an `Authorization` header; undefined if the credentials are
- * missing or refused. Throws ERR_REGISTRY_RESPONSE if the token service is faulty.
+ * Answers a challenge for basic or token authentication with an `Authorization` header. If the credentials are missing or
+ * refused, returns what the token service said. Throws ERR_REGISTRY_RESPONSE if the token service is faulty.
  */
 export async function authorize(
   { header, url, scope, credentials }: Challenge,
   send: (url: URL, request: HttpRequest, authorization?: string) => Promise<HttpResponse>,
-): Promise<string | undefined> {
+): Promise<string | { readonly refusal: string }> {
   const basic =
     credentials !== undefined && 'username' in credentials
       ? `Basic ${Buffer.from(`${credentials.username}:${credentials.password}`).toString('base64')}`
       : undefined
   const bearer = /\bbearer\s(.*)/i.exec(header)?.[1]
-  if (bearer === undefined) return basic
+  if (bearer === undefined) return basic ?? { refusal: '' }
   const parameter = (name: string): string => new RegExp(`\\b${name}="?([^",]*)`, 'i').exec(bearer)?.[1] ?? ''
   const realm = URL.parse(parameter('realm'))
   const faulty = (detail: string): MusterError =>
@@ -54,10 +54,11 @@ export async function authorize(
     for (const [name, value] of Object.entries(query)) realm.searchParams.set(name, value)
     response = await send(realm, {}, basic)
   }
-  const answer = fieldsOf(parseJson((await readBody(response.message, tokenBytesMax)) ?? ''))
+  const body = String((await readBody(response.message, tokenBytesMax)) ?? '')
+  const answer = fieldsOf(parseJson(body))
   const token = textOf(answer['token']) ?? textOf(answer['access_token'])
   if (response.status === 200 && token !== undefined) return `Bearer ${token}`
   // OAuth 2 refuses a refresh token with 400.
-  if ([400, 401, 403].includes(response.status)) return undefined
+  if ([400, 401, 403].includes(response.status)) return { refusal: body }
   throw faulty(`${realm.host} sent no token (status ${response.status})`)
 }

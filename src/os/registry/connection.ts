@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
-import { readBody } from '../../system/http.ts'
-import type { Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
+import { namingProxy } from '../../system/outbound.ts'
+import { bodyStart, reasonIn, Refusal, transientStatuses } from '../../system/refusal.ts'
+import type { Credentials, Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { authorize } from './authorize.ts'
-import { fieldsOf, itemsOf, parseJson, textOf } from '../../core/model/json.ts'
-import { isLoopback, proxyOf } from '../../system/proxy.ts'
+import { isLoopback } from '../../system/proxy.ts'
 import type { HttpRequest, HttpResponse } from './transport.ts'
 import { discard, failedUrlOf, isPermanent, Transport } from './transport.ts'
 
@@ -17,21 +17,13 @@ export interface RegistryOptions {
   readonly say?: ((line: string) => void) | undefined
 }
 
-const errorBytesMax = 16 * 1_024
-
 /** A response that asks for a retry: 429, or a server error. */
-class Overloaded extends Error {
-  readonly status: number
+class Overloaded extends Refusal {
   readonly url: URL
-  readonly afterMs: number | undefined
 
-  constructor({ status, url, message }: HttpResponse) {
-    super(`it answered with status ${status}`)
-    const header = message.headers['retry-after'] ?? ''
-    const afterMs = /^\d+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - Date.now()
-    this.status = status
+  constructor({ status, url, message }: HttpResponse, reason: string) {
+    super(`it answered with status ${status}${reason}`, message)
     this.url = url
-    this.afterMs = Number.isNaN(afterMs) ? undefined : Math.max(0, afterMs)
   }
 }
 
@@ -46,7 +38,7 @@ export class Connection {
   readonly #closing = new AbortController()
   readonly #signal: AbortSignal
   #authorization: string | undefined
-  #hasCredentials = false
+  #credentials: Credentials | undefined
 
   constructor(endpoint: Endpoint, actions: 'pull' | 'pull,push', options: RegistryOptions) {
     this.#endpoint = endpoint
@@ -82,7 +74,7 @@ export class Connection {
     this.#signal.throwIfAborted()
     if (error instanceof MusterError) throw error
     const { pausesMs, retryAfterMsMax } = this.#patience
-    const askedMs = error instanceof Overloaded ? error.afterMs : undefined
+    const askedMs = [error, (error as Error).cause].find((each) => each instanceof Refusal)?.afterMs
     const pauseMs = Math.max(askedMs ?? 0, pausesMs[failures] ?? Number.POSITIVE_INFINITY)
     const [registry, detail] = [this.host, this.#detailOf(error)]
     if (pauseMs <= retryAfterMsMax && !isPermanent(error)) {
@@ -91,9 +83,10 @@ export class Connection {
     }
     if (!(error instanceof Overloaded))
       throw new MusterError('ERR_REGISTRY_UNREACHABLE', { registry, detail }, { cause: error })
-    if (error.status !== 429) throw new MusterError('ERR_REGISTRY_RESPONSE', { registry, detail })
+    if (error.status !== 429)
+      throw new MusterError('ERR_REGISTRY_RESPONSE', { registry, detail }, { cause: error })
     const wait = askedMs === undefined ? 'a few minutes' : `${Math.ceil(askedMs / 1_000)} s`
-    throw new MusterError('ERR_REGISTRY_RATE_LIMIT', { registry, wait })
+    throw new MusterError('ERR_REGISTRY_RATE_LIMIT', { registry, wait, detail }, { cause: error })
   }
 
   /**
@@ -103,36 +96,22 @@ export class Connection {
   async request(path: string, request: HttpRequest = {}): Promise<HttpResponse> {
     let response = await this.#sendTo(path, request)
     if (response.status === 401 && response.url.origin === this.#base.origin) {
-      const { url, message } = response
-      discard(message)
-      const credentials = await this.#options.access.credentialsOf(this.host)
-      this.#hasCredentials = credentials !== undefined
-      const challenge = {
-        header: message.headers['www-authenticate'] ?? '',
-        url,
-        scope: this.#scope,
-        credentials,
-      }
-      this.#authorization = await authorize(challenge, (...all) => this.#send(...all))
-      if (this.#authorization !== undefined) response = await this.#sendTo(path, request)
+      await this.#logIn(response)
+      response = await this.#sendTo(path, request)
     }
-    const { status, message } = response
-    if (status < 300) return response
+    const { status, message, url } = response
+    if (status === 404) discard(message)
+    if (status < 300 || status === 404) return response
+    const body = await bodyStart(message)
     // Credentials do not go to the target of a redirect, so they cannot be what it refuses.
-    const isDenied = (status === 401 || status === 403) && response.url.origin === this.#base.origin
-    if (!isDenied && status !== 404) {
-      const detail = `${this.#referral(response.url)}it answered with status ${status}${await explanationIn(response)}`
-      throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.host, detail })
-    }
-    discard(message)
-    if (status === 404) return response
-    throw new MusterError('ERR_REGISTRY_DENIED', {
-      registry: this.host,
-      repository: this.#endpoint.repository,
-      detail: this.#hasCredentials
-        ? 'the credentials are wrong or lack the permission'
-        : 'this machine has no credentials for it',
-    })
+    if ((status === 401 || status === 403) && url.origin === this.#base.origin) throw this.#denied(body)
+    const text = `${this.#referral(url)}it answered with status ${status}${this.#reasonIn(body)}`
+    const detail = namingProxy(text, url, this.#options.access.environment)
+    throw new MusterError(
+      'ERR_REGISTRY_RESPONSE',
+      { registry: this.host, detail },
+      { cause: new Refusal(detail, message) },
+    )
   }
 
   close(): Promise<void> {
@@ -140,12 +119,44 @@ export class Connection {
     return this.#transport.close()
   }
 
+  async #logIn({ url, message }: HttpResponse): Promise<void> {
+    const body = await bodyStart(message)
+    const credentials = await this.#options.access.credentialsOf(this.host, this.#endpoint.repository)
+    this.#credentials = credentials
+    const challenge = {
+      header: message.headers['www-authenticate'] ?? '',
+      url,
+      scope: this.#scope,
+      credentials,
+    }
+    const answer = await authorize(challenge, (...all) => this.#send(...all))
+    if (typeof answer !== 'string') throw this.#denied(answer.refusal || body)
+    this.#authorization = answer
+  }
+
+  #denied(body: string): MusterError {
+    const cause =
+      this.#credentials === undefined
+        ? 'this machine has no credentials for it'
+        : 'the credentials are wrong or lack the permission'
+    return new MusterError('ERR_REGISTRY_DENIED', {
+      registry: this.host,
+      repository: this.#endpoint.repository,
+      detail: cause + this.#reasonIn(body),
+    })
+  }
+
   /** Names the host that failed: a firewall may admit a registry, but not its storage or its token service. */
   #detailOf(error: unknown): string {
     const url = error instanceof Overloaded ? error.url : failedUrlOf(error)
     if (url === undefined) return reasonOf(error)
-    const proxy = URL.parse(proxyOf(url, this.#options.access.environment) ?? '')
-    return `${this.#referral(url)}${reasonOf(error)}${proxy === null ? '' : ` (through the proxy ${proxy.host})`}`
+    return namingProxy(`${this.#referral(url)}${reasonOf(error)}`, url, this.#options.access.environment)
+  }
+
+  #reasonIn(body: string): string {
+    const login = this.#credentials
+    const secret = login && ('password' in login ? login.password : login.identityToken)
+    return reasonIn(body, [secret ?? '', this.#authorization?.split(' ')[1] ?? ''])
   }
 
   #referral({ host }: URL): string {
@@ -173,9 +184,8 @@ export class Connection {
 
   async #send(url: URL, request: HttpRequest, authorization?: string): Promise<HttpResponse> {
     const response = await this.#transport.send(url, request, authorization)
-    if (![408, 429, 500, 502, 503, 504].includes(response.status)) return response
-    discard(response.message)
-    throw new Overloaded(response)
+    if (!transientStatuses.includes(response.status)) return response
+    throw new Overloaded(response, this.#reasonIn(await bodyStart(response.message)))
   }
 }
 
@@ -184,6 +194,7 @@ function isPlainHttp(error: unknown): boolean {
 }
 
 function reasonOf(error: unknown): string {
+  if (error instanceof Refusal) return error.message
   if (isPlainHttp(error)) return 'it speaks plain HTTP, not HTTPS'
   const { code = '', message } = error as NodeJS.ErrnoException
   const known: Readonly<Record<string, string>> = {
@@ -194,11 +205,4 @@ function reasonOf(error: unknown): string {
   }
   // Node quotes a proxy's URL with its password.
   return known[code] ?? (message || code).replaceAll(/\/\/[^/@\s]*@/g, '//').split(/[;\n]/)[0]!
-}
-
-/** The registry's own message, made safe for a terminal. */
-async function explanationIn({ message }: HttpResponse): Promise<string> {
-  const body = await readBody(message, errorBytesMax).catch(() => undefined)
-  const text = textOf(fieldsOf(itemsOf(fieldsOf(parseJson(body ?? ''))['errors'])[0])['message'])
-  return text === undefined ? '' : ` (${text.replaceAll(/[^ -~]/g, ' ').slice(0, 200)})`
 }

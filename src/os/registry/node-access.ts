@@ -4,6 +4,7 @@ import { parseDocument } from 'yaml'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isMissing } from '../../system/files.ts'
+import { tlsText } from '../../system/pem.ts'
 import type { Credentials, Endpoint, HostTls, RegistryAccess } from './access.ts'
 import { decodeLogin } from './access.ts'
 import { fieldsOf, itemsOf, textOf } from '../../core/model/json.ts'
@@ -38,9 +39,11 @@ export async function nodeAccess(
   })
   const { mirrors, configs, auths } = fieldsOf(parseYaml(text, unusable))
   const read = (path: string): Promise<string> =>
-    readFile(join(root, path), 'utf8').catch((cause: unknown) => {
-      throw unusable(`${path}: ${describeErrno(cause)}`)
-    })
+    readFile(join(root, path))
+      .then(tlsText)
+      .catch((cause: unknown) => {
+        throw unusable(`${path}: ${describeErrno(cause)}`)
+      })
   return {
     environment,
     usesOnlyMirrors: disablesDefaultEndpoint,

@@ -1,5 +1,6 @@
 import type { KeyObject } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
+import { Refusal } from '../../system/refusal.ts'
 import type { ImageManifest } from '../model/manifest.ts'
 import { artifactType, titleAnnotation, versionAnnotation } from './artifact.ts'
 import type { RegistryOptions } from './connection.ts'
@@ -57,15 +58,47 @@ export async function pushArtifact(
   const [sibling] = others
   if (sibling !== undefined && filesBeside !== undefined)
     await put(await filesBeside(referenceText({ ...reference, digest: sibling.digest })))
-  const config = await uploader.putBlob(blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}')))
   const annotations = { [versionAnnotation]: version }
-  const about = { schemaVersion: 2, artifactType, annotations }
-  const manifest = { ...about, mediaType: mediaTypes.manifest, config, layers }
-  const own = { ...(await uploader.putManifest(manifest)), annotations, platform }
+  const { stored, about } = await putImageManifest(uploader, layers, { annotations, platform })
+  const own = { ...stored, annotations, platform }
   const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
   const index = { ...about, mediaType: mediaTypes.index, manifests }
   const { digest } = await uploader.putManifest(index)
   await pushCosignSignature(uploader, reference, digest, key)
   await uploader.putManifest(index, reference.tag)
   return referenceText({ ...reference, digest })
+}
+
+/**
+ * Stores the manifest of one architecture, and returns the fields that the index shares with it. GitLab and Quay accept
+ * only media types on their lists, and get those of a container image. Nodes find the files by their titles either way.
+ */
+async function putImageManifest(
+  uploader: Uploader,
+  layers: readonly Descriptor[],
+  { annotations, platform }: Required<Pick<Descriptor, 'annotations' | 'platform'>>,
+): Promise<{ readonly stored: Descriptor; readonly about: object }> {
+  const put = async (about: object, config: Blob, typed = layers): ReturnType<typeof putImageManifest> => {
+    const manifest = {
+      ...about,
+      mediaType: mediaTypes.manifest,
+      config: await uploader.putBlob(config),
+      layers: typed,
+    }
+    return { stored: await uploader.putManifest(manifest), about }
+  }
+  try {
+    const empty = blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}'))
+    return await put({ schemaVersion: 2, artifactType, annotations }, empty)
+  } catch (error) {
+    const { cause } = error as Error
+    if (!(cause instanceof Refusal && [400, 415].includes(cause.status))) throw error
+  }
+  const rootfs = { type: 'layers', diff_ids: layers.map(({ digest }) => digest) }
+  const settings = Buffer.from(JSON.stringify({ ...platform, config: {}, rootfs }))
+  return put(
+    { schemaVersion: 2, annotations },
+    blobOf('application/vnd.oci.image.config.v1+json', settings),
+    layers.map((layer) => ({ ...layer, mediaType: 'application/vnd.oci.image.layer.v1.tar' })),
+  )
 }

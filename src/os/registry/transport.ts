@@ -1,13 +1,11 @@
-import { Agent, type IncomingMessage } from 'node:http'
-import { Agent as TlsAgent } from 'node:https'
+import type { Agent, IncomingMessage } from 'node:http'
 import { pipeline } from 'node:stream/promises'
-import type { SecureContext } from 'node:tls'
-import { createSecureContext, getCACertificates } from 'node:tls'
+import { trustingContext } from '../../system/authorities.ts'
 import { sendRequest } from '../../system/http.ts'
+import { outboundAgent } from '../../system/outbound.ts'
 import { version } from '../../version.ts'
-import type { HostTls, RegistryAccess } from './access.ts'
+import type { RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
-import { proxyOf } from '../../system/proxy.ts'
 
 export interface HttpRequest {
   readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT'
@@ -87,30 +85,14 @@ export class Transport {
 
   /** A registry's authorities also count for the storage that it redirects to. */
   async #createAgent(url: URL, registry: string): Promise<Agent> {
-    const proxy = proxyOf(url, this.#access.environment)
-    const options = {
-      keepAlive: true,
-      timeout: (this.#access.patience ?? defaultPatience).silenceMs,
-      proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy },
-    }
-    if (url.protocol === 'http:') return new Agent(options)
+    const { environment, patience: { silenceMs } = defaultPatience } = this.#access
+    const options = { environment, silenceMs, signal: this.#signal, keepAlive: true }
+    if (url.protocol === 'http:') return outboundAgent(url, options)
     const { authorities, client, skipsVerification } = await this.#access.tlsOf(url.host)
     const inherited = registry === url.host ? [] : (await this.#access.tlsOf(registry)).authorities
-    const secureContext = contextOf([...authorities, ...inherited], client)
-    return new TlsAgent({ ...options, secureContext, rejectUnauthorized: skipsVerification !== true })
+    const secureContext = trustingContext([...authorities, ...inherited], client)
+    return outboundAgent(url, { ...options, secureContext, rejectUnauthorized: skipsVerification !== true })
   }
-}
-
-/** Parsing the system's authorities blocks the event loop, so the last result is kept. */
-let lastContext: { readonly of: string; readonly context: SecureContext } | undefined
-
-function contextOf(authorities: readonly string[], client: HostTls['client']): SecureContext {
-  const of = JSON.stringify([[...new Set(authorities)], client])
-  if (lastContext?.of === of) return lastContext.context
-  const system = getCACertificates('system')
-  const known = system.length > 0 ? [...system, ...getCACertificates('extra')] : getCACertificates()
-  lastContext = { of, context: createSecureContext({ ...client, ca: [...known, ...authorities] }) }
-  return lastContext.context
 }
 
 /** Drops a response. A short one is read to its end, so that the connection can be used again. */

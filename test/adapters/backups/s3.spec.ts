@@ -11,10 +11,12 @@ import { buffer } from 'node:stream/consumers'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, expect, it } from 'vitest'
 import { putObject } from '../../../src/adapters/backups/s3.ts'
+import { Job } from '../../../src/agent/features/backups/job.ts'
 import { newNetwork } from '../../../src/client/operator.ts'
 import { readConfig } from '../../../src/config/index.ts'
 import { withoutSecrets } from '../../../src/config/secrets.ts'
 import type { S3Target } from '../../../src/core/ports.ts'
+import { MockRegistry } from '../../os/registry/mock.ts'
 
 const credentials = { accessKeyId: 'AKIAEXAMPLE', secretAccessKey: 'very/secret+key' }
 const objects = new Map<string, Buffer>()
@@ -24,7 +26,10 @@ async function isGenuine({ url, headers }: IncomingMessage, body: Buffer): Promi
     ...credentials,
     method: 'PUT',
     url: `http://${headers.host}${url}`,
-    headers: { 'x-amz-content-sha256': createHash('sha256').update(body).digest('hex') },
+    headers: {
+      'content-md5': createHash('md5').update(body).digest('base64'),
+      'x-amz-content-sha256': createHash('sha256').update(body).digest('hex'),
+    },
     service: 's3',
     region: 'eu-central-1',
     datetime: String(headers['x-amz-date']),
@@ -72,9 +77,9 @@ it('uploads a file with a valid signature', async () => {
   expect(objects.get('/b1/sites/köln (1)/one.age')?.equals(content)).toBe(true)
 })
 
-it('reports a refusal by its code alone', async () => {
+it('reports a refusal without the access key', async () => {
   await expect(putObject({ ...target, secretAccessKey: 'wrong' }, upload)).rejects.toThrow(
-    new Error(`${host} responded with 403 SignatureDoesNotMatch`),
+    /responded with 403 SignatureDoesNotMatch$/,
   )
 })
 
@@ -91,4 +96,38 @@ it('is configured with all its keys, whose credentials are neither printed nor i
   expect(read('bucket: b1').diagnostics.map(({ message }) => message)).toContain(
     'needs `endpoint`, `access_key_id`, `secret_access_key`',
   )
+})
+
+it('leaves the bucket out of the path if the host names it', async () => {
+  await putObject({ ...target, prefix: 'north', hasBucketInHost: true }, upload)
+  expect(objects.has('/north/one.age')).toBe(true)
+})
+
+it('does not take a web page for a stored backup', async () => {
+  await using portal = await MockRegistry.start()
+  portal.intercept = (request, response) => request.resume().on('end', () => response.end('<html>Log in'))
+  await expect(putObject({ ...target, endpoint: `http://${portal.host}` }, upload)).rejects.toThrow(
+    'a web page',
+  )
+})
+
+it('is not repeated before the time that the server asks for', async () => {
+  await using busy = await MockRegistry.start()
+  busy.intercept = (request, response) =>
+    request.resume().on('end', () => response.writeHead(503, { 'retry-after': '600' }).end())
+  let now = 0
+  const job = new Job({ now: () => now, retryMs: 1, onError: () => undefined })
+  for (now of [0, 599_000, 600_000]) {
+    job.offer(() => putObject({ ...target, endpoint: `http://${busy.host}` }, upload))
+    await job.settled
+  }
+  expect(busy.requests).toHaveLength(2)
+})
+
+it('repeats an upload whose connection is reset', async () => {
+  await using shaky = await MockRegistry.start()
+  shaky.intercept = (request, response) =>
+    request.resume().on('end', () => (shaky.requests.length === 1 ? response.destroy() : response.end()))
+  await putObject({ ...target, endpoint: `http://${shaky.host}` }, upload)
+  expect(shaky.requests).toHaveLength(2)
 })

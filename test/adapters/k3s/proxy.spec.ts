@@ -36,10 +36,21 @@ it('excepts the overlay from a proxy, beside what the site excepts', async () =>
   const serverEnvironment = { HTTPS_PROXY: 'http://proxy:3128', NO_PROXY: '.example.org' }
   expect(await environmentOf({ serverEnvironment })).toMatchObject({
     HTTPS_PROXY: 'http://proxy:3128',
-    NO_PROXY: '.example.org,10.144.0.0/16,fd00::/64',
+    NO_PROXY: '.example.org,10.144.0.0/16,fd00::/64,.svc,.cluster.local,.muster.internal',
   })
 })
 
 it('says nothing of proxies where there is none', async () => {
   expect(await environmentOf({ serverEnvironment: { GOGC: '50' } })).not.toHaveProperty('NO_PROXY')
+})
+
+it("extends containerd's own exceptions, and writes all values as Go reads them", async () => {
+  const serverEnvironment = {
+    CONTAINERD_HTTPS_PROXY: 'ann:a#b@proxy:3128',
+    CONTAINERD_no_proxy: 'a.example; 192.168.*',
+  }
+  expect(await environmentOf({ serverEnvironment })).toMatchObject({
+    CONTAINERD_HTTPS_PROXY: 'http://ann:a%23b@proxy:3128',
+    CONTAINERD_NO_PROXY: expect.stringContaining('a.example,192.168.0.0/16,10.144.0.0/16,'),
+  })
 })

@@ -11,6 +11,7 @@ import { machine } from '../../cli/fake-site.ts'
 import { runControllers } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 import { imageSetId, imageSetSuffix } from '../../../src/system/image-set-id.ts'
+import { Refusal } from '../../../src/system/refusal.ts'
 
 const key = 'a1'.repeat(32)
 const channel = { reference: 'oci:a.example/os:stable', key, intervalSeconds: 60, after: '' }
@@ -121,6 +122,22 @@ describe('the poller', () => {
       seen.push(rig.report.shown?.movedBackTo)
     }
     expect(seen).toEqual(['1.5', '1.5', undefined])
+  })
+
+  it('does not poll before the time that the registry asks for', async () => {
+    const rig = new Rig()
+    const cause = new Refusal('busy', { statusCode: 503, headers: { 'retry-after': '600' } })
+    rig.tagged = new MusterError(
+      'ERR_REGISTRY_RESPONSE',
+      { registry: 'a.example', detail: 'busy' },
+      { cause },
+    )
+    await rig.start()
+    rig.tagged = {}
+    await rig.time.pass(500_000)
+    expect(rig.report.offer).toBeUndefined()
+    await rig.time.pass(110_000)
+    expect(rig.report.offer).toBeDefined()
   })
 
   it('does not wait a day after a poll that came before the network', async () => {

@@ -200,6 +200,42 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     one('/etc/default/k3s-agent', proxy),
     /^warning: only workers get this proxy/,
   ],
+  [
+    'a proxy for all units',
+    one('/etc/systemd/system.conf.d/proxy.conf', `[Manager]\nDefaultEnvironment=${proxy}`),
+    /^warning: the cluster's networks are not added/,
+  ],
+  [
+    'a login for a project',
+    one(registries, 'configs:\n  r/shops: {}'),
+    /^warning: .*with a path or a project/,
+  ],
+  ['a login for a domain', one(registries, 'configs:\n  "*.example.org": {}'), /^warning: .*with a wildcard/],
+  [
+    'a login that is not encoded',
+    one(registries, 'configs: {r: {auth: {auth: "a:b"}}}'),
+    /^warning: .*in base64/,
+  ],
+  [
+    'a login from echo',
+    one(registries, `configs: {r: {auth: {auth: ${btoa('a:b\n')}}}}`),
+    /^warning: .*line break/,
+  ],
+  [
+    'a password that is a comment',
+    one(registries, 'auths:\n  r:\n    username: a\n    password: #b'),
+    /^warning: .*no password/,
+  ],
+  [
+    'a CA on one line',
+    one('/etc/ca.pem', '-----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----'),
+    /^warning: .*lost its line breaks/,
+  ],
+  [
+    'a CA in base64',
+    one('/usr/local/share/ca-certificates/a.crt', 'LS0tLS1C'),
+    /^warning: is not a certificate/,
+  ],
   ['a proxy for logins only', one('/etc/environment', proxy), /^warning: only login sessions/],
   [
     'a resolv.conf for servers only',
@@ -394,6 +430,7 @@ it.each<readonly [string, object]>([
     ),
   ],
   ['a template', one(template, '{{ template "base" . }}\n{{- if .IsRunningInUserNS }}\na = 1\n{{ end -}}')],
+  ['two CAs', one('/etc/ca.pem', '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'.repeat(2))],
   [
     'a proxy for both roles',
     files(

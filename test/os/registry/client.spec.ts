@@ -400,3 +400,46 @@ describe('a proxy', () => {
     expect(proxyOf(new URL(`https://${host}`), environment)).toBe(isUsed ? 'http://proxy:3128' : undefined)
   })
 })
+
+describe('a stored login', () => {
+  const [right, wrong] = [{ auth: btoa('me:se:cret') }, { auth: btoa('other:other') }]
+  const json = (auths: object): string => JSON.stringify({ auths })
+  beforeEach(() => {
+    registry.intercept = ({ headers }, response) =>
+      headers.authorization !== basic && response.writeHead(401).end()
+  })
+
+  it.each<[string, (host: string) => string]>([
+    [
+      'for the nearest namespace',
+      (host) => json({ [host]: wrong, [`${host}/shops`]: right, [`${host}/shops/o`]: wrong }),
+    ],
+    ['under a host with a slash', (host) => json({ [`${host}/`]: right })],
+    ['with the line break of echo', (host) => json({ [host]: { auth: btoa('me:se:cret\n') } })],
+    ['after a byte-order mark', (host) => `\uFEFF${json({ [host]: right })}`],
+    ['in base64', (host) => btoa(json({ [host]: right }))],
+  ])('is found %s, in a file or a variable', async (_, contentOf) => {
+    const content = contentOf(registry.host)
+    write('auth.json', content)
+    for (const given of [
+      { REGISTRY_AUTH_FILE: join(directory, 'auth.json') },
+      { DOCKER_AUTH_CONFIG: content },
+    ]) {
+      const access = dockerAccess({ HOME: directory, XDG_RUNTIME_DIR: directory, ...given })
+      expect(await pull(access, `${registry.host}/shops/os:stable`)).toBe(true)
+    }
+  })
+})
+
+it.each([400, 401, 403, 429, 503])(
+  "shows the registry's reason for status %i, without the password",
+  async (status) => {
+    const body = JSON.stringify({ errors: [{ message: 'refused', detail: 'se:cret has expired' }] })
+    const challenge = { 'www-authenticate': `Bearer realm="http://${registry.host}/token"` }
+    registry.intercept = ({ url }, response) =>
+      url!.startsWith('/token')
+        ? response.writeHead(status).end(body)
+        : response.writeHead(401, challenge).end()
+    await expect(pull({ credentialsOf: async () => login })).rejects.toThrow('(refused: ... has expired)')
+  },
+)

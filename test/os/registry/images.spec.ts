@@ -62,6 +62,14 @@ function changeByte({ manifest }: FakeImage): void {
 }
 
 describe('a push', () => {
+  it('falls back to the media types of a container image, and shows why a registry refuses those too', async () => {
+    registry.unknownTypes = /application\/(?!vnd\.oci\.image\.|vnd\.dev\.cosign\.)[^"]+/
+    await push(one)
+    expect(await inspectPushed(name, { root })).toMatchObject({ manifest: one.manifest, faults: [] })
+    registry.unknownTypes = /application/
+    await expect(push(two)).rejects.toThrow('manifest invalid: unknown media type')
+  })
+
   it('has the SBOM, no configuration, and moves the tag last', async () => {
     for (const file of ['sbom.spdx.json', 'config.yaml'])
       writeFileSync(join(writeImage(root, one), file), file)

@@ -20,6 +20,8 @@ export class MockRegistry implements AsyncDisposable {
   readonly stored = new Map<string, Uint8Array>()
   readonly requests: IncomingMessage[] = []
   intercept: Interception = () => false
+  /** Media types that it refuses in a manifest, as GitLab does. */
+  unknownTypes: RegExp | undefined
   readonly #server = createServer((request, response) => void this.#answer(request, response))
 
   static async start(): Promise<MockRegistry> {
@@ -52,6 +54,13 @@ export class MockRegistry implements AsyncDisposable {
     if (request.method === 'POST') return void response.writeHead(202, { location: 'upload?state=1' }).end()
     if (request.method === 'PUT') {
       const body = await buffer(request).catch(() => undefined)
+      const unknown = pathname.includes('/manifests/') && this.unknownTypes?.exec(String(body))?.[0]
+      if (unknown) {
+        const errors = [
+          { code: 'MANIFEST_INVALID', message: 'manifest invalid', detail: `unknown media type: ${unknown}` },
+        ]
+        return void response.writeHead(400).end(JSON.stringify({ errors }))
+      }
       if (body !== undefined) this.put('', body, name)
       return void response.writeHead(201).end()
     }

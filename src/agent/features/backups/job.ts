@@ -1,4 +1,5 @@
 import { backoffMs } from '../../../system/backoff.ts'
+import { askedPauseMs } from '../../../system/refusal.ts'
 
 export interface JobInit {
   readonly now: () => number
@@ -49,7 +50,8 @@ export class Job {
       this.#retryAt = Number.NEGATIVE_INFINITY
       return value
     } catch (error) {
-      this.#retryAt = now() + backoffMs({ firstMs: retryMs, maxMs: 8 * retryMs }, this.#failures++)
+      const ownMs = backoffMs({ firstMs: retryMs, maxMs: 8 * retryMs }, this.#failures++)
+      this.#retryAt = now() + Math.max(askedPauseMs(error), ownMs)
       onError(error)
       throw error
     } finally {

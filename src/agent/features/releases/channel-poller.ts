@@ -11,6 +11,7 @@ import { isRunning } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { messageOf, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
+import { askedPauseMs } from '../../../system/refusal.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import { retries } from './failures.ts'
 import type { Time } from '../../../system/time.ts'
@@ -116,7 +117,10 @@ export class ChannelPoller implements Controller {
     if (this.#isDue()) {
       this.#targetOf(rollout)
       await this.#poll(channel, rollout)
-      this.#pollAt = time.now() + Math.min(1_000 * channel.intervalSeconds, this.#backoffMs())
+      const askedMs = askedPauseMs(this.#error)
+      this.#pollAt =
+        time.now() + Math.max(askedMs, Math.min(1_000 * channel.intervalSeconds, this.#backoffMs()))
+      if (askedMs > recheckMs) this.#recheckAt = time.now() + askedMs
     }
     const current = situation()?.rollout
     if (current !== undefined && sameData(current.channel, channel)) this.#report(this.#judge(current))
@@ -132,9 +136,13 @@ export class ChannelPoller implements Controller {
     )
   }
 
+  get #error(): unknown {
+    return this.#found !== undefined && 'error' in this.#found ? this.#found.error : undefined
+  }
+
   /** A node may poll before its network is up, and the interval may be a day. */
   #backoffMs(): number {
-    const error = this.#found !== undefined && 'error' in this.#found ? this.#found.error : undefined
+    const error = this.#error
     if (error instanceof MusterError && error.code === 'ERR_REGISTRY_UNREACHABLE')
       return backoffMs(retries, this.#failures++)
     this.#failures = 0

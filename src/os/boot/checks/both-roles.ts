@@ -41,7 +41,7 @@ export function checkBothRoles(site: Site, flags: readonly WrittenFlag[]): reado
       } as const,
     ]
   })
-  return [...oneRole, ...oneRoleFlags(site, flags)]
+  return [...oneRole, ...unitProxies(site), ...oneRoleFlags(site, flags)]
 }
 
 /** The keys that give a role a proxy. */
@@ -63,6 +63,20 @@ function proxySettings({ config, files, steps }: Site, role: Role): readonly (re
       .map(({ key }) => [...key, 'path']),
     ...(inSteps ? [['stages']] : []),
   ]
+}
+
+/** muster does not read systemd's settings, so it cannot extend their NO_PROXY. */
+function unitProxies({ files }: Site): readonly RuleViolation[] {
+  const message =
+    "the cluster's networks are not added to NO_PROXY here, so traffic between nodes may go to this proxy"
+  return files
+    .filter(({ path }) => /^\/etc\/systemd\/(system\.conf|system\/(k3s(-agent)?\.)?service\.d\/)/.test(path))
+    .flatMap((file) => {
+      const at = (file.text ?? '').split('\n').findIndex((line) => /^[^#;]*\bHTTPS?_PROXY=/i.test(line))
+      return at === -1
+        ? []
+        : [warningIn(file, at + 1, message, 'Set it in `k3s.env` and `k3s-agent.env` instead.')]
+    })
 }
 
 function shellProxies({ files, steps }: Site): readonly RuleViolation[] {

@@ -54,14 +54,8 @@ export function checkRegistries(file: SiteFile, site: Site): readonly RuleViolat
     return Object.entries(value).flatMap(([key, inner]) => {
       const expected = Object.hasOwn(shape, key) ? shape[key] : shape['*']
       const at = document.lineOf(...path, key)
-      if (path.length === 1 && /^https?:\/\//.test(key))
-        return [
-          warningIn(
-            file,
-            at,
-            'a registry is named by host and port: with a scheme, the entry matches no image',
-          ),
-        ]
+      const fault = path.length === 1 ? faultOfName(key) : shape === auth && faultOfLogin(key, value)
+      if (fault) return [warningIn(file, at, fault)]
       if (expected !== undefined) return check(inner, expected, [...path, key])
       const meant = closest(key, Object.keys(shape))
       const suggestion =
@@ -72,6 +66,33 @@ export function checkRegistries(file: SiteFile, site: Site): readonly RuleViolat
     })
   }
   return check(document.value, registries, [])
+}
+
+const nameFaults: readonly (readonly [RegExp, string])[] = [
+  [/^https?:\/\//, 'with a scheme'],
+  [/\//, 'with a path or a project'],
+  [/@/, 'with a login'],
+  [/.\*|\*./, 'with a wildcard other than `"*"` alone'],
+  [/^hub\.docker\.com$/, "with Docker Hub's web site in place of `docker.io`"],
+]
+
+function faultOfName(name: string): string | undefined {
+  const fault = nameFaults.find(([pattern]) => pattern.test(name))?.[1]
+  return fault && `a registry is named by host and port: ${fault}, the entry matches no image`
+}
+
+/** What keeps one key of a login from working. k3s sends the values as they are. */
+function faultOfLogin(key: string, login: Readonly<Record<string, unknown>>): string | undefined {
+  const value = login[key]
+  if (key === 'username' && value && (login['password'] ?? '') === '')
+    return 'the login has no password: quote one that begins with `#`, `&` or `!`'
+  if (typeof value !== 'string' || value === '') return undefined
+  const text = key === 'auth' ? Buffer.from(value, 'base64').toString() : value
+  if (key === 'auth' && (value.includes(':') || !/^[^:{]+:/.test(text)))
+    return '`auth` must be USER:PASSWORD in base64'
+  // Google's passwords are JSON documents, in which white space does no harm.
+  if (text === text.trim() || /^(_json_key:)?\{/.test(text)) return undefined
+  return `\`${key}\` begins or ends with a blank or a line break, as from \`echo\` or \`|\`: the registry would refuse it`
 }
 
 function fits(value: unknown, shape: Shape): boolean {

@@ -9,6 +9,7 @@ import { checkKernelFile } from './kernel-files.ts'
 import { checkLoginFile } from './login-files.ts'
 import { checkNetworkdFile } from './networkd-files.ts'
 import { checkNetworkdLinks } from './networkd-links.ts'
+import { checkPemFile } from './pem-files.ts'
 import { siteOf } from './site.ts'
 import { checkStorage } from './storage.ts'
 import { checkSystemdFiles } from './systemd-files.ts'
@@ -33,6 +34,7 @@ export const siteFilesRule: Rule = (config, written = []) => {
     ...checkDns(site, flags),
     ...site.files.flatMap((file) => [
       ...checkNetworkdFile(file),
+      ...checkPemFile(file),
       ...checkLoginFile(file, site),
       ...checkKernelFile(file),
     ]),

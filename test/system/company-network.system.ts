@@ -1,0 +1,128 @@
+// Proves uploads and downloads with a real S3 server that has a company's certificate, behind a real proxy with a login.
+import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { AwsV4Signer } from 'aws4fetch'
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
+import { putObject } from '../../src/adapters/backups/s3.ts'
+import { fetchBytes } from '../../src/adapters/fetch.ts'
+import type { S3Target } from '../../src/core/ports.ts'
+import { sendRequest } from '../../src/system/http.ts'
+import { timeFactor } from '../support/time-factor.ts'
+import { provideMinio } from '../support/tools.ts'
+import { freePort } from '../vm/support/free-port.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'muster-company-'))
+const at = (name: string): string => join(directory, name)
+const running = new AsyncDisposableStack()
+const credentials = { accessKeyId: 'north', secretAccessKey: 'very/secret+key', region: 'eu-central-1' }
+/** Small enough for one write, so that no refusal comes in the middle of it. */
+const content = randomBytes(1_000)
+const patience = { timeout: 60_000 * timeFactor, interval: 100 }
+let [endpoint, proxy] = ['', '']
+
+function start(program: string, words: readonly string[], env: NodeJS.ProcessEnv = process.env): void {
+  const child = spawn(program, words, { stdio: 'ignore', env })
+  const exit = once(child, 'exit')
+  running.defer(async () => void (child.kill('SIGKILL') && (await exit)))
+}
+
+/** A PUT by the bucket's owner. */
+async function administer(path: string, headers: Record<string, string>, body = ''): Promise<void> {
+  const request = { url: endpoint + path, method: 'PUT', body }
+  const signed = await new AwsV4Signer({ ...credentials, ...request, service: 's3', headers }).sign()
+  const ca = readFileSync(at('public.crt'))
+  const response = await sendRequest({ ...request, headers: Object.fromEntries(signed.headers), ca })
+  expect(response.resume().statusCode).toBe(200)
+}
+
+const proxyLog = (): string => readFileSync(at('proxy.log'), 'utf8')
+
+function put(changes: Partial<S3Target> = {}, HTTPS_PROXY = ''): Promise<void> {
+  const upload = { path: at('backup'), bytes: content.length, name: 'one.age', environment: { HTTPS_PROXY } }
+  const target = { ...credentials, endpoint, bucket: 'locked', prefix: '', ...changes }
+  return putObject(target, { ...upload, signal: new AbortController().signal })
+}
+
+beforeAll(async () => {
+  writeFileSync(at('backup'), content)
+  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=s3
+    -addext subjectAltName=IP:0.0.0.0 -keyout private.key -out public.crt`
+  execFileSync('openssl', request.split(/\s+/), { cwd: directory, stdio: 'ignore' })
+  const port = await freePort()
+  // This address leads to loopback too, but is not exempt from proxies.
+  endpoint = `https://0.0.0.0:${port}`
+  start(
+    await provideMinio(),
+    ['server', '--address', `127.0.0.1:${port}`, '--certs-dir', directory, at('data')],
+    {
+      HOME: directory,
+      MINIO_ROOT_USER: credentials.accessKeyId,
+      MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+      MINIO_SITE_REGION: credentials.region,
+      MINIO_UPDATE: 'off',
+      MINIO_BROWSER: 'off',
+    },
+  )
+  await vi.waitFor(() => administer('/locked', { 'x-amz-bucket-object-lock-enabled': 'true' }), patience)
+  const rule = '<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>'
+  const lock = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`
+  await administer('/locked?object-lock', {}, lock)
+  const proxyPort = await freePort()
+  proxy = `http://ann:secret@127.0.0.1:${proxyPort}`
+  writeFileSync(
+    at('proxy.conf'),
+    `Listen 127.0.0.1\nPort ${proxyPort}\nConnectPort ${port}\nBasicAuth ann secret\nLogFile "${at('proxy.log')}"\n`,
+  )
+  start('tinyproxy', ['-d', '-c', at('proxy.conf')])
+  await vi.waitFor(() => assert.match(proxyLog(), /Accepting connections/), patience)
+}, 2 * patience.timeout)
+
+beforeEach(() => void vi.stubEnv('SSL_CERT_FILE', at('store.crt')))
+
+afterAll(async () => {
+  await running.disposeAsync()
+  rmSync(directory, { recursive: true })
+})
+
+it('refuses an unknown CA, and uploads to a locked bucket as soon as the system trusts it', async () => {
+  writeFileSync(at('store.crt'), '')
+  for (const changes of [{}, { proxy }])
+    await expect(put(changes)).rejects.toThrow("add its CA to the system's trust store")
+  copyFileSync(at('public.crt'), at('store.crt'))
+  await put()
+})
+
+it('uses the proxy for downloads, and for uploads only on request', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  const tunnels = (): number => proxyLog().split('CONNECT 0.0.0.0').length
+  const before = tunnels()
+  await put({}, proxy)
+  expect(tunnels()).toBe(before)
+  await put({ proxy: true }, proxy)
+  const { url } = await new AwsV4Signer({
+    ...credentials,
+    url: `${endpoint}/locked/one.age`,
+    service: 's3',
+    signQuery: true,
+  }).sign()
+  expect(
+    content.equals(await fetchBytes(url.href, patience.timeout, { environment: { https_proxy: proxy } })),
+  ).toBe(true)
+  expect(tunnels()).toBe(before + 2)
+})
+
+it('shows why the server or the proxy refuses', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  await expect(put({ bucket: 'other' })).rejects.toThrow(
+    '404 NoSuchBucket (The specified bucket does not exist)',
+  )
+  await expect(put({ region: 'us-west-2' })).rejects.toThrow('the bucket is in region eu-central-1')
+  await expect(put({ proxy: proxy.replace('ann:secret@', '') })).rejects.toThrow(
+    '407 Proxy Authentication Required',
+  )
+})
