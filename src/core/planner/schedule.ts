@@ -28,7 +28,7 @@ export type RolloutWait =
   | { readonly code: 'servers'; readonly nodes: readonly NodeId[] }
   /** These voters are offline, and the rest would lose quorum if one more rebooted. */
   | { readonly code: 'voters'; readonly nodes: readonly NodeId[] }
-  /** No node that could reboot next has downloaded the release yet. */
+  /** No node that could reboot next has downloaded the release yet, or these need its container images first. */
   | { readonly code: 'getting'; readonly nodes: readonly NodeId[] }
   /** These cannot install the release or rolled back, and no other node could reboot next. */
   | { readonly code: 'unable'; readonly nodes: readonly NodeId[] }
@@ -83,8 +83,21 @@ export function scheduleOf(input: ScheduleInput): RolloutSchedule {
       )
     : nextWorkers(input, lacking, assignments.length - isServer.size)
   if (!Array.isArray(found)) return waiting(found as RolloutWait)
+  const unstaged = found.some((id) => isServer.has(id)) ? lackingImages(input, lacking) : []
+  if (unstaged.length > 0) return waiting({ code: 'getting', nodes: unstaged })
   const check = found.length === 0 ? undefined : (channelWait(input, input.view, found) ?? checkWait(input))
   return check === undefined ? { next: found, wait: undefined, lacking } : waiting(check)
+}
+
+/** Nodes that are still downloading another k3s. An upgraded server would send them pods whose images they lack. */
+function lackingImages({ rollout, view }: ScheduleInput, lacking: readonly NodeId[]): readonly NodeId[] {
+  const version = rollout.image?.k3sVersion ?? ''
+  const members = membersById(view)
+  return lacking.filter((id) => {
+    const member = members.get(id)
+    if (version === '' || !isWell(member) || member?.record.facts.k3sVersion === version) return false
+    return (stateOf(member, rollout.serial)?.state ?? 'getting') === 'getting'
+  })
 }
 
 function lostLeaseHolders({ rollout, view, now, deadAfterMs }: ScheduleInput): readonly NodeId[] {

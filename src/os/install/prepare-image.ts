@@ -9,6 +9,7 @@ import type { UpgradeRefusal, UpgradeVerdict } from '../model/upgrade-check.ts'
 import { judgeUpgrade } from '../model/upgrade-check.ts'
 import type { ErrorCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
+import type { DiskRegion } from '../ports.ts'
 import { admitEntry } from './admit-entry.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine, readRecords } from './inspect.ts'
@@ -26,6 +27,8 @@ export interface PrepareInit {
   /** Accept an image that was rejected before. */
   readonly force: boolean
   readonly chunkBytes?: number
+  /** Runs once the slot is verified, before the image counts as ready. */
+  readonly useSlot?: (slot: DiskRegion) => Promise<void>
 }
 
 const refusals: Readonly<Record<UpgradeRefusal, ErrorCode>> = {
@@ -97,6 +100,7 @@ export async function stepsToPrepare(
   const admitted = await admitEntry(components.security, components.image, target.file)
   const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const note = async (): Promise<void> => {
+    await init.useSlot?.(machine.places[verdict.slot])
     const { records } = await readRecords(components)
     const prepared = { imageId, version, file: writer.file, sha256: files[imageFiles.installed].sha256 }
     await components.records.save(encodeRecords({ ...records, prepared }))

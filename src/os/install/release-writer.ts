@@ -5,10 +5,12 @@ import { createInstaller } from '../wiring/installer.ts'
 import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
+import { messageOf } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { createChunkStore } from '../releases/machine-chunks.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
+import { stageAirgap } from './stage-airgap.ts'
 import { throttledDisk } from './throttled-disk.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenedMachine } from './machine-facts.ts'
@@ -41,6 +43,11 @@ async function writeOnMachine(
     boot: machine.running.boot,
     architecture: architectureOfMachine(),
     runningEpoch: (await readRelease(root)).epoch,
+    // The rollout may be the repair of this node, so it goes on without them.
+    useSlot: (slot) =>
+      stageAirgap({ run: installer.run, root, disk: opened.disk }, slot).catch((error: unknown) => {
+        process.stderr.write(`k3s gets the new container images only at the reboot: ${messageOf(error)}\n`)
+      }),
   })
 }
 

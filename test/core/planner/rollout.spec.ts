@@ -107,6 +107,17 @@ describe('leases', () => {
     expect(site.wait).toBeUndefined()
   })
 
+  it.each(['ready', 'unable'] as const)('for another k3s wait until every worker is %s', (state) => {
+    const site = new UpgradedSite(4)
+    site.orderRollout({ image: { ...image, k3sVersion: 'v1.99.0+k3s1' } })
+    for (const id of nodes(4)) site.show(id, site.workers.includes(id) ? 'getting' : 'ready')
+    site.settle()
+    expect(site.wait).toEqual({ code: 'getting', nodes: site.workers })
+    site.show(site.workers[0]!, state)
+    site.settle()
+    expect(site.turns).toHaveLength(1)
+  })
+
   it('wait until everything is on the disk, and while another server is not well', () => {
     const site = new UpgradedSite(4)
     site.orderRollout()

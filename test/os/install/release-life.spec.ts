@@ -294,3 +294,11 @@ it('a machine follows its own image of a set, from the slot to the fallback', as
   }
   expect(states).toEqual(['getting', 'ready', 'trial', 'trial', 'trial', 'refused'])
 })
+
+it('an image is not ready before k3s has been given its container images', async () => {
+  const seen: string[] = []
+  const useSlot = async (): Promise<void> => void seen.push((await part.look(releaseOf(two))).state)
+  const part: ImagePart = partOf(new MemoryMachine(await goodOne()), bootOf(one, 'a'), { useSlot })
+  await part.prepare(releaseOf(two), work)
+  expect([...seen, (await part.look(releaseOf(two))).state]).toEqual(['getting', 'ready'])
+})
