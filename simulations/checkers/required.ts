@@ -53,6 +53,7 @@ const elsewhere: ReadonlySet<CoverageName> = new Set<CoverageName>([
   'corrupt frame that reads as a message',
   'etcd removal refused',
   'two dead servers given up',
+  'hung server kept without a spare',
   'dead server removed without a spare',
   'banned server replaced without a spare',
   'new flags beside a halted server',
@@ -102,6 +103,7 @@ const requirements: Partial<Record<Preset, Requirement>> = {
  */
 const machinesFor: Partial<Record<CoverageName, number>> = {
   'dead server replaced': 4,
+  'hung server replaced': 4,
   'dead worker removed': 4,
   'dead server removed': 4,
   'control plane replaced': 4,

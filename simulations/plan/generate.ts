@@ -469,8 +469,19 @@ const trialShare: Partial<Record<Preset, number>> = {
   nat: 0.5,
 }
 
+/** The share of further seeds with one of `hangTrials`. */
+const hangShare: Partial<Record<Preset, number>> = { hostile: 0.015, k3s: 0.1 }
+const hangTrials: readonly Trial[] = [
+  'k3s-hangs',
+  'containerd-hangs',
+  'k3s-stays-hung',
+  'containerd-stays-hung',
+  'disk-freezes',
+  'polls-hang',
+]
+
 const generalTrials: readonly Trial[] = trials.filter(
-  (trial) => trial !== 'two-requests' && trial !== 'each-server-dies',
+  (trial) => trial !== 'two-requests' && trial !== 'each-server-dies' && !hangTrials.includes(trial),
 )
 const trialsOf: Partial<Record<Preset, readonly Trial[]>> = {
   nat: ['quiet', 'server-dies', 'power-cut', 'leader-dies'],
@@ -487,7 +498,9 @@ function afterwards(
 ): Pick<Plan, 'core'> | Required<Pick<Plan, 'core' | 'trials'>> {
   const all = Array.from({ length: nodes }, (_, index) => index)
   if (preset === 'clean') return { core: all }
-  if (trial.unit() >= (trialShare[preset] ?? 0)) return { core: coreOf(core, nodes) }
+  const drawn = trial.unit()
+  if (drawn >= 1 - (hangShare[preset] ?? 0)) return { core: all, trials: trial.sample(hangTrials, 1) }
+  if (drawn >= (trialShare[preset] ?? 0)) return { core: coreOf(core, nodes) }
   return { core: all, trials: trial.sample(trialsOf[preset] ?? generalTrials, 1) }
 }
 

@@ -266,6 +266,12 @@ export const trials = [
   'new-secret',
   'two-requests',
   'each-server-dies',
+  'k3s-hangs',
+  'containerd-hangs',
+  'k3s-stays-hung',
+  'containerd-stays-hung',
+  'disk-freezes',
+  'polls-hang',
 ] as const
 export type Trial = (typeof trials)[number]
 

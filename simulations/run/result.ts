@@ -1,10 +1,10 @@
 import type { Trace } from './trace.ts'
 
-/** The promises of docs/internals/protocol.md: S1 to S26, R1 to R10, L1 to L11; `crash` is an error thrown by the core. */
+/** The promises of docs/internals/protocol.md: S1 to S27, R1 to R10, L1 to L12; `crash` is an error thrown by the core. */
 export type Invariant =
-  | `S${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18 | 19 | 20 | 21 | 22 | 23 | 24 | 25 | 26}`
+  | `S${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16 | 17 | 18 | 19 | 20 | 21 | 22 | 23 | 24 | 25 | 26 | 27}`
   | `R${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10}`
-  | `L${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11}`
+  | `L${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12}`
   | 'crash'
 
 /** One broken promise. */

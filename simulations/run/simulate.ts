@@ -23,6 +23,7 @@ import { placeChecker } from '../checkers/places.ts'
 import { plannerChecker } from '../checkers/planner.ts'
 import { recordChecker } from '../checkers/records.ts'
 import { Violations } from '../checkers/violations.ts'
+import { hangChecker } from '../checkers/hangs.ts'
 import { restartChecker } from '../checkers/restarts.ts'
 import { releasesChecker } from '../checkers/releases.ts'
 import { rolloutChecker } from '../checkers/roll-outs.ts'
@@ -64,7 +65,7 @@ export interface SimulateOptions {
 }
 
 /**
- * Runs a plan: faults until the horizon, with S1 to S26 checked at every event; then the healed machines must form a
+ * Runs a plan: faults until the horizon, with S1 to S27 checked at every event; then the healed machines must form a
  * cluster or keep it, and pass the trials. Ends early at the first violation.
  */
 export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRun {
@@ -111,6 +112,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
     releasesChecker(getWorld, violations, coverage),
     memberListChecker(getWorld, violations),
     trafficChecker(getWorld, violations),
+    hangChecker(getWorld, violations),
     restartChecker(getWorld, violations, coverage),
     rolloutChecker(getWorld, violations, coverage),
     {

@@ -46,6 +46,25 @@ describe('a calm cluster', () => {
     expect(coverage[seen]).toBe(1)
   })
 
+  const hangs: readonly (readonly [number, Trial, string])[] = [
+    [4, 'k3s-stays-hung', 'hung server replaced'],
+    [4, 'containerd-stays-hung', 'hung server replaced'],
+    [4, 'disk-freezes', 'hung server replaced'],
+    [4, 'polls-hang', 'hung server replaced'],
+    [3, 'k3s-stays-hung', 'hung server kept without a spare'],
+    [2, 'disk-freezes', 'hung server kept without a spare'],
+    [1, 'k3s-hangs', 'hung k3s restarted'],
+    [4, 'k3s-hangs', 'hung k3s restarted'],
+    [2, 'containerd-hangs', 'hung k3s restarted'],
+    [3, 'containerd-hangs', 'hung k3s restarted'],
+  ]
+
+  it.each(sample(hangs, 3))('of %i nodes bears the hang %s', (nodes, trial, seen) => {
+    const { violations, coverage } = simulate(calm(nodes, trial)).result
+    expect(violations).toEqual([])
+    expect(coverage[seen]).toBe(1)
+  })
+
   it('gives up two of five servers where nobody can follow, and takes them back', () => {
     const { violations, coverage } = simulate(calm(5, 'two-servers-die', { controlPlane: 5 })).result
     expect(violations).toEqual([])

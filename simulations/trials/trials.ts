@@ -3,6 +3,7 @@ import type { Trial } from '../plan/plan.ts'
 import { machineIsBanned, requestsFollowEachOther, secretIsReplaced } from './access.ts'
 import { clusterIsReset, nodeIsDeleted } from './by-hand.ts'
 import { machineIsRemoved, machineLeaves, serversLeave } from './departures.ts'
+import { allHang, serverStaysHung } from './hangs.ts'
 import { flagsChange } from './new-flags.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
@@ -83,6 +84,18 @@ export function runTrial(trial: Trial, site: TrialSite, time: TrialTime): TrialO
       return secretIsReplaced(site, time)
     case 'each-server-dies':
       return eachServerDies(site, time)
+    case 'k3s-hangs':
+      return allHang(site, time, 'k3s')
+    case 'containerd-hangs':
+      return allHang(site, time, 'containerd')
+    case 'k3s-stays-hung':
+      return serverStaysHung(site, time, 'k3s')
+    case 'containerd-stays-hung':
+      return serverStaysHung(site, time, 'containerd')
+    case 'disk-freezes':
+      return serverStaysHung(site, time, 'disk')
+    case 'polls-hang':
+      return serverStaysHung(site, time, 'unseen')
     case 'two-requests':
       return requestsFollowEachOther(site, time)
   }

@@ -1,5 +1,5 @@
 import { fingerprintOf } from '../../src/core/k3s/files.ts'
-import type { K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
+import type { HungPart, K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
 import { EtcdReach, listed, losesItsError, quorum } from './etcd-reach.ts'
 import type { RestoreStage } from './k3s-data.ts'
 import { restore, secretsOf } from './k3s-data.ts'
@@ -34,12 +34,20 @@ export class K3sSite {
   readonly #reach: EtcdReach
   readonly #places: Place[] = []
   readonly etcds = new Map<string, Etcd>()
+  readonly #hung = new Map<number, { readonly part: HungPart; readonly until: 'restart' | 'power cut' }>()
   #serial = 0
   #ticking = false
 
   constructor(around: K3sSurroundings) {
-    this.#around = around
-    this.#reach = new EtcdReach(around)
+    const hangs = (machine: number): boolean =>
+      around.hangs(machine) || (this.#hung.get(machine)?.part ?? 'containerd') !== 'containerd'
+    this.#around = { ...around, hangs }
+    this.#reach = new EtcdReach(this.#around)
+  }
+
+  /** A part of k3s hangs. Only beside a hung containerd do etcd and the API keep working. */
+  hang(machine: number, part: HungPart, until: 'restart' | 'power cut'): void {
+    this.#hung.set(machine, { part, until })
   }
 
   /** CA on a machine's disk; empty: none. */
@@ -124,6 +132,7 @@ export class K3sSite {
     const place = this.#place(machine)
     place.run += 1
     place.access = undefined
+    this.#hung.delete(machine)
     if (place.unit === 'running' || place.unit === 'starting') place.unit = 'stopped'
     this.#memberStops(machine, place)
   }
@@ -191,6 +200,12 @@ export class K3sSite {
       case 'stop':
         this.#stop(machine, place)
         break
+      case 'kill':
+        if (place.unit !== 'running' && place.unit !== 'starting') break
+        this.#stop(machine, place)
+        place.unit = 'starting'
+        this.#start(machine, place)
+        break
       case 'clear':
         this.#stop(machine, place)
         this.#around.tell({ machine, what: 'cleared', detail: step.reason, etcd: this.#etcdOf(place) })
@@ -220,7 +235,9 @@ export class K3sSite {
     const etcd = this.#etcdOf(place)
     const quorum =
       server && etcd !== undefined && this.#isMember(place) && this.#reach.hasQuorum(etcd, machine)
+    const hung = this.#hung.get(machine)?.part ?? (this.#around.hangs(machine) ? 'k3s' : undefined)
     return {
+      ...(hung !== undefined && place.unit === 'running' && { hung }),
       installed: true,
       version: 'v1',
       unit: place.unit,
@@ -483,6 +500,7 @@ export class K3sSite {
   }
 
   #stop(machine: number, place: Place): void {
+    if (this.#hung.get(machine)?.until === 'restart') this.#hung.delete(machine)
     place.run += 1
     this.#memberStops(machine, place)
     if (place.unit === 'running') {

@@ -53,7 +53,8 @@ export class LocalK3s implements Controller {
     const { distribution, logger, eventLoop, onInput } = this.#init
     const what = describeStep(step)
     const before = this.#failed?.what === what ? this.#failed.detail : undefined
-    if (before === undefined) logger.info({ reason: 'K3sStep' }, what)
+    if (step.kind === 'kill') logger.warn({ reason: 'K3sRestarted' }, what)
+    else if (before === undefined) logger.info({ reason: 'K3sStep' }, what)
     const result = await distribution
       .run(step)
       .catch((error: unknown) => ({ kind: 'failed' as const, step: step.kind, detail: errorText(error) }))
@@ -121,6 +122,8 @@ function describeStep(step: K3sStep): string {
       return `starting k3s as ${step.role}`
     case 'stop':
       return 'stopping k3s'
+    case 'kill':
+      return `restarting k3s, because ${step.reason}`
     case 'clear':
       return `moving the k3s data aside: ${step.reason}`
     case 'remove-member':

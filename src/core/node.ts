@@ -223,7 +223,7 @@ export class ClusterNode {
         return true
       case 'k3s-observed':
         this.#membership.update({ facts: factsAfter(input.observation, this.#membership.own().record) }, now)
-        return !this.#execution.observed(input.observation, input.generation)
+        return !this.#execution.polled(input.observation, input.generation, now)
       case 'peer-found':
         // Under restricted admission, a peer counts only after it has shown its join ticket.
         if (this.#admission.isClosed) return true

@@ -215,6 +215,7 @@ function findCycles(files: readonly SourceFile[]): Violation[] {
 const httpClients: Readonly<Record<string, string>> = {
   'src/system/http.ts': 'the shared client',
   'src/adapters/k3s/etcd-leader.ts': 'gRPC',
+  'src/adapters/k3s/hang-probes.ts': 'gRPC',
   'src/client/ssh/remote-agent.ts': 'HTTP/2 only carries many connections over one ssh',
   'src/dashboard/page/connection.ts': 'it runs in the browser',
 }

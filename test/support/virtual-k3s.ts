@@ -88,9 +88,10 @@ export class VirtualK3s {
       case 'clear':
         this.#disks.delete(place.host)
         break
+      case 'kill':
       case 'restore':
       case 'prune-nodes':
-        throw new Error('only the simulator plays disasters')
+        throw new Error('only the simulator plays hangs and disasters')
       case 'confirm-removal':
         // Nobody removes members by hand here.
         break

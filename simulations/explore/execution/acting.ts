@@ -34,6 +34,8 @@ export function act(world: World, index: number, step: K3sStep): World {
     case 'restore':
     case 'prune-nodes':
       return change({}, `R1: ${machine.id} restores etcd without a request`)
+    case 'kill':
+      return change({}, `S27: ${machine.id} kills a k3s that does not hang`)
     case 'confirm-removal':
       // A removed member has its tombstone at once here.
       return world

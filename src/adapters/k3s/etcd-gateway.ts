@@ -37,6 +37,11 @@ export class EtcdGateway {
     return answer?.status === 200 ? parseMembers(answer.body) : undefined
   }
 
+  /** Any answer to a request that needs no quorum. */
+  ping(): Promise<HttpsResponse | undefined> {
+    return this.#post('/maintenance/status', {})
+  }
+
   /** A snapshot after a linearizable read, so that it has every acknowledged write. Undefined without a quorum. */
   async snapshot(signal: AbortSignal): Promise<EtcdSnapshot | undefined> {
     const read = await this.#post('/kv/range', { key: 'AA==' })

@@ -20,6 +20,7 @@ import type {
 } from '../../core/ports.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { exists, readIfThere, writeDurably } from '../../system/files.ts'
+import { signal } from '../../system/processes.ts'
 import { hashOfCa, makeAuthority } from './authority.ts'
 import { cleanBackups } from './backups.ts'
 import { CertificateWatch } from './certificate-watch.ts'
@@ -30,6 +31,8 @@ import { EtcdGateway } from './etcd-gateway.ts'
 import { readMemberId } from './etcd-log.ts'
 import { FirewallWatch } from './firewall-watch.ts'
 import { ApiFirewall } from './firewall.ts'
+import { askRuntime, isStopped, replyTo, touchDurably } from './hang-probes.ts'
+import { HangWatch } from './hang-watch.ts'
 import { KubeApi } from './kube-api.ts'
 import { createKubeNodes } from './kube-nodes.ts'
 import { repairKubeconfig } from './kubeconfig-repair.ts'
@@ -105,6 +108,7 @@ const misleading: readonly string[] = [
   'K3S_LB_SERVER_PORT',
 ]
 const kubeletHealthPort = 10_248
+const containerdSocket = '/run/k3s/containerd/containerd.sock'
 
 /** Runs k3s: the driver behind the port `Distribution`. */
 export function createK3s(components: K3sComponents, init: K3sInit): Distribution {
@@ -123,6 +127,7 @@ class K3sDriver implements Distribution {
   readonly #certificates = new CertificateWatch()
   readonly #storage: StorageWatch
   readonly #diagnosis: Diagnosis
+  readonly #hangs: HangWatch
   readonly #unpacked: UnpackedVersions
   readonly #version: BinaryVersion
   /** Whether what an earlier release or a crash left on the disk has been repaired. */
@@ -146,6 +151,15 @@ class K3sDriver implements Distribution {
     this.#unpacked = new UnpackedVersions(this.#layout.data, components.exec)
     this.#version = new BinaryVersion(init.binary, components.exec)
     this.#diagnosis = new Diagnosis(this.#layout, components.services)
+    this.#hangs = new HangWatch({
+      k3s: () => replyTo(askLocal({ url: `${this.#api.supervisor}/ping` })),
+      etcd: () => replyTo(this.#etcd.ping()),
+      api: () => replyTo(this.#api.ask('server', { path: '/livez/ping' })),
+      kubelet: () => replyTo(askLocal({ url: `http://${this.#loopback}:${kubeletHealthPort}/healthz` })),
+      containerd: () => askRuntime(join(init.root, containerdSocket)),
+      write: () => touchDurably(this.#layout.data, components.wallClock()),
+      isStopped,
+    })
   }
 
   async run(step: K3sStep): Promise<K3sStepResult> {
@@ -206,6 +220,9 @@ class K3sDriver implements Distribution {
       }
       case 'stop':
         await this.#stop()
+        return done
+      case 'kill':
+        await this.#kill()
         return done
       case 'clear':
         await this.#leaveCluster()
@@ -284,6 +301,13 @@ class K3sDriver implements Distribution {
     await this.#firewall.set(undefined)
   }
 
+  /** The process group includes containerd, but not the shims of pods. The service manager starts k3s again. */
+  async #kill(): Promise<void> {
+    await this.#etcd.handOver()
+    const { pid } = (await this.#unitState()).state
+    if (pid !== undefined && !signal(-pid, 'SIGKILL')) signal(pid, 'SIGKILL')
+  }
+
   async #leaveCluster(): Promise<void> {
     await this.#stop()
     await removePodNetwork(this.#init.root, this.#components.exec)
@@ -314,6 +338,8 @@ class K3sDriver implements Distribution {
         ])
       : [false, { ready: false, blocker: '' }, undefined, false]
     const { ready } = readiness
+    const server = agent ? undefined : { k3s: apiAnswers, etcd: members !== undefined, api: ready }
+    const hung = await this.#hangs.observe({ pid: state.pid, ready, server }, performance.now())
     if (ready || kubeletRuns) this.#unpacked.keep()
     // An unreadable part of the log is not an error: etcd may not need it.
     const etcdMember = hasEtcdData ? await readMemberId(layout.etcd).catch(() => undefined) : undefined
@@ -328,6 +354,7 @@ class K3sDriver implements Distribution {
       apiAnswers,
       ready,
       kubeletRuns,
+      ...(hung === undefined ? {} : { hung }),
       certificatesEnd: await this.#certificates.end(
         agent ? join(layout.agent, 'client-kubelet.crt') : join(layout.tls, 'client-admin.crt'),
         this.#components.wallClock(),

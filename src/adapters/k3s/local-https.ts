@@ -30,7 +30,7 @@ export interface HttpsRequest {
 }
 
 /** On a slow disk or a busy machine, a ready k3s may take seconds to respond: it first does a quorum read from etcd. */
-const answerTimeoutMs = 5_000
+export const answerTimeoutMs = 5_000
 
 const bytesMax = 16 * 1_024 * 1_024
 

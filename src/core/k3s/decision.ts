@@ -94,7 +94,7 @@ export interface K3sStatements {
   readonly initialised?: Pick<InitialisedStatement, 'grant' | 'caHash'>
   readonly ready?: Pick<ReadyStatement, 'grant' | 'caHash' | 'members'>
   readonly members?: Pick<MembersStatement, 'generation' | 'members'>
-  readonly lost?: Pick<LostStatement, 'generation' | 'memberId'>
+  readonly lost?: Pick<LostStatement, 'generation' | 'memberId' | 'hangs'>
   readonly cannotJoin?: Pick<CannotJoinStatement, 'generation'>
 }
 

@@ -106,6 +106,8 @@ export type K3sStep =
     }
   /** Stop the unit and end all pods, because the role has ended. A restart is a `start`, and keeps the pods running. */
   | { readonly kind: 'stop' }
+  /** Kill a k3s that hangs, but not its pods. Its unit starts it again. */
+  | { readonly kind: 'kill'; readonly reason: string }
   /**
    * Stop k3s, rename its data to a dated backup, and remove our files and all secrets. `byPlan`: the plans had etcd remove
    * its member, so that the cluster may have all its data. `sealAs`: its database becomes an encrypted backup.
@@ -192,6 +194,9 @@ export interface EtcdAlarm {
   readonly memberId: string
 }
 
+/** A part of a running k3s that accepts requests and answers none. `k3s`: the whole process. */
+export type HungPart = 'k3s' | 'etcd' | 'api' | 'kubelet' | 'containerd' | 'disk'
+
 /** What the machine and the local k3s look like now. */
 export interface K3sObservation {
   /** Whether there is a binary to run. */
@@ -209,6 +214,7 @@ export interface K3sObservation {
   /** Why k3s is not ready, as far as it says so itself, for people. */
   readonly detail: string
   readonly trouble?: K3sTrouble
+  readonly hung?: HungPart
   /** `K3sFilesJudgement.conflicts`; left out: none. */
   readonly conflicts?: K3sFilesJudgement['conflicts']
   /** `/ping` answers locally. */

@@ -1,7 +1,7 @@
 import type { NodeId } from './ids.ts'
 
-/** Why a node is no longer a server. */
-export type ServerEnd = 'died' | 'lost-its-data' | 'banned'
+/** Why a node is no longer a server. `hung` from level 4 on. */
+export type ServerEnd = 'died' | 'lost-its-data' | 'banned' | 'hung'
 
 type Plain<Code extends string> = Code extends string ? { readonly code: Code } : never
 
@@ -52,4 +52,10 @@ export function writeCause(
 /** Whether a plan names this cause, at any level. */
 export function isCause(written: WrittenCause, code: 'removed-by-order' | 'could-not-join'): boolean {
   return typeof written === 'string' ? written === decisive[code] : written.code === code
+}
+
+/** Whether a node lost its role because its own k3s hung. */
+export function isHang(written: WrittenCause): boolean {
+  if (typeof written === 'string') return false
+  return (written.code === 'server-ended' || written.code === 'ended-while-joining') && written.end === 'hung'
 }

@@ -1020,6 +1020,14 @@ export const conditionCatalogue = {
       },
       {
         status: 'false',
+        reasons: ['Hung'],
+        cause:
+          'k3s, a part of it or its disk does not respond. muster restarts k3s, and replaces a server that stays hung.',
+        action:
+          'See `journalctl -u k3s` (`k3s-agent` on a worker), and `journalctl -k` for disk or memory errors.',
+      },
+      {
+        status: 'false',
         reasons: ['StepFailed'],
         cause:
           'muster could not configure, start or stop k3s. It retries with backoff, up to five minutes apart.',

@@ -68,6 +68,8 @@ export interface LostStatement extends StatementBase {
   readonly kind: 'lost'
   readonly generation: number
   readonly memberId: string
+  /** The data may be intact, but k3s hangs, and restarts do not help. From level 4 on. */
+  readonly hangs?: boolean
 }
 
 /** A new server says that it has halted before it had an etcd member. Valid only under this plan. */
@@ -246,7 +248,7 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
-  if ('attached' in statement || 'revokes' in statement) return 4
+  if ('attached' in statement || 'revokes' in statement || 'hangs' in statement) return 4
   if (statement.kind === 'rollout' && statement.pace.window?.weekly !== undefined) return 4
   if ('parentHash' in statement || 'channel' in statement || statement.kind === 'release') return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3

@@ -195,7 +195,7 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
   stalled: struct({ kind: oneOf('stalled'), ...base, grant: count }),
   dead: struct({ kind: oneOf('dead'), ...base, subject: id, incarnation: count }),
   members: struct({ kind: oneOf('members'), ...base, generation: count, members: etcdMembers }),
-  lost: struct({ kind: oneOf('lost'), ...base, generation: count, memberId: hex }),
+  lost: structWith({ kind: oneOf('lost'), ...base, generation: count, memberId: hex }, { hangs: boolean }),
   'cannot-join': struct({ kind: oneOf('cannot-join'), ...base, generation: count }),
   spec: structWith({ kind: oneOf('spec'), ...base, serial: count, spec: specCodec }, { bases }),
   moved: struct({ kind: oneOf('moved'), ...base, boot: hex }),
@@ -317,7 +317,7 @@ const headerCodec: Codec<PlanHeader> = byKey<PlanHeader>(
   struct(headerKeys),
 )
 
-const end = oneOf('died', 'lost-its-data', 'banned')
+const end = oneOf('died', 'lost-its-data', 'banned', 'hung')
 const plain = <const C extends string>(code: C): Codec<{ readonly code: C }> => struct({ code: oneOf(code) })
 
 const cause: Codec<Cause> = tagged<'code', Cause>('code', {

@@ -3,6 +3,7 @@ import type { K3sDecision, K3sInput } from '../k3s/decision.ts'
 import { decideK3s } from '../k3s/decide.ts'
 import { isSettledWorker, unitAlive } from '../k3s/decision.ts'
 import { choicesOfCharter } from '../k3s/charter-choices.ts'
+import { hasServers, treatHang } from '../k3s/hang.ts'
 import type { K3sRecord } from '../k3s/record.ts'
 import { activeGrants, k3sRecordCodec, secretsFor } from '../k3s/record.ts'
 import { removedMembers } from '../k3s/removals.ts'
@@ -25,6 +26,7 @@ import { sameData } from '../model/same-data.ts'
 import type { InitialisedStatement } from '../model/statement.ts'
 import { Memo } from '../model/memo.ts'
 import type { Write } from '../ports.ts'
+import { type HangContext, HangTimer } from './hang-timer.ts'
 import { Newcomer } from './newcomer.ts'
 import { type Noticed, Notices, type Seen } from './noticed.ts'
 import { StepRetry } from './step-retry.ts'
@@ -109,6 +111,11 @@ export class Execution {
     | { readonly for: NodeId; readonly serves: boolean; readonly since: Instant; readonly tries: number }
     | undefined
   readonly #newcomer = new Newcomer()
+  readonly #hangs = new HangTimer()
+  /** As of the last decision. */
+  #hangContext: HangContext | undefined
+  /** From the step that kills k3s until a poll shows what came of it. */
+  #isKilled = false
   #decision: K3sDecision | undefined
   #decidedUnder: ClusterPlan | undefined
   readonly #decided = new Memo<ExecutionStep>()
@@ -197,6 +204,14 @@ export class Execution {
    */
   get isRidOfSecrets(): boolean {
     return !this.#busy && this.#fresh && (this.#record?.secrets ?? null) === null
+  }
+
+  /** Takes the result of a poll. Returns whether it shows anything new, or a hang has reached its next stage. */
+  polled(observation: K3sObservation | K3sUnseen, generation: number, now: Instant): boolean {
+    this.#isKilled &&= this.#busy
+    const context = this.#isKilled ? undefined : this.#hangContext
+    const hasAdvanced = context !== undefined && this.#hangs.polled(observation, context, now)
+    return this.observed(observation, generation) || hasAdvanced
   }
 
   /** Takes an observation that began under this generation. Returns whether it shows anything new. */
@@ -316,7 +331,8 @@ export class Execution {
     const from = [
       chain,
       noticed,
-      isRestartDue ? view : undefined,
+      isRestartDue || this.#hangs.hang !== undefined ? view : undefined,
+      this.#hangs.hang,
       own,
       overlayUp,
       initialised,
@@ -376,7 +392,8 @@ export class Execution {
     const plan = around.chain.newest?.plan
     if (plan === undefined) return nothingNew
     // Nothing more is known before the next observation. Statements made under this plan stand: others rely on them.
-    if (!this.#fresh && this.#decidedUnder === plan) return nothingNew
+    const { hang } = this.#hangs
+    if (!this.#fresh && this.#decidedUnder === plan && hang?.part !== 'unseen') return nothingNew
     this.#decidedUnder = plan
     // The unit's last log line differs on every attempt, and must not reset the backoff.
     if (!this.#busy) this.#retry.observe({ plan, noticed, observation: { ...this.#observation, detail: '' } })
@@ -420,7 +437,12 @@ export class Execution {
     const { generation } = plan.header
     const current = this.#seenUnder === generation ? decided : withoutList(decided)
     const isStarting = this.#starting || startsNow || this.#startFailed
-    const decision = isStarting ? notReady(current) : current
+    const place = { self: around.self, plan, view: around.view, serving: noticed.serving }
+    const couldBeReady = around.overlayUp && decided.phase !== 'stopped' && hasServers(place)
+    this.#hangContext = { deadAfterMs: plan.body.spec.timers.deadAfterMs, couldBeReady }
+    const busy = this.#busy || !this.#fresh
+    const treated = treatHang(current, hang, { ...place, observation: this.#observation, busy })
+    const decision = isStarting || this.#isKilled ? notReady(treated) : treated
     const effects: Effect[] = []
     // A repeated decision makes a new record with the same content, which is on disk already.
     if (!sameData(decision.record, this.#written)) {
@@ -434,6 +456,8 @@ export class Execution {
     for (const step of decision.steps) {
       this.#busy = true
       this.#starting = step.kind === 'start'
+      this.#isKilled = step.kind === 'kill'
+      if (this.#isKilled) this.#hangs.restarted()
       this.#restarting =
         step.kind === 'start' && step.restart
           ? flagsKeyOf(step.role, plan.body.spec.k3s, this.#record?.withoutApi)

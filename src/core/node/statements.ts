@@ -598,6 +598,7 @@ function describeStatement(statement: OwnStatement): string {
     case 'members':
       return `etcd lists ${statement.members.length} members`
     case 'lost':
+      if (statement.hangs === true) return 'k3s hangs on this server: requesting a replacement'
       return statement.memberId === ''
         ? cannotJoinText
         : `the data of etcd member ${statement.memberId} is gone from this machine`

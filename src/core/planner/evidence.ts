@@ -121,6 +121,8 @@ export function removalRequest(
 /** A server's statement that it has halted permanently, and the etcd member that it lost (undefined: it had none). */
 export interface Loss {
   readonly memberId: string | undefined
+  /** Its k3s hangs, and may still recover. */
+  readonly hangs?: boolean
   readonly signed: SignedStatement
 }
 
@@ -135,9 +137,9 @@ export function lossesUnder(
       losses.set(signed.signer, { memberId: undefined, signed })
   }
   for (const signed of statementsOf(statements, 'lost', parent)) {
-    const { generation, memberId } = signed.statement
+    const { generation, memberId, hangs = false } = signed.statement
     if (generation === parent.generation)
-      losses.set(signed.signer, { memberId: memberId === '' ? undefined : memberId, signed })
+      losses.set(signed.signer, { memberId: memberId === '' ? undefined : memberId, hangs, signed })
   }
   return losses
 }

@@ -7,6 +7,7 @@ const ends: Readonly<Record<ServerEnd, string>> = {
   died: 'died',
   'lost-its-data': 'lost its data',
   banned: 'was banned',
+  hung: 'hung',
 }
 
 /** A cause as a plan of level 1 carries it. */
@@ -51,6 +52,8 @@ function endSentence(end: ServerEnd): string {
   switch (end) {
     case 'died':
       return 'dead: a majority of the voters has not heard of it for long'
+    case 'hung':
+      return 'its k3s hung'
     case 'lost-its-data':
       return 'the data of its etcd member are gone'
     case 'banned':

@@ -1,5 +1,5 @@
 import type { Cause, ServerEnd } from '../model/cause.ts'
-import { isCause } from '../model/cause.ts'
+import { isCause, isHang } from '../model/cause.ts'
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
@@ -121,7 +121,7 @@ interface End {
   readonly proof: readonly SignedStatement[]
 }
 
-/** How a server ended: it is banned, a majority says that it is dead, or it says that its member lost its data. */
+/** How a server ended: it is banned, a majority says that it is dead, or it says that its member lost its data or hangs. */
 function endOf({ deaths, losses, lists, isBanned }: RolesInput, server: NodeAssignment): End | undefined {
   if (isBanned(server.nodeId)) return { end: 'banned', proof: [] }
   const death = deaths.get(server.nodeId)
@@ -130,7 +130,9 @@ function endOf({ deaths, losses, lists, isBanned }: RolesInput, server: NodeAssi
   const isListed = lists.some(({ statement: { members } }) =>
     members.some((member) => member.id === loss?.memberId && isMemberOf(member, server)),
   )
-  return loss !== undefined && isListed ? { end: 'lost-its-data', proof: [loss.signed] } : undefined
+  return loss !== undefined && isListed
+    ? { end: loss.hangs === true ? 'hung' : 'lost-its-data', proof: [loss.signed] }
+    : undefined
 }
 
 /** Whether a machine and its etcd data are there. A node that is leaving serves until it has lost its role. */
@@ -316,7 +318,7 @@ function replaceMissing(
 }
 
 /**
- * Removes a dead server if a spare can replace it, or if there are too many servers anyway. Without a spare, dead
+ * Removes a dead or hung server if a spare can replace it, or if there are too many servers anyway. Without a spare, dead
  * servers are removed in pairs: five servers of which two are dead cannot lose another one, three healthy ones can. A
  * server that lost its data is removed at once, since it can replace itself, and so is one that was banned.
  */
@@ -333,7 +335,7 @@ function removeDead(
     surplus || dead.length > 1 || servers.length % 2 === 0 || sparesFor(input, servers, gone).length > 0
   const next =
     gone.find(({ nodeId }) => input.isBanned(nodeId)) ??
-    gone.find((server) => isDue || !dead.includes(server))
+    gone.find((server) => isDue || endOf(input, server)?.end === 'lost-its-data')
   return next && removalOfDead(input, list, next)
 }
 
@@ -435,9 +437,11 @@ function pickSpare(spares: readonly Candidate[], zones: readonly string[]): Cand
   return pickSpread(current.length > 0 ? current : full, 1, zones)[0]
 }
 
-/** Whether this spare has failed to join the control plane before. */
+/** Whether this spare has failed to join the control plane before, or hung as a server. */
 function hasFailed({ assignments }: RolesInput, { id }: Candidate): boolean {
-  return assignments.some(({ nodeId, reason }) => nodeId === id && isCause(reason, 'could-not-join'))
+  return assignments.some(
+    ({ nodeId, reason }) => nodeId === id && (isCause(reason, 'could-not-join') || isHang(reason)),
+  )
 }
 
 /**

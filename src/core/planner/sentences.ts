@@ -12,6 +12,7 @@ const ends: Readonly<Record<ServerEnd, string>> = {
   died: 'died',
   'lost-its-data': 'lost its data',
   banned: 'was banned',
+  hung: 'hung',
 }
 
 /** Why a node has its role or was retired: what follows `h1 is a worker: `. */
@@ -62,6 +63,8 @@ function endSentence(end: ServerEnd): string {
   switch (end) {
     case 'died':
       return 'unreachable from a majority of the voters for too long'
+    case 'hung':
+      return 'its k3s hung'
     case 'lost-its-data':
       return 'its etcd data is lost'
     case 'banned':

@@ -468,6 +468,8 @@ function k3sReady(input: StatusInput): ConditionDraft {
     const hint = halt.reason === 'EtcdDataLost' && isAlone ? onlyServerHint : halt.hint
     return relayed('K3sReady', halt.reason, `k3s has halted: ${halt.message}.`, hint)
   }
+  if (input.k3sCondition?.reason === 'Hung')
+    return draft('K3sReady', 'false', 'Hung', `${input.k3sCondition.message}.`, input.k3sCondition.hint)
   // Before its start, the role is not known here, and k3s halts if it matters.
   const hasStarted = k3s.unit !== 'absent' && k3s.unit !== 'stopped'
   const conflict = hasStarted ? k3s.conflicts?.[k3s.runsAgent ? 'agent' : 'server'] : undefined

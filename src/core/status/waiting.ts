@@ -165,6 +165,8 @@ function localWaits(input: StatusInput): readonly WaitingDraft[] {
   if (k3s?.installed !== true) return [waitFor('install', 'Waiting for a k3s binary on this machine.')]
   if (k3sHalt(input) !== undefined)
     return [waitFor('k3s', `Waiting for k3s to be ready as ${assignment.role}: it has halted.`)]
+  if (input.k3sCondition?.reason === 'Hung')
+    return [waitFor('k3s', `Waiting for k3s to be ready as ${assignment.role}: it hangs.`)]
   const header = plan?.plan.header
   const waitsForTeam = header?.phase !== 'active' && header?.grant?.team.includes(self) !== true
   const own = input.view.members.find(({ record }) => record.nodeId === self)?.record

@@ -10,7 +10,7 @@ import { systemPaths } from '../model/layout.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
 
 const agentDirectory = '/var/lib/rancher/k3s/agent'
-/** The initrd removes these copies. */
+/** The next boot removes these copies. */
 const prefix = 'muster-staged-'
 /** The copy, the layers in containerd and their unpacked form take up to this many times the size of an archive. */
 const growth = 8

@@ -172,6 +172,8 @@ export class World {
       case 'remove-member':
         this.remove(step.memberId)
         return
+      case 'kill':
+        throw new Error('nothing hangs here')
       case 'confirm-removal':
       // A removed member has its tombstone at once here.
     }

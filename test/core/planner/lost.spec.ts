@@ -45,6 +45,25 @@ it('removes the member, keeps the vote, and takes the same machine again where t
   expect(site.chain().openChange).toBeNull()
 })
 
+it.each([
+  [3, 'stopped', 'nothing'],
+  [4, 'k3s-ready', 'nothing'],
+  [4, 'stopped', 'propose'],
+] as const)('a hung server of %i nodes that is %s is removed only for a spare', (machines, phase, kind) => {
+  const { site, victim } = settled(machines)
+  site.set(victim, { phase })
+  const { generation } = site.chain()
+  site.say(victim, {
+    kind: 'lost',
+    ...site.base(),
+    generation,
+    memberId: `e${victim.slice(-4)}`,
+    hangs: true,
+  })
+  site.report()
+  expect(site.next().kind).toBe(kind)
+})
+
 it('takes in nobody beside a server that halted and has not said why yet', () => {
   const { site, victim } = settled(4)
   site.order({ ...site.spec, controlPlane: 5 })

@@ -49,7 +49,7 @@ export const eventCatalogue = {
   ServerLost: {
     scope: 'cluster',
     level: 'warn',
-    meaning: 'The cluster gave up a server that died, lost its data or was banned.',
+    meaning: 'The cluster gave up a server that died, hung, lost its data or was banned.',
   },
   ServerReplaced: {
     scope: 'cluster',
@@ -243,6 +243,12 @@ export const eventCatalogue = {
     level: 'info',
     isLogged: true,
     meaning: 'The node restarts to apply a rollout.',
+  },
+  K3sRestarted: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'muster restarted a k3s that hung.',
   },
   ReleaseNotReady: {
     scope: 'node',
