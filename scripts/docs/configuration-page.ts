@@ -13,7 +13,7 @@ identical on every machine:
 \`\`\`yaml
 #cloud-config
 muster:
-  token: muster1-…
+  token: muster2-…
   bootstrap:
     expect: 5
 \`\`\`

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The command `muster` of the npm package: it starts the program with a Node that can run it. npm installs one with the
-# package, in its folder or beside it. Another one counts if it is new enough.
+# Starts the program with a Node that can run it. On Linux, npm installs one with the package, in its folder or beside it.
+# Another one counts if it is new enough.
 here=$(dirname "$(readlink -f "$0")")
 for node in "$here"/../node_modules/node-linux-*/bin/node "$here"/../../node-linux-*/bin/node "$(command -v node)"; do
   found=$("$node" --version 2>/dev/null)

@@ -4,7 +4,7 @@ import type { Sequence, Step } from './sequence.ts'
 
 function fixed(
   name: string,
-  site: Pick<Sequence, 'nodes' | 'hasVoucher'>,
+  site: Pick<Sequence, 'nodes' | 'hasVoucher' | 'hasFolder'>,
   ...steps: readonly (Step | OperationName)[]
 ): Sequence {
   return {
@@ -121,6 +121,21 @@ export const cases: readonly Sequence[] = [
       'A node or a kubeconfig is stolen',
       'An operator key is stolen',
     ),
+  ),
+  fixed(
+    'folder-follows-interrupted-changes',
+    { nodes: 1, hasVoucher: true, hasFolder: true },
+    { run: 'token rotate', cut },
+    { run: 'config apply', choices: { ...noFlags, edit: 'comment' } },
+    { ...removeFirstKey, cut },
+    { run: 'rekey', cut },
+  ),
+  fixed(
+    'folder-follows-a-split-site',
+    { nodes: 2, hasFolder: true },
+    'token rotate',
+    { run: 'heal', choices: { revoked: 'token', side: 'dropped' } },
+    removeFirstKey,
   ),
   { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
   { ...seeded(52_901_122), name: '--case backup-of-a-server-from-a-network-boot' },

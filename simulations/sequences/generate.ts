@@ -35,7 +35,7 @@ export function seeded(seed: number): Sequence {
     { length: seededSteps },
     () => operationNames[random.below(operationNames.length)]!,
   )
-  return sequenceOf(`--seed ${seed}`, seed, names)
+  return { ...sequenceOf(`--seed ${seed}`, seed, names), hasFolder: seed % 4 === 0 }
 }
 
 /** Sequences in which each command directly follows each once: a random Euler tour (Hierholzer), cut into pieces. */

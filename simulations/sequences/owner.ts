@@ -63,8 +63,9 @@ export class Owner {
     return this.site.running.filter(({ id }) => this.beliefs.members.includes(id))
   }
 
-  /** The flag that signs with any valid key. */
+  /** The flag that signs with any valid key. A site folder has its own. */
   get signed(): string {
+    if (this.site.folder !== '' && this.pick([true, false])) return ''
     return `--key ${this.pick(this.beliefs.keys)}`
   }
 

@@ -1,6 +1,7 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { join } from 'node:path'
 import { Violation } from './beliefs.ts'
+import { checkFolder } from './folder.ts'
 import { operations } from './operations/all.ts'
 import { bootstrap } from './operations/arrange.ts'
 import { Owner } from './owner.ts'
@@ -22,6 +23,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     site.tell(`# ${JSON.stringify(step)}`)
     owner.step = step
     await operations[step.run](owner)
+    if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
   }
 }
 

@@ -31,6 +31,8 @@ export interface Sequence {
   readonly nodes: number
   /** Whether the first day's file has a voucher. */
   readonly hasVoucher?: boolean
+  /** The owner works in a site folder. */
+  readonly hasFolder?: boolean
   readonly steps: readonly Step[]
 }
 

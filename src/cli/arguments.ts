@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { didYouMean, spanMs } from '../client/input.ts'
 import { usage } from '../errors/index.ts'
 import { type Command, type Flag, FlagValues, hostFlag } from './command.ts'
@@ -94,6 +95,7 @@ export function parseCommand(
   command: Command,
   argv: readonly string[],
   commands: readonly Command[] = [],
+  site?: SiteFolder,
 ): ParsedCommand {
   const flags = spellingsOf(command)
   const options = Object.fromEntries(
@@ -143,6 +145,8 @@ export function parseCommand(
   for (const flag of flags.values()) {
     if (flag.default !== undefined && !values.has(flag.key)) values.set(flag.key, [flag.default])
   }
+  const usual = site && command.positionals?.[0]?.inSite?.(site, new FlagValues(values))
+  if (words.length === 0 && usual !== undefined) words.push(usual)
   if (!values.has('help')) checkWords(command, words, commands)
   return { command, words, flags: new FlagValues(values) }
 }

@@ -28,6 +28,8 @@ export interface Positional {
   readonly program?: true
   readonly name: string
   readonly optional?: boolean
+  /** The default of a command's first word in a site folder. */
+  readonly inSite?: (site: SiteFolder, typed: FlagValues) => string | undefined
   /** Takes all words that follow, `--` or not. */
   readonly rest?: boolean
   readonly choices?: readonly string[]
@@ -54,6 +56,8 @@ export interface Command {
   readonly subject?: 'agent' | 'machine'
   /** With this flag, a command about the machine is about the agent: it applies to every node. */
   readonly agentFlag?: string
+  /** It may remove an operator key, which a site folder must follow. */
+  readonly removesKeys?: true
   /** `--host` may be repeated. */
   readonly takesHosts?: true
   /** Other names: of earlier releases, or of Kairos. A remote machine gets the first, so every release must know it. */

@@ -13,6 +13,7 @@ import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
 import { diskCommands } from './commands/disks.ts'
+import { initCommand } from './commands/init.ts'
 import { keyCommands } from './commands/key.ts'
 import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
@@ -77,6 +78,7 @@ export const sections: readonly Section[] = [
   section('Back up and recover', ...backupCommands, ...recoveryCommands, recoveryKeyCommand),
   section(
     'Set up a site',
+    initCommand,
     configInitCommand,
     ...tokenCommands,
     ...keyCommands,

@@ -41,6 +41,7 @@ Back up and recover:
   recovery-key  Print the key that unlocks a node's encrypted disk
 
 Set up a site:
+  init          Create the folder that holds a site
   token, key    Create, show or rotate the network token; manage operator keys
   image         Build or inspect the OS image and its ISO; make Secure Boot keys
   netboot       Install machines over the network, from an ISO or from a node

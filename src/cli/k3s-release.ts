@@ -26,6 +26,10 @@ const reportIntervalMs = 5_000
 /** A file of a release: the program, or the images of the pods that it starts itself. */
 export type K3sAsset = 'program' | 'airgap'
 
+export function isK3sVersion(text: string): boolean {
+  return versionPattern.test(text)
+}
+
 /** The tag of the release that a flag names; undefined for a path. */
 function tagOf(pathOrVersion: string): string | undefined {
   if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return undefined

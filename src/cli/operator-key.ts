@@ -70,7 +70,17 @@ export async function passphraseOf(invocation: Invocation, path: string): Promis
   const { flags } = invocation
   const isBackupKey = path === flags.text('backup-key')
   const file = flags.text(isBackupKey ? 'backup-passphrase-file' : 'passphrase-file')
-  return file === undefined ? prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
+  const passphrase =
+    file === undefined ? await prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
+  if (!isBackupKey) passphrases.set(invocation, passphrase)
+  return passphrase
+}
+
+const passphrases = new WeakMap<Invocation, string>()
+
+/** The passphrase that this command has already read, if there is one: a pipe can be read only once. */
+export async function lastPassphraseOf(invocation: Invocation, path: string): Promise<string> {
+  return passphrases.get(invocation) ?? passphraseOf(invocation, path)
 }
 
 /**

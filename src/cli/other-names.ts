@@ -9,7 +9,6 @@ const otherNames: Readonly<Record<string, string>> = {
   describe: explains,
   diagnose: '`muster why` explains what this node is waiting for',
   explain: explains,
-  init: `\`muster config init\` writes the first configuration, and ${joins}`,
   join: joins,
   kubectl: '`muster kubeconfig` prints what kubectl needs',
   list: listsNodes,

@@ -1,28 +1,32 @@
-import { openSync, writeSync } from 'node:fs'
-import { ReadStream } from 'node:tty'
+import { openSync } from 'node:fs'
+import { ReadStream, WriteStream } from 'node:tty'
 
 const [interrupt, endOfInput, erase, backspace, eraseLine] = ['\u0003', '\u0004', '\u007F', '\b', '\u0015']
+
+const [keyboard, screen] =
+  process.platform === 'win32' ? ['\\\\.\\CONIN$', '\\\\.\\CONOUT$'] : ['/dev/tty', '/dev/tty']
 
 /**
  * Asks a question at the terminal of this process, also if stdin is a pipe, and returns the answer, which is not shown.
  * Undefined if there is no terminal, or no answer.
  */
 export async function askHidden(question: string, signal: AbortSignal): Promise<string | undefined> {
-  let terminal: number
+  let input: ReadStream
+  let output: WriteStream
   try {
-    terminal = openSync('/dev/tty', 'r+')
+    input = new ReadStream(openSync(keyboard, 'r+'))
+    output = new WriteStream(openSync(screen, 'r+'))
   } catch {
     return undefined
   }
-  const input = new ReadStream(terminal)
   // Before the question, so that nothing of a quick answer is shown. The system's own line editing is off as well.
   input.setRawMode(true)
   try {
-    writeSync(terminal, question)
+    output.write(question)
     return await readLine(input, signal)
   } finally {
     input.setRawMode(false)
-    writeSync(terminal, '\n')
+    output.write('\n', () => output.destroy())
     input.destroy()
   }
 }
@@ -34,8 +38,8 @@ function readLine(input: ReadStream, signal: AbortSignal): Promise<string | unde
       for (const character of text) {
         if (character === '\r' || character === '\n') return resolve(typed.join(''))
         if (character === interrupt) {
-          // The whole command ends, as at any other time.
-          process.kill(process.pid, 'SIGINT')
+          // The whole command ends, as at any other time. On Windows, a real signal would kill it before it cleans up.
+          process.emit('SIGINT', 'SIGINT')
           return resolve(undefined)
         }
         if (character === endOfInput) return resolve(typed.length === 0 ? undefined : typed.join(''))

@@ -1,5 +1,4 @@
-import { createInterface } from 'node:readline/promises'
-import { MusterError } from '../errors/index.ts'
+import { createInterface } from 'node:readline'
 import { usage } from './arguments.ts'
 import type { Invocation } from './command.ts'
 
@@ -9,6 +8,8 @@ export interface Question {
   readonly question: string
   /** The default answer; empty if an answer is required. */
   readonly usual: string
+  /** A script that leaves out the flag gets the default. */
+  readonly isOptional?: boolean
 }
 
 /** Prompts for values that were not given as flags. */
@@ -17,24 +18,30 @@ export interface Asker extends Disposable {
   ask(question: Question): Promise<string>
 }
 
-export function askerOf({ flags, terminal, signal }: Invocation): Asker {
+export function askerOf({ command, flags, terminal, signal }: Invocation): Asker {
   const { stdin, stderr } = terminal
   // Opened by the first question: a script may have something else on stdin.
   let lines: ReturnType<typeof createInterface> | undefined
+  let answers: AsyncIterator<string, undefined> | undefined
   return {
-    async ask({ flag, question, usual }: Question): Promise<string> {
+    async ask({ flag, question, usual, isOptional }: Question): Promise<string> {
       const given = flags.text(flag)
       if (given !== undefined) return given
+      if (stdin.isTTY !== true && isOptional === true) return usual
       if (stdin.isTTY !== true) throw usage(`cannot prompt without a terminal: pass --${flag}`)
-      lines ??= createInterface({ input: stdin, output: stderr, terminal: false })
-      const typed = await lines
-        .question(`${question}${usual === '' ? '' : ` [${usual}]`} `, { signal })
-        .catch(() => {
-          throw new MusterError('ERR_USAGE', { detail: 'nothing was written' })
-        })
-      const answer = typed.trim() === '' ? usual : typed.trim()
-      if (answer === '') throw usage(`an answer is required: enter one, or pass --${flag}`)
-      return answer
+      lines ??= createInterface({ input: stdin, terminal: false, signal })
+      // An iterator keeps the lines that were typed ahead, and ends at Ctrl-C and Ctrl-D.
+      answers ??= lines[Symbol.asyncIterator]()
+      const choices = command.flags?.[flag]?.choices
+      for (;;) {
+        stderr.write(`${question}${usual === '' ? '' : ` [${usual}]`} `)
+        const { value: typed } = await answers.next()
+        if (typed === undefined) throw usage('nothing was written')
+        const answer = typed.trim() || usual
+        if (answer === '') throw usage(`an answer is required: enter one, or pass --${flag}`)
+        if (choices?.includes(answer) !== false) return answer
+        stderr.write(`Answer ${choices.join(' or ')}.\n`)
+      }
     },
     [Symbol.dispose]: () => lines?.close(),
   }

@@ -4,7 +4,7 @@ import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
-import { inSite, siteOf } from './site-defaults.ts'
+import { inSite, runInSite, siteOf } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
 
 /** Runs one command line and returns its exit code. Never throws: errors are printed to stderr. */
@@ -29,13 +29,19 @@ export async function runCommandLine(
       return wantsHelp ? 0 : 2
     }
     commandName = found.command.path.join(' ')
-    const { words: given, flags } = parseCommand(found.command, found.rest, commands)
+    const site = siteOf(terminal)
+    const { words: given, flags } = parseCommand(
+      found.command,
+      found.rest,
+      commands,
+      hosts.length === 0 ? site : undefined,
+    )
     if (flags.isSet('help')) {
       terminal.stdout.write(fittedHelp(commandHelp(found.command), terminal.stdout.columns))
       return 0
     }
     const typed = { command: found.command, words: given, flags, terminal, signal, commands }
-    const invocation = inSite(typed, siteOf(terminal))
+    const invocation = inSite(typed, site)
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
     if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
     const host = hostOf(found.command, given, hosts[0], terminal)
@@ -50,9 +56,9 @@ export async function runCommandLine(
 }
 
 async function runCommand(invocation: Invocation): Promise<ExitCode> {
-  const { command, host, signal } = invocation
+  const { command, host, signal, site } = invocation
   try {
-    return (await command.run(invocation)) ?? 0
+    return (await (site === undefined ? command.run(invocation) : runInSite(invocation, site))) ?? 0
   } catch (error) {
     // The client rejects with the signal's reason. ^C also kills ssh, whose failure would only confuse.
     if (signal.aborted && (error === signal.reason || host !== undefined)) return 1

@@ -1,7 +1,7 @@
 import { SiteFolder } from '../client/folder/site-folder.ts'
 import { orElse } from '../core/model/or-else.ts'
-import { usage } from '../errors/index.ts'
-import type { Invocation, Terminal } from './command.ts'
+import { type ExitCode, usage } from '../errors/index.ts'
+import { type Invocation, subjectOf, type Terminal } from './command.ts'
 
 /** The site folder that $MUSTER_SITE names, or the one around the working directory. An empty variable means none. */
 export function siteOf({ environment }: Terminal): SiteFolder | undefined {
@@ -23,4 +23,17 @@ export function inSite(invocation: Invocation, site: SiteFolder | undefined): In
     if (value !== undefined) flags = flags.with(name, value)
   }
   return { ...invocation, flags, site }
+}
+
+/** Runs a command, and then lets the folder follow a change of the token or a key, also one that was interrupted earlier. */
+export async function runInSite(invocation: Invocation, site: SiteFolder): Promise<ExitCode | void> {
+  const { command, flags } = invocation
+  if (subjectOf(command, flags) !== 'agent') return command.run(invocation)
+  if (command.removesKeys) await (await import('./site-updates.ts')).noteChange(invocation, site)
+  try {
+    return await command.run(invocation)
+  } finally {
+    if (site.existing('pending') !== undefined)
+      await (await import('./site-updates.ts')).updateSite(invocation, site)
+  }
 }

@@ -9,6 +9,10 @@ import type { WaitOptions } from './types.ts'
 const pollIntervalMs = 500
 const reconnectAfterMs = 1_000
 
+/** What ssh reports while a machine boots or its sshd restarts. Waiting does not help against a wrong name, login or host key. */
+const passingSshFailure =
+  /connection (refused|reset|closed)|closed by remote|timed out|no route|unreachable|host is down|broken pipe|booting up/i
+
 /** Throws ERR_TIMEOUT with what is still missing. */
 export async function waitFor(
   session: Session,
@@ -30,7 +34,8 @@ export async function waitFor(
     } catch (error) {
       // The agent may be starting: wait for it too.
       if (!isUnreachable(error)) throw error
-      awaited = `the agent at ${error.details['path']} to respond`
+      const { path, host, detail } = error.details
+      awaited = path === undefined ? `${host} to respond (${detail})` : `the agent at ${path} to respond`
     }
     // Report only if more than the age and the retry time has changed.
     const waiting = status?.waiting[0]
@@ -77,7 +82,11 @@ export async function* reconnecting<Line>(
 }
 
 function isUnreachable(error: unknown): error is MusterError {
-  return error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'
+  if (!(error instanceof MusterError)) return false
+  return (
+    error.code === 'ERR_AGENT_UNREACHABLE' ||
+    (error.code === 'ERR_SSH' && passingSshFailure.test(error.message))
+  )
 }
 
 /** Refuses a condition that no node ever has. `Departed` is valid, but exists only while a node leaves and after. */

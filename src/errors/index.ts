@@ -155,6 +155,16 @@ const catalogue = {
     hint: 'Check the free space and the permissions. Restore a damaged file from your backup of the site folder.',
     exitCode: 1,
   },
+  ERR_SITE_EXISTS: {
+    message: '{path} already exists, and is not empty.',
+    hint: 'Name a new folder. To adopt a site, add `--config FILE --operator-key FILE`.',
+    exitCode: 2,
+  },
+  ERR_SITE_PENDING: {
+    message: "A change of the token or a key has not finished, so this folder's token may be out of date.",
+    hint: 'Run `muster status` here, which asks the site and updates the folder. If the site is gone, delete {path}.',
+    exitCode: 3,
+  },
   ERR_KUBECONFIG: {
     message: 'Cannot merge into {path}: {detail}.',
     hint: 'That file is unchanged. Repair it, name another one in $KUBECONFIG, or run `muster kubeconfig > FILE`.',

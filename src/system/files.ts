@@ -53,7 +53,10 @@ export async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined>
 
 /** Makes the bytes of a file, or the names in a directory, survive a power loss. */
 export async function syncPath(path: string): Promise<void> {
-  await using file = await open(path, 'r')
+  // Windows flushes only what is open for writing, and no directory.
+  const isWindows = process.platform === 'win32'
+  if (isWindows && !(await isFile(path))) return
+  await using file = await open(path, isWindows ? 'r+' : 'r')
   await file.sync()
 }
 
@@ -122,6 +125,8 @@ export interface Exposure {
  * it, or there is no such file.
  */
 export function exposureOf(path: string): Exposure | undefined {
+  // Windows has access lists, which the mode does not show.
+  if (process.platform === 'win32') return undefined
   try {
     const { uid, mode } = statSync(path)
     // Under sudo, the calling user's files count as our own.

@@ -165,6 +165,18 @@ describe('a command about an agent', () => {
     expect(await agent.run(...words)).toMatchObject({ stdout: shared, stderr: '' })
   })
 
+  it.each([
+    ['kex_exchange_identification: read: Connection reset by peer', 0],
+    ['admin@far: Permission denied (publickey).', 1],
+  ])('is waited for only if that can help: %s', async (failure, code) => {
+    agent.answer({ '/v1/status': statusFixture({ phase: 'overlay' }) })
+    renameSync(join(here, 'ssh'), join(here, 'later'))
+    program(here, 'ssh', `[ -e "$0.ran" ] && exec later "$@"; : >"$0.ran"; echo '${failure}' >&2; exit 255`)
+    expect(await muster(['--host', 'far', 'wait', 'overlay', '--socket', agent.socket])).toMatchObject({
+      code,
+    })
+  })
+
   /** What is wrong, and how the error begins. */
   const troubles: readonly (readonly [code: string, message: string, make: () => void])[] = [
     [

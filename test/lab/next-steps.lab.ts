@@ -37,7 +37,9 @@ it.skipIf(isSkipped)(`each printed command works after those above it${skipNote}
     expect(commands.length).toBeGreaterThan(6)
     expect(commands.some((line) => line.includes('kubectl get nodes'))).toBe(realK3s !== undefined)
     expect(commands.at(-1)).toBe(`muster lab down --name ${name}`)
-    for (const command of commands.slice(0, -1)) {
+    // This one serves its page until Ctrl-C.
+    expect(commands.at(-2)).toBe(`muster lab dashboard --name ${name}`)
+    for (const command of commands.slice(0, -2)) {
       const { code, stdout, stderr } = await shell(command)
       expect(code, `${command}\n${stdout}${stderr}`).toBe(0)
     }

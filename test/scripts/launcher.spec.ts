@@ -86,6 +86,16 @@ it('leaves it to the command if that Node is too old', () => {
   expect(ran).toMatchObject({ status: 3, stdout: 'a b\n', stderr: '' })
 })
 
+it("passes descriptors on to that command, also through npm's link", () => {
+  const link = join(directory, 'linked')
+  symlinkSync('lib/muster/dist/muster.js', link)
+  write(join(directory, 'lib/muster/dist/muster'), '#!/bin/sh\necho passed >&4\n')
+  const pretend = `Object.defineProperty(process.versions, 'node', { value: '20.19.2' }); import('${link}')`
+  const words = ['--eval', pretend, '--', link, '/dev/fd/4']
+  const { output } = spawnSync(process.execPath, words, { stdio: [null, null, null, null, 'pipe'] })
+  expect(String(output[4])).toBe('passed\n')
+})
+
 it('has a file that old versions of Node can read', () => {
   const code = readFileSync(`${launchers}muster.js`, 'utf8')
   expect(code).toContain('import(')

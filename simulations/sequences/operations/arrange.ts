@@ -24,15 +24,26 @@ export function save(path: string, text: string): string {
   return path
 }
 
-export async function bootstrap(owner: Owner, { nodes, hasVoucher = false }: Sequence): Promise<void> {
+export async function bootstrap(
+  owner: Owner,
+  { nodes, hasVoucher = false, hasFolder = false }: Sequence,
+): Promise<void> {
   const token = await owner.must(`token new --expect ${nodes} --key first.key`)
   await owner.keepKey('first.key')
   const line = `voucher new --machines 50 --token-file ${save('site.token', token)} --key first.key`
   const file = siteFile(token, { voucher: hasVoucher ? await owner.must(line) : '' })
+  if (hasFolder) await adopt(owner, file, 'first.key')
   const members = idsOf(await installAll(owner, file, nodes))
   await owner.expect([
     { members, keys: ['first.key'], token: secretsIn(token)[0]!, admission: hasVoucher ? 'voucher' : 'open' },
   ])
+}
+
+/** From here on, the owner works in a new site folder. */
+export async function adopt(owner: Owner, file: string, key: string): Promise<void> {
+  const folder = `folder${owner.next()}`
+  await owner.must(`init ${folder} --config ${save('adopted.yaml', file)} --key ${key}`)
+  owner.site.folder = folder
 }
 
 export async function installAll(owner: Owner, file: string, count: number): Promise<Machine[]> {

@@ -10,6 +10,7 @@ import type { Mishaps } from '../sequence.ts'
 import type { Machine } from '../site/machine.ts'
 import {
   addingKey,
+  adopt,
   dispensable,
   idsOf,
   installAll,
@@ -93,6 +94,7 @@ async function replaceMachines(
   switchOff(owner, ...owner.site.running)
   owner.site.appliedManifests.length = 0
   const file = await owner.must(`backup config ${path} --key ${key} --machines ${expected}`)
+  if (owner.site.folder !== '') await adopt(owner, file, key)
   return installAll(owner, file, count)
 }
 

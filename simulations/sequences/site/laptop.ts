@@ -29,7 +29,7 @@ export async function runCommand(
         done()
       },
     })
-  const environment = { MUSTER_ROOT: on?.name ?? 'laptop' }
+  const environment = { MUSTER_ROOT: on?.name ?? 'laptop', MUSTER_SITE: site.folder }
   const terminal = {
     stdin: Readable.from([]),
     stdout: writer('stdout'),

@@ -16,6 +16,8 @@ export class Site {
   readonly rolloutReboots: Machine[] = []
   /** The editions of the site's manifest, in the order in which servers gave them to k3s. */
   readonly appliedManifests: string[] = []
+  /** The site folder in which the owner works; empty if there is none. */
+  folder = ''
   readonly #timeline = Process.current.timeline
   #activeAt = 0
 

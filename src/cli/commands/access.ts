@@ -104,7 +104,8 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     subject: 'agent',
     summary: 'Create a voucher: a signed permission for up to N machines to join unattended',
     description: `Put the same voucher into the configuration of all these machines (\`muster: voucher:\`). It is valid for the site
-whose token is in --token-file or, without that flag, for the site of the agent.`,
+whose token is in --token-file or, without that flag, for the site of the agent. In a site folder, it also goes into
+site.yaml.`,
     flags: {
       machines: { type: 'string', value: 'N', summary: 'how many machines may join with it' },
       until: {
@@ -133,7 +134,9 @@ into the configuration and install media of new machines.`,
       report(
         invocation,
         result,
-        'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
+        invocation.site?.existing('pending')
+          ? 'The token is rotated.'
+          : 'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
       )
     },
   },
@@ -148,6 +151,7 @@ into the configuration and install media of new machines.`,
     run: async (invocation) => {
       const client = await clientOf(invocation)
       invocation.terminal.stdout.write(`${await client.token(optionsOf(invocation))}\n`)
+      if (invocation.site) await (await import('../site-updates.ts')).updateSite(invocation, invocation.site)
     },
   },
   {
@@ -162,6 +166,7 @@ into the configuration and install media of new machines.`,
   },
   {
     path: ['operator', 'remove'],
+    removesKeys: true,
     subject: 'agent',
     summary: 'Revoke an operator key that is lost or compromised',
     description:
@@ -196,16 +201,25 @@ async function changeOperatorKeys(
 }
 
 async function newVoucher(invocation: Invocation): Promise<void> {
-  const { flags, terminal } = invocation
+  const { flags, terminal, site, host } = invocation
   const machines = wholeNumber('machines', flags.text('machines') ?? '', 1, 4_096)
   const until = dateOf(flags.text('until') ?? '')
   const file = flags.text('token-file')
   if (file !== undefined && file !== '-') reportExposure(terminal, file, 'use the token in it')
-  const token = file === undefined ? undefined : readSavedText(file === '-' ? 0 : file)
+  const { isTokenOf, saveSecrets } = await import('../../client/folder/config.ts')
+  const { usableConfig } = await import('../../client/folder/tokens.ts')
+  // The folder's token will do, so that an expired voucher can be renewed before any machine runs.
+  const ofFolder = site && host === undefined ? usableConfig(site).token : undefined
+  const token = file === undefined ? ofFolder : readSavedText(file === '-' ? 0 : file)
   const client = await clientOf(invocation)
-  terminal.stdout.write(
-    `${await client.createVoucher({ ...optionsOf(invocation), machines, until, token })}\n`,
-  )
+  const voucher = await client.createVoucher({ ...optionsOf(invocation), machines, until, token })
+  terminal.stdout.write(`${voucher}\n`)
+  if (site && isTokenOf(site, token ?? (await client.token(optionsOf(invocation))))) {
+    await saveSecrets(site, { voucher })
+    terminal.stderr.write(
+      'site.yaml has the new voucher. Run `muster iso` before you install another machine.\n',
+    )
+  }
   const count = machines === 1 ? '1 machine' : `${machines} machines`
   terminal.stderr.write(`${count} may join with this voucher until ${until.toISOString().slice(0, 10)}\n`)
 }

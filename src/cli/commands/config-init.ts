@@ -1,17 +1,19 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import type { OperatorKey } from '../../client/operator.ts'
 import { podCapacity, podNetworkFor } from '../../core/k3s/pod-capacity.ts'
 import { defaultSpec } from '../../core/model/spec.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import { MusterError, unreadable } from '../../errors/index.ts'
 import { usage, wholeNumber } from '../arguments.ts'
-import type { Command, Invocation } from '../command.ts'
+import type { Command, Flag, Invocation } from '../command.ts'
 import { k3sVersion } from '../k3s-release.ts'
-import { askerOf } from '../questions.ts'
+import { type Asker, askerOf } from '../questions.ts'
 import { relayFlag, relaysOf } from '../relay-flag.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 import { spelledMuster } from './lab-outcome.ts'
+import { checkedToken } from './token.ts'
 
 /** How a machine gets muster: from an ISO, or as a package on its existing OS. */
 type InstallMethod = 'iso' | 'package'
@@ -22,6 +24,47 @@ const voucherDays = 30
 /** By default, the voucher admits this many machines in addition to those that bootstrap the cluster. */
 const spareMachines = 2
 
+/** The flags that describe a new site. */
+export const newSiteFlags: Readonly<Record<string, Flag>> = {
+  machines: { type: 'string', value: 'N', summary: 'number of machines that bootstrap the cluster' },
+  join: {
+    type: 'string',
+    value: 'N',
+    summary: `number of machines that may join within ${voucherDays} days (default: --machines plus ${spareMachines})`,
+  },
+  with: {
+    type: 'string',
+    value: 'METHOD',
+    choices: ['iso', 'package'],
+    summary: 'install from an ISO, or as a package on an existing OS',
+  },
+  'ssh-key': {
+    type: 'string',
+    value: 'KEY',
+    multiple: true,
+    summary: 'SSH key for admin (`iso` only): a public key, a file, github:NAME, or none',
+  },
+  encrypt: {
+    type: 'string',
+    value: 'HOW',
+    choices: ['tpm', 'none'],
+    summary: 'disk encryption, which needs Secure Boot and a TPM 2.0 (`iso` only; in a script, none)',
+  },
+  erase: {
+    type: 'string',
+    value: 'WHEN',
+    choices: ['ask', 'always'],
+    summary: 'erase a disk with another system (in a script, ask)',
+  },
+  'api-address': {
+    type: 'string',
+    value: 'IP',
+    summary: 'a free address on the LAN, at which kubectl reaches any server',
+  },
+  ...relayFlag,
+  ...lockFlags,
+}
+
 export const configInitCommand: Command = {
   path: ['config', 'init'],
   summary: 'Create the configuration, token and operator key for a new site',
@@ -30,31 +73,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
   positionals: [{ name: 'FILE', optional: true }],
   flags: {
     name: { type: 'string', value: 'NAME', default: 'site', summary: 'display name of the site' },
-    machines: { type: 'string', value: 'N', summary: 'number of machines that bootstrap the cluster' },
-    join: {
-      type: 'string',
-      value: 'N',
-      summary: `number of machines that may join within ${voucherDays} days (default: --machines plus ${spareMachines})`,
-    },
-    with: {
-      type: 'string',
-      value: 'METHOD',
-      choices: ['iso', 'package'],
-      summary: 'install from an ISO, or as a package on an existing OS',
-    },
-    'ssh-key': {
-      type: 'string',
-      value: 'KEY',
-      multiple: true,
-      summary: 'SSH key for admin (`iso` only): a public key, a file, or github:NAME',
-    },
-    encrypt: {
-      type: 'string',
-      value: 'HOW',
-      choices: ['tpm', 'none'],
-      summary: 'disk encryption, which needs Secure Boot and a TPM 2.0 (`iso` only; in a script, none)',
-    },
-    ...relayFlag,
+    ...newSiteFlags,
     key: {
       aliases: ['operator-key'],
       type: 'string',
@@ -62,7 +81,6 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
       default: 'muster-operator.key',
       summary: 'file for the operator key',
     },
-    ...lockFlags,
   },
   examples: [
     'muster config init',
@@ -76,8 +94,33 @@ async function init(invocation: Invocation): Promise<void> {
   const [path = 'site.yaml'] = words
   refuseExisting(path)
   const keyPath = flags.text('key') ?? ''
+  // Only `muster init` asks about erasing.
+  using asker = askerOf({ ...invocation, flags: flags.with('erase', flags.text('erase') ?? 'ask') })
+  const { text, operatorKey, method, isEncrypted } = await askForSite(invocation, asker, path)
+  // The prompt for a passphrase must have the terminal to itself.
+  asker[Symbol.dispose]()
+  await writeNewKey(invocation, keyPath, operatorKey)
+  try {
+    writeFileSync(path, text, { mode: 0o600, flag: 'wx', flush: true })
+  } catch (error) {
+    // Without the configuration, the key is useless.
+    rmSync(keyPath, { force: true })
+    refuseExisting(path)
+    throw unreadable(path, error)
+  }
+  terminal.stderr.write(nextSteps({ path, keyPath, method, isEncrypted, hasRelay: flags.isSet('relay') }))
+}
+
+/** Asks what the flags leave open, and makes the configuration and key of a new site. It writes nothing. */
+export async function askForSite(
+  invocation: Invocation,
+  asker: Asker,
+  path: string,
+): Promise<
+  Pick<Site, 'method' | 'isEncrypted'> & { readonly text: string; readonly operatorKey: OperatorKey }
+> {
+  const { flags, terminal } = invocation
   const relays = await relaysOf(flags)
-  using asker = askerOf(invocation)
   const answer = (flag: string, question: string, usual: string): Promise<string> =>
     asker.ask({ flag, question, usual })
   const machines = wholeNumber(
@@ -92,40 +135,49 @@ async function init(invocation: Invocation): Promise<void> {
     machines,
     membersMax,
   )
-  const method = installMethodOf(
-    await answer('with', 'Install from an `iso`, or as a `package` on an existing OS?', 'iso'),
-  )
+  const method = (await answer(
+    'with',
+    'Install from an `iso`, or as a `package` on an existing OS?',
+    'iso',
+  )) as InstallMethod
   const sshKeys =
     method === 'iso'
       ? await sshKeysOf(invocation, (usual) => answer('ssh-key', 'Which SSH key may log in?', usual))
       : []
+  if (method !== 'iso' && flags.text('erase') === 'always') throw usage('--erase always needs --with iso')
+  const erases = method === 'iso' && (await asker.ask(eraseQuestion)) === 'always'
   const isAsked = method === 'iso' && (terminal.stdin.isTTY === true || flags.isSet('encrypt'))
   if (!isAsked && flags.text('encrypt') === 'tpm') throw usage('--encrypt tpm needs --with iso')
-  const isEncrypted = isAsked && wantsEncryption(await answer('encrypt', encryptionQuestion, 'none'))
+  const isEncrypted = isAsked && (await answer('encrypt', encryptionQuestion, 'none')) === 'tpm'
   const { newNetwork } = await import('../../client/operator.ts')
   const { voucherFor } = await import('../../client/admission.ts')
   const name = flags.text('name') ?? ''
   // A new site has no machine with muster 0.1.0.
-  const { token, operatorKey } = newNetwork({
-    name,
-    bootstrap: { mode: 'expect', expect: machines },
-    relays,
-    isShort: true,
-  })
+  const { token, operatorKey } = checkedToken(() =>
+    newNetwork({
+      name,
+      bootstrap: { mode: 'expect', expect: machines },
+      relays,
+      isShort: true,
+    }),
+  )
   const until = new Date(Date.now() + voucherDays * 86_400_000)
   const voucher = await voucherFor({ open: async () => operatorKey }, { token }, join, until)
-  const text = siteText({ name, machines, join, until, token, voucher, sshKeys, method, isEncrypted })
+  const text = siteText({
+    name,
+    machines,
+    join,
+    until,
+    token,
+    voucher,
+    sshKeys,
+    method,
+    isEncrypted,
+    erases,
+    apiAddress: flags.text('api-address'),
+  })
   await refuseFaults(path, text, method, terminal)
-  await writeNewKey(invocation, keyPath, operatorKey)
-  try {
-    writeFileSync(path, text, { mode: 0o600, flag: 'wx', flush: true })
-  } catch (error) {
-    // Without the configuration, the key is useless.
-    rmSync(keyPath, { force: true })
-    refuseExisting(path)
-    throw unreadable(path, error)
-  }
-  terminal.stderr.write(nextSteps({ path, keyPath, method, isEncrypted, hasRelay: relays.length > 0 }))
+  return { text, operatorKey, method, isEncrypted }
 }
 
 /** Throws ERR_USAGE if the file exists. */
@@ -133,17 +185,14 @@ function refuseExisting(path: string): void {
   if (existsSync(path)) throw usage(`${path} already exists: move it, or choose another file name`)
 }
 
-function installMethodOf(text: string): InstallMethod {
-  if (text === 'iso' || text === 'package') return text
-  throw usage(`--with must be iso or package, not '${text}'`)
+const eraseQuestion = {
+  flag: 'erase',
+  question: 'If a disk holds another system, such as Windows: `ask` first, or `always` erase it?',
+  usual: 'ask',
+  isOptional: true,
 }
 
 const encryptionQuestion = 'Encrypt the disks with the `tpm` (needs Secure Boot and a TPM 2.0), or `none`?'
-
-function wantsEncryption(text: string): boolean {
-  if (text === 'tpm' || text === 'none') return text === 'tpm'
-  throw usage(`--encrypt must be tpm or none, not '${text}'`)
-}
 
 /** The SSH keys from the flags or, without any, from a prompt that defaults to the user's own key. */
 async function sshKeysOf(
@@ -152,15 +201,17 @@ async function sshKeysOf(
 ): Promise<readonly string[]> {
   const given = flags.texts('ssh-key')
   const own = ['id_ed25519', 'id_ecdsa', 'id_rsa'].map((name) => join(homedir(), '.ssh', `${name}.pub`))
-  const named = given.length > 0 ? given : [await ask(own.find((file) => existsSync(file)) ?? '')]
-  return named.map((text) => {
-    if (text.includes(' ') || /^\w+:/.test(text)) return text.trim()
-    try {
-      return readFileSync(text.replace(/^~(?=\/)/, homedir()), 'utf8').trim()
-    } catch (error) {
-      throw unreadable(text, error)
-    }
-  })
+  const named = given.length > 0 ? given : [await ask(own.find((file) => existsSync(file)) ?? 'none')]
+  return named
+    .filter((text) => text !== 'none')
+    .map((text) => {
+      if ((text.includes(' ') || /^\w{2,}:/.test(text)) && !existsSync(text)) return text.trim()
+      try {
+        return readFileSync(text.replace(/^~(?=[/\\])/, homedir()), 'utf8').trim()
+      } catch (error) {
+        throw unreadable(text, error)
+      }
+    })
 }
 
 interface Site {
@@ -173,6 +224,8 @@ interface Site {
   readonly sshKeys: readonly string[]
   readonly method: InstallMethod
   readonly isEncrypted: boolean
+  readonly erases: boolean
+  readonly apiAddress: string | undefined
 }
 
 function siteText({
@@ -185,22 +238,33 @@ function siteText({
   sshKeys,
   method,
   isEncrypted,
+  erases,
+  apiAddress,
 }: Site): string {
-  const system = `hostname: "node-{{ trunc 4 .MachineID }}"
-
-# Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.
+  const users = `# Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.
 users:
   - name: admin
     groups: [admin]
     ssh_authorized_keys:
-${sshKeys.map((key) => `      - ${JSON.stringify(key)}\n`).join('')}ssh_pwauth: false   # no password logins over SSH
+${sshKeys.map((key) => `      - ${JSON.stringify(key)}\n`).join('')}`
+  const install = [
+    isEncrypted && '  encrypt: tpm   # docs/guides/secure-boot.md\n',
+    erases && '  wipe: foreign   # ERASES a disk with another system, without asking\n',
+    sshKeys.length === 0 && '  nousers: true   # no SSH login; add `users` for one\n',
+  ]
+  const k3s =
+    (apiAddress === undefined ? '' : `    api_address: ${JSON.stringify(apiAddress)}\n`) +
+    podNetworkText(join)
+  const system = `hostname: "node-{{ trunc 4 .MachineID }}"
+
+${sshKeys.length === 0 ? '' : users}ssh_pwauth: false   # no password logins over SSH
 
 # A machine that boots the ISO installs to an empty disk, unattended.
 install:
   auto: true
   device: auto
   reboot: true
-${isEncrypted ? '  encrypt: tpm   # docs/guides/secure-boot.md\n' : ''}
+${install.filter(Boolean).join('')}
 `
   return `#cloud-config
 # Site "${name}". Use the same file on every machine. Anyone who has it can join, so keep it secret.
@@ -212,15 +276,14 @@ ${method === 'iso' ? system : ''}muster:
   voucher: ${voucher}
   # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}
-${podNetworkText(join)}`
+${k3s && `  k3s:\n${k3s}`}`
 }
 
 /** A larger pod network, unless the default one lets the site double. The overlay's default has room for any site. */
 function podNetworkText(machines: number): string {
   if (2 * machines <= (podCapacity(defaultSpec.k3s) ?? 0)) return ''
   const clusterCidr = podNetworkFor(machines)
-  return `  k3s:
-    # The pod network, with room for ${podCapacity({ ...defaultSpec.k3s, clusterCidr })} nodes. It cannot be changed after bootstrap.
+  return `    # The pod network, with room for ${podCapacity({ ...defaultSpec.k3s, clusterCidr })} nodes. It cannot be changed after bootstrap.
     cluster_cidr: ${clusterCidr}
 `
 }
@@ -238,6 +301,12 @@ async function refuseFaults(
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   const count = diagnostics.filter(({ severity }) => severity === 'error').length
   if (count > 0) throw new MusterError('ERR_CONFIG_INVALID', { count })
+}
+
+export function packageSteps(path: string): string {
+  return `  on each machine, with k3s in /usr/local/bin
+                                   sudo install -D -m 600 ${path} /etc/muster/site.yaml
+                                   sudo apt install ./muster_….deb`
 }
 
 function nextSteps({
@@ -266,9 +335,7 @@ ${build} --secure-boot keys
       ? `${isoSteps}
   boot each machine from the ISO, then check
                                    ${muster} --host admin@ADDRESS status`
-      : `  on each machine, with k3s in /usr/local/bin
-                                   sudo install -D -m 600 ${path} /etc/muster/site.yaml
-                                   sudo apt install ./muster_….deb
+      : `${packageSteps(path)}
   then check                       sudo muster status`
   const relaySteps = `  make the relay's key             ${muster} relay key --config ${path} >> relay.keys
   copy it to the relay, and run    muster relay --keys relay.keys

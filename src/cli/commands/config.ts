@@ -11,7 +11,12 @@ import { formatOf, printResource } from '../render.ts'
 import { startFlags } from '../rollout/flags.ts'
 import { configFlags } from './agent.ts'
 
-const files: Positional = { name: 'FILE', optional: true, rest: true }
+const files: Positional = {
+  name: 'FILE',
+  optional: true,
+  rest: true,
+  inSite: (site, typed) => (typed.isSet('root') ? undefined : site.path('config')),
+}
 
 export const configCommands: readonly Command[] = [
   {
@@ -36,6 +41,7 @@ A node that is less healthy than before rolls back automatically, and halts the 
     flags: {
       site: {
         aliases: ['file'],
+        inSite: (site) => site.path('config'),
         type: 'string',
         value: 'FILE',
         summary: 'the cloud-config that all nodes share (`-` for stdin)',

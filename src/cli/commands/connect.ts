@@ -116,7 +116,10 @@ async function connect(invocation: Invocation): Promise<void> {
 
 function textOf(event: ConnectEvent, isFirst: boolean): string {
   if (event.type === 'waiting') return `waiting for ${event.message}\n`
-  if (event.type === 'kubeconfig') return `  export KUBECONFIG=${event.path}\n`
+  if (event.type === 'kubeconfig')
+    return process.platform === 'win32'
+      ? `  $env:KUBECONFIG = "${event.path}"\n`
+      : `  export KUBECONFIG=${event.path}\n`
   const connected = `connected to ${event.name} (${event.node})\n`
   if (!isFirst) return connected
   return `${connected}Keep this running, and in another terminal:

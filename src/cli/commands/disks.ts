@@ -126,6 +126,7 @@ server is down and etcd would lose quorum.`,
       key: {
         ...keyFlag.key,
         aliases: ['verify-key', 'operator-key'],
+        inSite: (site, typed) => (typed.isSet('site') ? site.path('operatorKey') : undefined),
         summary: 'public key to verify the image with; with --site, the --operator-key',
       },
       ...passphraseFlag,

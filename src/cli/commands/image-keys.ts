@@ -1,3 +1,4 @@
+import { relative, resolve, sep } from 'node:path'
 import { usage } from '../arguments.ts'
 import type { Command, Invocation } from '../command.ts'
 
@@ -8,7 +9,7 @@ export const imageKeysCommand: Command = {
 Microsoft's UEFI CAs stay trusted, because they sign the firmware of graphics, network and storage cards. They are
 taken from a Debian package. With --replaces, machines with the previous keys get the new ones with their next
 upgrade. See docs/guides/secure-boot.md.`,
-  positionals: [{ name: 'DIR' }],
+  positionals: [{ name: 'DIR', inSite: (site) => site.path('secureBoot') }],
   flags: {
     name: { type: 'string', value: 'NAME', default: 'muster', summary: 'name in the certificates' },
     replaces: { type: 'string', value: 'DIR', summary: 'the keys that machines have now' },
@@ -28,7 +29,7 @@ upgrade. See docs/guides/secure-boot.md.`,
   run: createKeys,
 }
 
-async function createKeys({ flags, words, terminal }: Invocation): Promise<void> {
+async function createKeys({ flags, words, terminal, site }: Invocation): Promise<void> {
   const [directory = ''] = words
   const name = flags.text('name') ?? ''
   if (!/^[\w .-]{1,40}$/.test(name)) throw usage('--name may have up to 40 letters, digits, spaces and . _ -')
@@ -46,7 +47,14 @@ async function createKeys({ flags, words, terminal }: Invocation): Promise<void>
       return from === undefined ? fetchMicrosoftCertificates(say) : readMicrosoftCertificates(from)
     },
   })
+  const current = site?.existing('secureBoot')
+  const isOwn =
+    site !== undefined &&
+    (current === undefined ||
+      [directory, flags.text('replaces')].some((path) => path && resolve(path) === current))
+  if (isOwn)
+    await site.changeSettings({ secureBoot: relative(site.directory, directory).replaceAll(sep, '/') })
   if (from === 'none') say("warning: without Microsoft's CAs, a machine with add-in cards may not start")
   say(`Wrote ${directory}. Keep it secret and back it up: anyone who has it can unlock a stolen machine.
-Next: muster image build --secure-boot ${directory}`)
+Next: muster ${isOwn ? 'iso' : `image build --secure-boot ${directory}`}`)
 }

@@ -35,7 +35,7 @@ export const keyCommands: readonly Command[] = [
   {
     path: ['key', 'show'],
     summary: 'Print the public key of an operator key file',
-    positionals: [{ name: 'FILE' }],
+    positionals: [{ name: 'FILE', inSite: (site) => site.path('operatorKey') }],
     flags: outputFlag,
     examples: ['muster key show muster-operator.key'],
     run: async (invocation) => {
@@ -48,7 +48,7 @@ export const keyCommands: readonly Command[] = [
     path: ['key', 'passphrase'],
     summary: 'Set, change or remove the passphrase of an operator key',
     description: `The key stays the same. Copies of the file keep the previous passphrase, or none.`,
-    positionals: [{ name: 'FILE' }],
+    positionals: [{ name: 'FILE', inSite: (site) => site.path('operatorKey') }],
     flags: {
       remove: { type: 'boolean', summary: 'remove the passphrase' },
       ...passphraseFlag,

@@ -41,6 +41,7 @@ export function labHints(
     changeHint(directory, on),
     ...(machine === undefined ? [] : [upgradeHint(directory, machine.version, on)]),
     ['kill and restart an agent', `${lab(`kill ${server}`)}; ${lab(`start ${server}`)}`],
+    ['watch it in a browser', lab('dashboard')],
     ['remove the lab', lab('down')],
   ]
 }

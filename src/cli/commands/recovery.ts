@@ -24,6 +24,7 @@ const commonFlags: Readonly<Record<string, Flag>> = {
 export const recoveryCommands: readonly Command[] = [
   {
     path: ['restore'],
+    removesKeys: true,
     subject: 'agent',
     summary: 'Restore the Kubernetes objects from a backup file, on new machines or in a running cluster',
     description: `On new machines, boot them first: they bootstrap an empty cluster, which the backup then replaces. The file is verified
@@ -93,13 +94,16 @@ thief has read your Secrets: change what is in them.`,
       const { terminal, words } = invocation
       const options = { stolen: words, lost: lostOf(invocation) }
       report(invocation, await call(invocation, (client, wait) => client.rekey({ ...wait, ...options })))
+      if (!invocation.site?.existing('pending'))
+        terminal.stderr.write('Put the new token into the configuration and install media of new machines.\n')
       terminal.stderr.write(
-        'Put the new token into the configuration and install media of new machines.\nChange the passwords and keys in your Secrets: `kubectl get secrets --all-namespaces` lists them.\n',
+        'Change the passwords and keys in your Secrets: `kubectl get secrets --all-namespaces` lists them.\n',
       )
     },
   },
   {
     path: ['heal'],
+    removesKeys: true,
     subject: 'agent',
     summary: 'Reunite a site that runs as two clusters: keep one, and have the nodes of the other join it',
     description: `Name each side by one of its nodes, and run the command on the side that you keep. Kubernetes objects are not merged.
@@ -144,6 +148,6 @@ function report({ terminal }: Invocation, { first, newKeys }: RecoveryResult): v
   )
   if (newKeys)
     terminal.stderr.write(
-      'The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`.\n',
+      'The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`, and --merge if you had merged it.\n',
     )
 }

@@ -81,7 +81,7 @@ async function newToken(invocation: Invocation): Promise<void> {
   const controlPlane = flags.text('control-plane')
   const peers = await peersOf(flags.texts('peer'))
   const relays = await relaysOf(flags)
-  const network = checked(() =>
+  const network = checkedToken(() =>
     newNetwork({
       name: flags.text('name') ?? '',
       peers,
@@ -128,10 +128,10 @@ async function checkAddresses(addresses: string, { stderr }: Invocation['termina
 }
 
 async function inspect(invocation: Invocation): Promise<void> {
-  const { words, flags, terminal } = invocation
+  const { flags, terminal } = invocation
   const { inspectToken } = await import('../../client/operator.ts')
   const file = flags.text('file')
-  const summary = inspectToken(await tokenText(words[0], file, terminal.stdin))
+  const summary = inspectToken(await tokenText(invocation))
   if (file !== undefined) reportExposure(terminal, file, 'use the token in it')
   const resource = { apiVersion, kind: 'Token', ...summary } as const
   await printResource(terminal, formatOf(invocation), resource, () => {
@@ -152,13 +152,14 @@ async function inspect(invocation: Invocation): Promise<void> {
   })
 }
 
-async function tokenText(
-  word: string | undefined,
-  file: string | undefined,
-  stdin: Invocation['terminal']['stdin'],
-): Promise<string> {
+async function tokenText({ words: [word], flags, terminal: { stdin }, site }: Invocation): Promise<string> {
+  const file = flags.text('file')
   if (word !== undefined && file !== undefined) throw usage('give a TOKEN or --file, not both')
   if (word !== undefined && word !== '-') return word
+  if (site !== undefined && (word ?? file) === undefined) {
+    const piped = stdin.isTTY === true ? '' : textOfBytes('stdin', await readGivenBytes('-', stdin))
+    return piped || (await import('../../client/folder/tokens.ts')).usableConfig(site).token
+  }
   if (file === undefined && stdin.isTTY === true)
     throw usage('`muster token inspect` needs a TOKEN, --file, or a token on stdin')
   return textOfBytes(file ?? 'stdin', await readGivenBytes(file ?? '-', stdin))
@@ -182,7 +183,7 @@ export async function peersOf(texts: readonly string[]): Promise<string[]> {
 }
 
 /** Turns the error about a value that a token cannot hold into ERR_USAGE. */
-function checked<T>(make: () => T): T {
+export function checkedToken<T>(make: () => T): T {
   try {
     return make()
   } catch (error) {

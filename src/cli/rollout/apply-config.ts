@@ -1,3 +1,5 @@
+import { saveApplied } from '../../client/folder/config.ts'
+import { layout } from '../../client/folder/site-folder.ts'
 import type { SpecChange } from '../../client/spec-changes.ts'
 import type { ConfigPreview } from '../../client/types.ts'
 import type { SiteChange } from '../../config/index.ts'
@@ -12,7 +14,7 @@ import { rolloutOptionsOf, RolloutView } from './follow.ts'
 
 /** `muster config apply`. */
 export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
-  const { flags, terminal } = invocation
+  const { flags, terminal, site } = invocation
   const view = new RolloutView(invocation, 'configuration')
   const options = rolloutOptionsOf(invocation, (event) => {
     if (event.type === 'config-preview') terminal.stderr.write(settingsText(event.preview.settings))
@@ -22,6 +24,14 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
   const client = await clientOf(invocation)
+  if (site !== undefined && !flags.isSet('dry-run')) {
+    // The folder takes only what the cluster would, and takes it first, in case the command is interrupted.
+    await client.previewConfig(text, { ...options, onEvent: () => undefined })
+    if (await saveApplied(site, text))
+      terminal.stderr.write(
+        `Copied to ${site.path('config')}. Its previous text is in ${layout.configReplaced}.\n`,
+      )
+  }
   if (!flags.isSet('dry-run')) return view.finish(client.applyConfig(text, options))
   const preview = await client.previewConfig(text, options)
   await printResource(terminal, formatOf(invocation), preview, (table) => previewText(preview, table))

@@ -1,11 +1,12 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, mkdirSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, ListenOptions, Socket } from 'node:net'
 import { tunnelTargets } from '../../core/model/connect.ts'
 import { errorText, MusterError, unreadable, usage } from '../../errors/index.ts'
 import { splice } from '../../system/splice.ts'
-import { readLine, socketIn } from './local-socket.ts'
+import { addressIn, readLine, socketIn } from './local-socket.ts'
 import type { RemoteSite } from './remote-site.ts'
 
 /** Listens on the socket in a directory that only this user can enter. Throws ERR_PORT_IN_USE. */
@@ -16,17 +17,20 @@ export async function listenForCommands(directory: string, site: RemoteSite): Pr
     throw unreadable(directory, error)
   }
   const { uid, mode } = statSync(directory)
-  if (uid !== process.getuid?.() || (mode & 0o077) !== 0)
+  // By default, Windows lets only its creator and administrators write to a pipe.
+  const pipe = process.platform === 'win32' ? `\\\\.\\pipe\\muster-${randomUUID()}` : undefined
+  if (pipe === undefined && (uid !== process.getuid?.() || (mode & 0o077) !== 0))
     throw usage(`${directory} must belong to you and have mode 0700: it gives access to the cluster`)
   const path = socketIn(directory)
-  const probe = connect(path)
+  const probe = connect(addressIn(directory))
   const isTaken = await once(probe, 'connect').then(
     () => true,
     () => false,
   )
   probe.destroy()
-  if (!isTaken) rmSync(path, { force: true })
-  const listener = await listen({ path }, async (socket) => {
+  if (isTaken) throw new MusterError('ERR_PORT_IN_USE', { address: path })
+  rmSync(path, { force: true })
+  const listener = await listen({ path: pipe ?? path }, async (socket) => {
     const [name, node = ''] = (await readLine(socket)).split(' ')
     const target = tunnelTargets.find((each) => each === name)
     try {
@@ -44,8 +48,15 @@ export async function listenForCommands(directory: string, site: RemoteSite): Pr
         .resume()
     }
   })
-  chmodSync(path, 0o600)
-  return listener
+  const cleanup = new DisposableStack()
+  cleanup.use(listener)
+  if (pipe === undefined) chmodSync(path, 0o600)
+  else
+    writeFileSync(
+      cleanup.adopt(path, () => rmSync(path, { force: true })),
+      pipe,
+    )
+  return cleanup
 }
 
 /** Listens on a loopback port that leads to the Kubernetes API. Throws ERR_PORT_IN_USE. */

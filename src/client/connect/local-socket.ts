@@ -1,7 +1,7 @@
 // How other commands use a running `muster connect`: on its unix socket they send a line `TARGET NODE`, and get an empty
 // line or an error. The bytes of the target follow.
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -26,6 +26,12 @@ export function socketIn(directory: string): string {
   return join(directory, 'socket')
 }
 
+/** Where to connect. Node for Windows has only named pipes, so there the socket is a file with the name of one. */
+export function addressIn(directory: string): string {
+  const path = socketIn(directory)
+  return process.platform === 'win32' && existsSync(path) ? readFileSync(path, 'utf8') : path
+}
+
 /** The directory of the `muster connect` through which a host is reached; undefined if it is reached directly. */
 export function connectDirectoryFor(host: string): string | undefined {
   const directory = connectDirectory(process.env)
@@ -35,7 +41,9 @@ export function connectDirectoryFor(host: string): string | undefined {
 /** The `ProxyCommand` for ssh. */
 export function proxyCommand(directory: string): string {
   const words = [...thisProgram(), 'connect', 'stdio', directory]
-  return `${words.map((word) => shellWord(word).replaceAll('%', '%%')).join(' ')} %h`
+  // On Windows, ssh starts the command without a shell.
+  const quoted = process.platform === 'win32' ? (word: string) => `"${word}"` : shellWord
+  return `${words.map((word) => quoted(word).replaceAll('%', '%%')).join(' ')} %h`
 }
 
 /** The agent's API of a node. */
@@ -50,7 +58,7 @@ export async function openThrough(
   host: string,
   signal?: AbortSignal,
 ): Promise<Duplex> {
-  const socket = connect({ path: socketIn(directory), allowHalfOpen: true })
+  const socket = connect({ path: addressIn(directory), allowHalfOpen: true })
   const abort = (): void => void socket.destroy(new Error('aborted'))
   signal?.addEventListener('abort', abort)
   try {

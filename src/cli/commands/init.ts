@@ -1,0 +1,144 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { basename, join, relative, resolve } from 'node:path'
+import type { GivenKeys } from '../../client/folder/adopt.ts'
+import type { NewFolder } from '../../client/folder/create.ts'
+import { layout, SiteFolder } from '../../client/folder/site-folder.ts'
+import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
+import { usage } from '../arguments.ts'
+import type { Command, Invocation } from '../command.ts'
+import { isK3sVersion, k3sVersion } from '../k3s-release.ts'
+import { askerOf } from '../questions.ts'
+import { newSiteFlags, packageSteps, askForSite } from './config-init.ts'
+import { writeNewKey } from './key.ts'
+
+export const initCommand: Command = {
+  path: ['init'],
+  summary: 'Create a folder that holds a site: its configuration, token and keys',
+  description: `Prompts for anything not given as a flag; a script needs --machines and --ssh-key. DIR must be new or empty. In it,
+commands need no --host, --operator-key or --config; elsewhere, $MUSTER_SITE names it. With --config, it adopts an
+existing site, and copies its files. See docs/guides/site-folder.md.`,
+  positionals: [{ name: 'DIR', optional: true }],
+  flags: {
+    name: { type: 'string', value: 'NAME', summary: 'display name of the site (default: that of DIR)' },
+    ...newSiteFlags,
+    k3s: {
+      type: 'string',
+      value: 'VERSION',
+      summary: `k3s for the ISO: a version, a path, or none (in a script, ${k3sVersion})`,
+    },
+    base: { type: 'string', value: 'SOURCE', summary: 'base image that the ISO is made from' },
+    config: {
+      type: 'string',
+      value: 'FILE',
+      summary: 'adopt the site with this configuration (`-` for stdin)',
+    },
+    key: {
+      aliases: ['operator-key'],
+      type: 'string',
+      value: 'FILE',
+      summary: 'the key to adopt; for a new site, a file to keep it in instead of DIR',
+    },
+    'signing-key': { type: 'string', value: 'FILE', summary: 'an existing key that signs images' },
+    'secure-boot': { type: 'string', value: 'DIR', summary: 'existing keys for Secure Boot' },
+  },
+  examples: [
+    'muster init shop',
+    'muster init shop --machines 3 --ssh-key github:NAME --erase always',
+    'muster init shop --config site.yaml --operator-key muster-operator.key --signing-key .cache/image/signing.key',
+  ],
+  run: init,
+}
+
+type Draft = NewFolder & { readonly nextSteps: string }
+
+async function init(invocation: Invocation): Promise<void> {
+  const { words, flags, terminal, signal } = invocation
+  const { createFolder, requireEmpty } = await import('../../client/folder/create.ts')
+  const site = new SiteFolder(words[0] ?? '.')
+  await requireEmpty(site)
+  const keys = { imageKey: flags.text('signing-key'), secureBoot: flags.text('secure-boot') }
+  const base = flags.text('base')
+  const source = base === undefined || /^(https?|oci):/.test(base) ? base : existingPath('base', base)
+  const draft = await (flags.isSet('config') ? adopt : create)(invocation, site, keys)
+  await createFolder(
+    site,
+    { ...draft, settings: { ...draft.settings, ...(source && { base: source }) } },
+    signal,
+  )
+  terminal.stderr.write(`Created ${site.directory}. Back it up: its keys cannot be recreated.
+
+Next, in that folder:
+${draft.nextSteps}
+`)
+}
+
+async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Promise<Draft> {
+  const { copyKeys } = await import('../../client/folder/adopt.ts')
+  const name = typed.flags.text('name') ?? basename(site.directory)
+  const flags = typed.flags.with('name', name).with('with', typed.flags.text('with') ?? 'iso')
+  const invocation = { ...typed, flags }
+  using asker = askerOf(invocation)
+  const { text, operatorKey, method, isEncrypted } = await askForSite(invocation, asker, layout.config)
+  const question = 'Which k3s goes on the ISO: a version, a path, or `none`?'
+  // A base image brings its own.
+  const hasK3s = flags.isSet('k3s') || (method === 'iso' && !flags.isSet('base'))
+  const k3s = hasK3s && k3sOf(await asker.ask({ flag: 'k3s', question, usual: k3sVersion, isOptional: true }))
+  const keyPath = resolve(flags.text('key') ?? join(site.directory, layout.operatorKey))
+  const inFolder = relative(site.directory, keyPath)
+  const steps = [
+    flags.isSet('relay') && "  muster relay key           prints the line for the relay's --keys file",
+    isEncrypted &&
+      !keys.secureBoot &&
+      '  muster image keys          makes the Secure Boot keys (docs/guides/secure-boot.md)',
+    method === 'iso'
+      ? '  muster iso                 write the ISO to a stick, and boot the machines'
+      : packageSteps(layout.config),
+    '  muster kubeconfig --wait   finds the machines, and sets up kubectl',
+  ]
+  return {
+    settings: {
+      name,
+      ...(k3s && { k3s }),
+      ...(flags.isSet('key') && { operatorKey: inFolder.startsWith('..') ? keyPath : inFolder }),
+    },
+    config: text,
+    nextSteps: steps.filter(Boolean).join('\n'),
+    writeKeys: async () => {
+      await copyKeys(site, keys)
+      if (keys.imageKey === undefined) {
+        const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
+        await writeFile(join(site.directory, layout.imageKey), pem, { mode: 0o600, flag: 'wx', flush: true })
+      }
+      await writeNewKey(invocation, keyPath, operatorKey)
+    },
+  }
+}
+
+async function adopt({ flags, terminal }: Invocation, site: SiteFolder, keys: GivenKeys): Promise<Draft> {
+  const { adopted } = await import('../../client/folder/adopt.ts')
+  const stray = ['name', ...Object.keys(newSiteFlags)].find((name) => flags.isSet(name))
+  if (stray !== undefined) throw usage(`--${stray} is for a new site, and has no effect with --config`)
+  const path = flags.text('config') ?? ''
+  const config = textOfBytes(path, await readGivenBytes(path, terminal.stdin))
+  const warn = (message: string): void => void terminal.stderr.write(`warning: ${message}\n`)
+  const folder = await adopted(site, config, { ...keys, operatorKey: flags.text('key') }, warn)
+  const k3s = flags.text('k3s')
+  return {
+    ...folder,
+    settings: { ...folder.settings, ...(k3s && { k3s: k3sOf(k3s) }) },
+    nextSteps: '  muster get nodes',
+  }
+}
+
+function k3sOf(answer: string): string {
+  if (answer === 'none' || answer === 'contract' || isK3sVersion(answer)) return answer
+  if (/^v?\d+\.\d/.test(answer)) throw usage(`--k3s: write a version as ${k3sVersion}, not '${answer}'`)
+  return existingPath('k3s', answer)
+}
+
+function existingPath(flag: string, path: string): string {
+  if (!existsSync(path)) throw usage(`--${flag}: ${path} does not exist`)
+  return resolve(path)
+}

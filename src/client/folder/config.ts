@@ -1,0 +1,65 @@
+import { parseDocument } from 'yaml'
+import { tokenPrimitives } from '../../components/keys.ts'
+import { orElse } from '../../core/model/or-else.ts'
+import { parseVoucher, type SecretVoucher } from '../../core/token/voucher.ts'
+import { networkOf, withLaterToken, withValue } from '../../os/site-config/later-token.ts'
+import { readSavedText } from '../../system/saved-text.ts'
+import type { SiteFolder } from './site-folder.ts'
+import { type FolderConfig, parseFolderConfig, usableConfig } from './tokens.ts'
+
+export function isTokenOf(site: SiteFolder, token: string): boolean {
+  return networkOf(token) === networkOf(usableConfig(site).token)
+}
+
+export function voucherIn({ voucher }: FolderConfig): SecretVoucher | undefined {
+  const parsed = parseVoucher(voucher, tokenPrimitives)
+  return typeof parsed === 'string' ? undefined : parsed
+}
+
+/** Replaces the token or the voucher. The owner's comments and edits stay, even unfinished ones. */
+export async function saveSecrets(
+  site: SiteFolder,
+  { token, voucher }: { readonly token?: string | undefined; readonly voucher?: string | undefined },
+): Promise<void> {
+  const before = usableConfig(site)
+  const changed = (text: string): string =>
+    withVoucher(token === undefined ? text : withValue(text, before.token, token), before.voucher, voucher)
+  const own = ownText(site)
+  if (own !== '' && changed(own) !== own) await site.write('config', changed(own))
+  await site.write('configCopy', changed(before.text))
+}
+
+/** Makes a file that is rolled out the folder's own, with the folder's token and the newer voucher. Returns whether that changed it. */
+export async function saveApplied(site: SiteFolder, text: string): Promise<boolean> {
+  const [before, given] = [usableConfig(site), parseFolderConfig('', text)]
+  if (given === undefined || !isTokenOf(site, given.token)) return false
+  const isOlder = (voucherIn(given)?.serial ?? Infinity) < (voucherIn(before)?.serial ?? 0)
+  const next = withVoucher(
+    withLaterToken(text, before.token),
+    given.voucher,
+    isOlder ? before.voucher : undefined,
+  )
+  const own = ownText(site)
+  if (next !== own) {
+    await site.write('configReplaced', own)
+    await site.write('config', next)
+  }
+  await site.write('configCopy', next)
+  return next !== own
+}
+
+function ownText(site: SiteFolder): string {
+  return orElse(() => readSavedText(site.path('config')), '')
+}
+
+function withVoucher(text: string, before: string, voucher = before): string {
+  if (voucher === before) return text
+  // The comment that `init` writes has the terms of the first voucher.
+  if (before !== '')
+    return withValue(text, before, voucher).replace(/^ *# Lets \d+ machines join until .*\n/m, '')
+  return orElse(() => {
+    const document = parseDocument(text)
+    document.setIn(['muster', 'voucher'], voucher)
+    return document.toString({ lineWidth: 0 })
+  }, text)
+}

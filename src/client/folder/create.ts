@@ -1,0 +1,99 @@
+import { mkdir, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { describeErrno } from '../../errors/errno.ts'
+import { MusterError } from '../../errors/index.ts'
+import { isCode, syncPath } from '../../system/files.ts'
+import { jsonText, layout, type SiteFolder, type SiteSettings } from './site-folder.ts'
+
+const ignored = `# These hold keys or the token.
+/secrets/
+/site.yaml*
+*.key
+*.token
+*.iso*
+*.img*
+*kubeconfig
+# These can be made again.
+/out/
+/nodes.json
+.muster-*
+`
+
+function noteOf({ name }: SiteSettings): string {
+  return `# ${name}
+
+This folder is a muster site. In it, every \`muster\` command knows the configuration, the keys and the nodes.
+
+**Back up \`secrets/\` and \`site.yaml\`, encrypted and away from this computer**, and again after you change the token or
+a key. Git ignores both, so a clone is no backup, and \`git clean -x\` deletes them.
+
+| File | What it is | Without it |
+|---|---|---|
+| \`${layout.operatorKey}\` | Signs changes, and opens backups. Never copy it to a node | The cluster cannot be changed or restored |
+| \`${layout.imageKey}\` | Signs images | The machines accept no rollout of an image |
+| \`${layout.secureBoot}/\` | The Secure Boot keys, if you use any | The machines boot no new image |
+| \`${layout.config}\` | Every machine's configuration, with the token. Edit it, then run \`muster config apply\` | Copy \`${layout.configCopy}\` |
+| \`${layout.settings}\` | The k3s of new images, and the paths of keys that are elsewhere | This is an ordinary folder |
+
+An ISO contains the token too: anyone who has it can add machines.
+`
+}
+
+/** Throws ERR_SITE_EXISTS unless the directory is missing or empty. */
+export async function requireEmpty({ directory }: SiteFolder): Promise<void> {
+  const names = await readdir(directory).catch((error: unknown) => {
+    if (isCode(error, 'ENOENT')) return []
+    throw new MusterError('ERR_SITE_FOLDER', { path: directory, detail: describeErrno(error) })
+  })
+  if (names.some((name) => !['.git', '.DS_Store', 'lost+found'].includes(name)))
+    throw new MusterError('ERR_SITE_EXISTS', { path: directory })
+}
+
+export interface NewFolder {
+  readonly settings: SiteSettings
+  readonly config: string
+  /** Writes the keys into `secrets/`, which exists by then. */
+  readonly writeKeys: () => Promise<void>
+}
+
+/** After a failure or an abort, nothing of the folder remains. Throws ERR_SITE_EXISTS, ERR_SITE_FOLDER. */
+export async function createFolder(
+  site: SiteFolder,
+  { settings, config, writeKeys }: NewFolder,
+  signal: AbortSignal,
+): Promise<void> {
+  const { directory } = site
+  const secrets = dirname(site.path('configCopy'))
+  await requireEmpty(site)
+  await using undo = new AsyncDisposableStack()
+  try {
+    if ((await mkdir(directory, { recursive: true, mode: 0o700 })) !== undefined)
+      undo.defer(() => rmdir(directory).catch(() => undefined))
+    // Of two commands that run at the same time, this fails for one.
+    await mkdir(secrets, { mode: 0o700 })
+    undo.defer(() => rm(secrets, { recursive: true }))
+    const write = async (name: string, text: string): Promise<void> => {
+      signal.throwIfAborted()
+      const path = undo.adopt(join(directory, name), (each) => rm(each, { force: true }))
+      await writeFile(path, text, { mode: 0o600, flush: true })
+    }
+    await write('.gitignore', ignored)
+    await writeKeys()
+    await write('README.md', noteOf(settings))
+    await write(layout.config, config)
+    await write(layout.configCopy, config)
+    await syncPath(secrets)
+    await write(layout.settings, jsonText(settings))
+    await syncPath(directory)
+    undo.move()
+  } catch (error) {
+    signal.throwIfAborted()
+    if (error instanceof MusterError) throw error
+    if (isCode(error, 'EEXIST')) throw new MusterError('ERR_SITE_EXISTS', { path: directory })
+    throw new MusterError(
+      'ERR_SITE_FOLDER',
+      { path: directory, detail: describeErrno(error) },
+      { cause: error },
+    )
+  }
+}
