@@ -3,8 +3,9 @@ import type { StatusResource } from '../api/resources.ts'
 import type { MusterClient } from '../client/client.ts'
 import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
 import { type FlagValues, type Invocation, subjectOf } from './command.ts'
-import { confirmSigning, operatorKeyPath, passphraseOf } from './operator-key.ts'
+import { confirmSigning, operatorKeyPath } from './operator-key.ts'
 import { reportExposure } from './report-exposure.ts'
+import { closeSiteSocket, sharedPassphraseOf, siteSocketOf } from './site-access.ts'
 
 /** The agent's default socket, below `--root`. */
 const defaultSocket = '/run/muster/agent.sock'
@@ -31,9 +32,10 @@ export function remoteSocketOf(flags: FlagValues): string | undefined {
 /** One client per command, so that it logs in and asks for the passphrase only once. */
 const clients = new WeakMap<Invocation, MusterClient>()
 
-/** The client for the agent of this machine, or of the one that `--host` names. */
+/** The client for the agent of this machine, of the site folder, or of the machine that `--host` names. */
 export async function clientOf(invocation: Invocation): Promise<MusterClient> {
   const { MusterClient } = await import('../client/client.ts')
+  const remote = await siteSocketOf(invocation)
   const known = clients.get(invocation)
   if (known !== undefined) return known
   const { command, host, flags, terminal } = invocation
@@ -42,10 +44,11 @@ export async function clientOf(invocation: Invocation): Promise<MusterClient> {
   if (key !== undefined) reportExposure(terminal, key, 'sign requests with it')
   const client = new MusterClient({
     host,
+    remote,
     socket: host === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
     key: () => operatorKeyPath(invocation),
-    passphrase: (path) => passphraseOf(invocation, path),
-    confirm: (review) => confirmSigning(invocation, review),
+    passphrase: (path) => sharedPassphraseOf(invocation, path),
+    confirm: (review) => confirmSigning(remote ? { ...invocation, host: remote.path } : invocation, review),
     onSshOutput: (text) => void terminal.stderr.write(text),
   })
   clients.set(invocation, client)
@@ -54,6 +57,7 @@ export async function clientOf(invocation: Invocation): Promise<MusterClient> {
 
 export async function closeClientOf(invocation: Invocation): Promise<void> {
   await clients.get(invocation)?.close()
+  await closeSiteSocket(invocation)
 }
 
 /** The options of a call: the command's signal, and a listener that prints each event that has a message. */

@@ -21,6 +21,7 @@ import { labImageCommands } from './commands/lab-images.ts'
 import { labCommands } from './commands/lab.ts'
 import { netbootCommands } from './commands/netboot.ts'
 import { netcheckCommand } from './commands/netcheck.ts'
+import { newMachineCommands } from './commands/new-machines.ts'
 import { nodeCommands } from './commands/nodes.ts'
 import { observingCommands } from './commands/observing.ts'
 import { recoveryCommands } from './commands/recovery.ts'
@@ -83,6 +84,7 @@ export const sections: readonly Section[] = [
     ...tokenCommands,
     ...keyCommands,
     ...imageCommands,
+    ...newMachineCommands,
     ...netbootCommands,
     ...relayCommands,
   ),

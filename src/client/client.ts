@@ -81,13 +81,14 @@ export class MusterClient {
   /** Connects on the first call. Throws ERR_USAGE for an invalid `host`. */
   constructor(options: ClientOptions = {}) {
     const { host, socket, onSshOutput = () => undefined } = options
-    const destination = host === undefined ? undefined : readDestination(host)
+    const destination = host === undefined || options.remote ? undefined : readDestination(host)
     this.#options = options
     const through = destination?.through
     this.#remote =
       destination && !through ? new RemoteAgent(destination, socket ?? '', onSshOutput) : undefined
     this.#connection = {
       socket:
+        options.remote ??
         (through && agentThrough(through.directory, through.host)) ??
         this.#remote ??
         socket ??

@@ -1,3 +1,4 @@
+import type { Duplex } from 'node:stream'
 import type { RolloutItem, RolloutResource, Resource, StatusResource } from '../api/resources.ts'
 import type { SiteChange } from '../config/index.ts'
 import type { Condition } from '../core/model/condition.ts'
@@ -14,6 +15,8 @@ export interface ClientOptions {
   readonly socket?: string | undefined
   /** `[USER@]HOST[:PORT]` of a remote node. The client uses the system's `ssh`; keys and files stay on this computer. */
   readonly host?: string | undefined
+  /** A transport of your own, instead of `socket` and `host`. `path` names it in errors. */
+  readonly remote?: { readonly path: string; connect(signal?: AbortSignal): Promise<Duplex> } | undefined
   /** Path of the operator key, or a function that returns it when it is first needed. */
   readonly key?: string | (() => string) | undefined
   /** The key's passphrase, or a function that is called at most once, and only if the key has one. */

@@ -85,6 +85,7 @@ function isUnreachable(error: unknown): error is MusterError {
   if (!(error instanceof MusterError)) return false
   return (
     error.code === 'ERR_AGENT_UNREACHABLE' ||
+    error.code === 'ERR_SITE_NOT_FOUND' ||
     (error.code === 'ERR_SSH' && passingSshFailure.test(error.message))
   )
 }

@@ -8,13 +8,14 @@ import type { RelayAddress } from '../core/model/relay.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { relayKeyOf } from '../core/token/relay-key.ts'
 import type { NetworkToken } from '../core/token/token.ts'
+import { eraseClaim } from '../core/model/installer.ts'
 import type { Environment } from '../system/proxy.ts'
 import { linkKeys } from './link-keys.ts'
 import { subnetworkSecret } from './subnetwork.ts'
 
 export { KeyRefused, TokenRefused } from '../adapters/libp2p/operator-client.ts'
 export type { OperatorClient, OperatorSession } from '../adapters/libp2p/operator-client.ts'
-export { isStreamFault } from '../adapters/libp2p/stream-fault.ts'
+export { ignoreStreamFaults } from '../adapters/libp2p/stream-fault.ts'
 
 export interface ConnectInit {
   readonly token: NetworkToken
@@ -47,5 +48,7 @@ export function openOperatorClient({
     environment,
     prove: (challenge) =>
       signRequest(key.privateKeyText, connectClaim(keys.networkId, challenge), 'muster/connect/1'),
+    signErase: (machine, disk) =>
+      signRequest(key.privateKeyText, eraseClaim(keys.networkId, machine, disk), 'muster/erase/1'),
   })
 }

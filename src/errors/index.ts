@@ -200,6 +200,21 @@ const catalogue = {
     hint: '`muster connect` needs the current token, and a relay or a reachable node. On a node, `muster netcheck` shows both.',
     exitCode: 1,
   },
+  ERR_SITE_NOT_FOUND: {
+    message: 'Cannot find {path}: {detail}.',
+    hint: "Connect this computer to the machines' network. A VPN, a firewall or macOS' Local Network setting can block the search. From another network, the site needs a relay or `muster.peers` (docs/guides/networks.md). `muster get machines` also lists machines that are still installing, and `--host admin@ADDRESS` uses SSH instead.",
+    exitCode: 3,
+  },
+  ERR_SITE_TOKEN: {
+    message: 'The token in {path} was rotated.',
+    hint: 'Replace it with the current one, which `muster --host admin@ADDRESS token show` prints.',
+    exitCode: 1,
+  },
+  ERR_ERASE: {
+    message: 'Erasing the disk of {name} was not confirmed: {detail}.',
+    hint: '`muster get machines` shows which machines are waiting. You can also confirm at the keyboard of the machine.',
+    exitCode: 1,
+  },
   ERR_SSH: {
     message: 'Cannot reach {host} over ssh: {detail}.',
     hint: '`--host` uses your local `ssh` and its configuration. Check that plain `ssh` can log in to that machine.',
@@ -536,7 +551,7 @@ const catalogue = {
   },
   ERR_DISK_NONE: {
     message: 'No disk was selected: {detail}.',
-    hint: "The table above shows why each disk was skipped. Select one with `install.device`, or allow overwriting other systems' data with `install.wipe: foreign` (`--wipe`). Nothing was written.",
+    hint: "`muster install --dry-run` shows why each disk was skipped. Select one with `install.device`, or allow overwriting other systems' data with `install.wipe: foreign` (`--wipe`). Nothing was written.",
     exitCode: 1,
   },
   ERR_DATA_DISK: {

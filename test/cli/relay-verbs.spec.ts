@@ -1,4 +1,4 @@
-// Proves that a relay gets a key and never a token, and that `relay` and `connect` explain what they lack.
+// Proves that a relay gets a key and never a token, and explains what it lacks.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,9 +37,4 @@ it.each([
   const { code, stderr } = await muster(['relay', '--keys', file('keys', text)])
   expect([code, stderr]).toEqual([4, expect.stringContaining(detail)])
   expect(stderr).not.toContain(token)
-})
-
-it('connect says that it has no address to try', async () => {
-  const { code, stderr } = await muster(['connect', '--token-file', file('token', token), '--key', 'a.key'])
-  expect([code, stderr]).toEqual([2, expect.stringContaining('pass --relay')])
 })

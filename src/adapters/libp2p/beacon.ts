@@ -5,6 +5,7 @@ import type { RemoteInfo, Socket } from 'node:dgram'
 import type { NodeId } from '../../core/model/ids.ts'
 import { isNodeId } from '../../core/model/ids.ts'
 import { membersMax } from '../../core/model/limits.ts'
+import { TokenBuckets } from '../../core/model/token-bucket.ts'
 import type { LinkScan } from './interfaces.ts'
 import { beaconPort } from './settings.ts'
 
@@ -16,17 +17,22 @@ import { beaconPort } from './settings.ts'
 // The key is derived from the token, and the sender's address is authenticated as associated data. So outsiders can
 // neither read nor forge a packet, nor replay one from their own address to be dialled instead. A replayed packet is
 // recognised by its counter. One from an earlier session causes a dial, but nothing more.
+//
+// An operator's computer searches with the same packet under other associated data, and gets one of the same size back.
 
 /** Administratively scoped (RFC 2365); the last two octets are "MS". */
-const group4 = '239.255.77.83'
+export const group4 = '239.255.77.83'
 /** Transient, link-local scope (RFC 4291 2.7). */
-const group6 = 'ff12::4d53'
+export const group6 = 'ff12::4d53'
 
 const packetVersion = 1
 const nonceBytes = 12
 const tagBytes = 16
 const headBytes = 16
 const packetBytesMax = 256
+
+/** Replies to the searches from one address, which asks once a second. */
+const [repliesPerSecond, repliesBurst] = [10, 20]
 
 /** The content of one packet. */
 export interface BeaconCall {
@@ -37,8 +43,18 @@ export interface BeaconCall {
 }
 
 /** The beacon's own key. */
-function beaconKey(admissionKey: Uint8Array): KeyObject {
+export function beaconKey(admissionKey: Uint8Array): KeyObject {
   return createSecretKey(createHmac('sha256', admissionKey).update('muster beacon 1').digest())
+}
+
+/** The associated data of a search. */
+export function searchFrom(address: string): string {
+  return `search ${address}`
+}
+
+/** The associated data of the reply to a search. */
+export function replyTo(session: string): string {
+  return `reply ${session}`
 }
 
 /** @param from the sender's IP address, without a zone */
@@ -103,6 +119,7 @@ export class Beacon {
   #keys: readonly KeyObject[] = []
   readonly #links = new Map<string, JoinedLink>()
   readonly #lastSeen = new Map<NodeId, { readonly session: string; readonly counter: number }>()
+  readonly #replies = new TokenBuckets(repliesPerSecond, repliesBurst)
   #timer: NodeJS.Timeout | undefined
   #counter = 0
   #intervalMs = 1_000
@@ -157,7 +174,7 @@ export class Beacon {
       this.#init.onError(link.device, error)
       if (this.#links.get(key) === joined) this.#leave(key)
     })
-    socket.on('message', (packet, from) => this.#onPacket(packet, from))
+    socket.on('message', (packet, from) => this.#onPacket(socket, packet, from))
     socket.bind(beaconPort, () => {
       try {
         // IPv6 groups are joined by device, IPv4 groups by the address of one.
@@ -202,15 +219,28 @@ export class Beacon {
     joined.socket.send(packet, beaconPort, joined.family === 4 ? group4 : group6, () => undefined)
   }
 
-  #onPacket(packet: Uint8Array, from: RemoteInfo): void {
+  #onPacket(socket: Socket, packet: Uint8Array, from: RemoteInfo): void {
     const { call, isPrevious } = this.#open(packet, from.address.split('%')[0] ?? '')
-    if (call === undefined || call.peer === this.#init.self) return
+    if (call === undefined) return this.#answerSearch(socket, packet, from)
+    if (call.peer === this.#init.self) return
     const last = this.#lastSeen.get(call.peer)
     // The same peer is heard on several links with different counters, so only a much older packet is a replay.
     if (last?.session === call.session && call.counter + 64 < last.counter) return
     if (last === undefined && this.#lastSeen.size >= membersMax) return
     this.#lastSeen.set(call.peer, call)
     this.#init.onFound(call, dialAddress(from, call.port), isPrevious)
+  }
+
+  /** Also under a previous secret, so that the operator learns that the token was rotated. */
+  #answerSearch(socket: Socket, packet: Uint8Array, from: RemoteInfo): void {
+    const { self: peer, port, session } = this.#init
+    for (const key of this.#keys) {
+      const search = openCall(key, packet, searchFrom(from.address.split('%')[0] ?? ''))
+      if (search === undefined || from.port === 0 || !this.#replies.take(from.address, 1, performance.now()))
+        continue
+      const reply = sealCall(key, { peer, port, session, counter: 0 }, replyTo(search.session))
+      socket.send(reply, from.port, from.address, () => undefined)
+    }
   }
 
   #open(packet: Uint8Array, from: string): { readonly call?: BeaconCall; readonly isPrevious: boolean } {

@@ -12,6 +12,7 @@ import type { RelayAddress } from '../../core/model/relay.ts'
 import { relayName, relaysMax } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import type { PeerAddress, RelayStatus } from '../../core/ports.ts'
+import type { InstallerStatus } from '../../core/model/installer.ts'
 import type { Environment } from '../../system/proxy.ts'
 import type { BareHost } from './bare-host.ts'
 import { startBareHost } from './bare-host.ts'
@@ -19,6 +20,8 @@ import { dialCircuit } from './circuits.ts'
 import { reasonOf } from './dial-peer.ts'
 import { connectionOf, duplexOf } from './duplex.ts'
 import { endpointName, isCircuit, portOf, relayOf, resolveEndpoint } from './endpoints.ts'
+import { askInstaller, installerKeys } from './installer-protocol.ts'
+import { LanSearch } from './lan-search.ts'
 import type { SessionVerdict } from './operator-protocol.ts'
 import { sessionProtocol, shortFrames, tunnelProtocol, tunnelsMax } from './operator-protocol.ts'
 import type { Hint } from './public-dht-record.ts'
@@ -51,6 +54,7 @@ export interface OperatorClientInit {
   readonly dhtBootstrap?: readonly string[] | undefined
   readonly environment: Environment
   readonly prove: (challenge: ConnectChallenge) => ConnectProof
+  readonly signErase: (machine: NodeId, disk: string) => ConnectProof
 }
 
 /** The operator's side of `muster connect`. It has an identity for this run only, and listens nowhere. */
@@ -65,6 +69,10 @@ export class OperatorClient {
   readonly #identitySeed: Uint8Array
   readonly #relays: RelayClient[] = []
   readonly #dht: PublicDht | undefined
+  readonly #lan: LanSearch
+  readonly #installerLan: LanSearch
+  /** Sessions with these lead to no node. */
+  readonly #askedInstallers = new Set<NodeId>()
   readonly #found = new Set<string>()
   readonly #sessions = new Map<NodeId, OperatorSession>()
   readonly #opening = new Map<NodeId, Promise<OperatorSession>>()
@@ -74,6 +82,9 @@ export class OperatorClient {
     this.#init = init
     this.#host = host
     this.#identitySeed = identitySeed
+    const self = host.libp2p.peerId.toString()
+    this.#lan = new LanSearch(self, init.handshakes, quiet)
+    this.#installerLan = new LanSearch(self, init.handshakes.map(installerKeys), quiet)
     for (const address of init.relays) this.#addRelay(address)
     if (init.dhtBootstrap === undefined) return
     this.#dht = new PublicDht({
@@ -82,7 +93,10 @@ export class OperatorClient {
       secret: identitySeed,
       owner: '',
       addresses: () => ({ known: [], guessedPort: undefined }),
-      search: { isAnybodyMissing: () => this.#sessions.size === 0, onHint: (hint) => this.#takeHint(hint) },
+      search: {
+        isAnybodyMissing: () => this.#nodeSessions.length === 0,
+        onHint: (hint) => this.#takeHint(hint),
+      },
       logger: quiet,
     })
   }
@@ -101,13 +115,50 @@ export class OperatorClient {
     return this.#relays.map(({ status }) => status)
   }
 
-  /** The nodes that the relays name. */
+  /** The nodes that answer on the LAN, and those that the relays name. Reading this starts the search. */
   get present(): readonly NodeId[] {
-    return [...new Set(this.#relays.flatMap(({ present }) => [...present]))]
+    return [...new Set([...this.#lan.poll(), ...this.#relays.flatMap(({ present }) => [...present])])]
+  }
+
+  /** The same for live systems. */
+  get installers(): readonly NodeId[] {
+    return [
+      ...new Set([...this.#installerLan.poll(), ...this.#relays.flatMap(({ installers }) => installers)]),
+    ]
+  }
+
+  /** The address from which a machine has answered the search, preferably IPv4; empty if it has not. */
+  lanAddress(id: NodeId): string {
+    return multiaddrHost(this.#lanEndpoints(id).toSorted()[0] ?? '') ?? ''
+  }
+
+  /** An address of a node that accepts connections from this computer, and that a URL can hold; preferably IPv4. */
+  async directAddress({ id, endpoints }: PeerAddress): Promise<string | undefined> {
+    const all = [...new Set([...this.#lanEndpoints(id), ...endpoints])].filter((each) => !isCircuit(each))
+    const probe = async (endpoint: string): Promise<string | undefined> => {
+      const connection = await this.#dial(`${endpoint}/p2p/${id}`)
+      connection.abort(new Error('the address works'))
+      return multiaddrHost(endpoint)
+    }
+    const firstOf = (prefix: string): Promise<string | undefined> =>
+      Promise.any(all.filter((each) => each.startsWith(prefix)).map(probe)).catch(() => undefined)
+    return (await firstOf('/ip4/')) ?? firstOf('/ip6/')
+  }
+
+  /** The status of a live system. With the id of a disk, it first gets the signed request to erase that. */
+  async askInstaller(id: NodeId, disk?: string): Promise<InstallerStatus> {
+    this.#askedInstallers.add(id)
+    const { connection } = await this.sessionWith({ id, endpoints: [] })
+    return askInstaller(
+      connection,
+      disk === undefined ? null : { disk, proof: this.#init.signErase(id, disk) },
+    )
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort()
+    this.#lan.stop()
+    this.#installerLan.stop()
     await this.#dht?.stop()
     await this.#host.libp2p.stop()
     await Promise.all(this.#relays.map((relay) => relay.stop()))
@@ -146,6 +197,14 @@ export class OperatorClient {
     }
   }
 
+  get #nodeSessions(): readonly OperatorSession[] {
+    return [...this.#sessions.values()].filter(({ node }) => !this.#askedInstallers.has(node))
+  }
+
+  #lanEndpoints(id: NodeId): readonly string[] {
+    return [...this.#lan.endpointsOf(id), ...this.#installerLan.endpointsOf(id)]
+  }
+
   #addRelay(address: RelayAddress): void {
     if (this.#relays.some(({ name }) => name === relayName(address))) return
     const { relayKey, environment } = this.#init
@@ -163,18 +222,27 @@ export class OperatorClient {
     else if (this.#relays.length < relaysMax) this.#addRelay(relay)
   }
 
-  /** Tries the relays and nodes that are connected already, and then the node's own addresses and relays. */
+  /** Tries the LAN, the relays and nodes that are connected already, and then the node's own addresses and relays. */
   async #reach({ id, endpoints }: PeerAddress): Promise<Connection> {
     const end = { upgrader: this.#host.upgrader, limits }
     const carriers = [
-      ...this.#relays.flatMap(({ name, carrier, present }) =>
-        carrier !== undefined && present.has(id) ? [{ name: `relay ${name}`, carrier }] : [],
+      ...this.#relays.flatMap(({ name, carrier, present, installers }) =>
+        carrier !== undefined && (present.has(id) || installers.includes(id))
+          ? [{ name: `relay ${name}`, carrier }]
+          : [],
       ),
-      ...[...this.#sessions.values()].flatMap(({ connection: carrier }) =>
+      ...this.#nodeSessions.flatMap(({ connection: carrier }) =>
         carrier.direct ? [{ name: `through ${endpointName(carrier.remoteAddr.toString())}`, carrier }] : [],
       ),
     ]
     const failures: Error[] = []
+    try {
+      return await first(
+        this.#lanEndpoints(id).map((each) => named(endpointName(each), this.#dial(`${each}/p2p/${id}`))),
+      )
+    } catch (error) {
+      failures.push(...((error as AggregateError).errors as Error[]))
+    }
     for (const { name, carrier } of carriers) {
       try {
         return await named(name, dialCircuit(carrier, id, end))

@@ -52,6 +52,8 @@ export class RelayClient {
   readonly name: string
   /** Nodes that are connected to the relay. */
   readonly present: Set<NodeId> = new Set()
+  /** Live systems that are connected to it. Only a visitor learns of them. */
+  installers: readonly NodeId[] = []
   /** While connected. */
   carrier: Connection | undefined
   /** While connected, unless through a proxy: the relay then sees the proxy. */
@@ -102,6 +104,7 @@ export class RelayClient {
       this.#error = error
       this.carrier = this.observer = this.#rttMs = undefined
       this.present.clear()
+      this.installers = []
       this.#init.changed()
       await sleep(redialMs(failures, backoff, Math.random()), undefined, { signal }).catch(() => undefined)
     }
@@ -193,6 +196,7 @@ export class RelayClient {
       .toString('latin1', 1)
       .split(' ')
       .filter((id) => /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/.test(id))
+    if (frame[0] === controlKind.installers) this.installers = peers.slice(0, membersMax)
     if (frame[0] === controlKind.gone) for (const peer of peers) this.present.delete(peer)
     if (frame[0] !== controlKind.present) return
     const taken = peers.slice(0, membersMax - this.present.size)

@@ -18,11 +18,14 @@ export const tagBytes = 16
 /** The relay's reply to a tag. */
 export const tagReply = { unknown: 0, served: 1 } as const
 
-/** First byte of each control frame. Unknown ones are ignored. `present` and `gone` list node ids, with spaces. */
-export const controlKind = { ping: 1, pong: 2, dialBack: 3, present: 4, gone: 5 } as const
+/** First byte of each control frame. Unknown ones are ignored. The last three list node ids, with spaces. */
+export const controlKind = { ping: 1, pong: 2, dialBack: 3, present: 4, gone: 5, installers: 6 } as const
 
-/** The extension of a client's hello. A visitor is not announced to the nodes, and no circuit leads to it. */
-export type ClientRole = 'node' | 'visitor'
+/**
+ * The extension of a client's hello. A visitor is not announced, and no circuit leads to it. An installer is announced
+ * only to visitors; a relay before 0.4.0 takes it for one.
+ */
+export type ClientRole = 'node' | 'visitor' | 'installer'
 
 export interface RelayLinkKeys {
   readonly tag: Buffer

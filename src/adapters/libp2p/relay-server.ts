@@ -97,6 +97,7 @@ interface Client {
   readonly connection: Connection
   readonly frames: Frames
   readonly isNode: boolean
+  readonly isInstaller: boolean
 }
 
 /** The clients of one network: tells the nodes of each other, and joins their circuits. */
@@ -123,7 +124,7 @@ class ServedNetwork {
       maySend: (connection) => this.#isClient(connection),
       connectionTo: (peer) => {
         const client = this.#clients.get(peer)
-        return client?.isNode === true ? client.connection : undefined
+        return client?.isNode || client?.isInstaller ? client.connection : undefined
       },
       bytesPerSecond: this.#init.bytesPerSecond,
       limits: this.#limits,
@@ -156,13 +157,19 @@ class ServedNetwork {
       extension: host,
       signal: AbortSignal.timeout(this.#limits.admissionTimeoutMs),
     })
-    const client = { connection, frames, isNode: extension === 'node' }
+    const client = {
+      connection,
+      frames,
+      isNode: extension === 'node',
+      isInstaller: extension === 'installer',
+    }
     this.#clients.get(peer)?.connection.abort(new Error('the node has connected again'))
     this.#clients.delete(peer)
     const nodes = [...this.#clients].flatMap(([id, { isNode }]) => (isNode ? [id] : []))
     sendControl(frames, controlKind.present, nodes.join(' '))
     if (client.isNode) this.#broadcast(controlKind.present, peer)
     this.#clients.set(peer, client)
+    if (!client.isNode) this.#listInstallers(client.isInstaller ? this.#clients.values() : [client])
     this.#init.logger.debug({ reason: 'ClientConnected' }, `${shortId(peer)} connected from ${host}`)
     const silence = setTimeout(() => connection.abort(new Error('it is silent')), this.#limits.relaySilenceMs)
     try {
@@ -180,8 +187,15 @@ class ServedNetwork {
       if (this.#clients.get(peer) === client) {
         this.#clients.delete(peer)
         if (client.isNode) this.#broadcast(controlKind.gone, peer)
+        if (client.isInstaller) this.#listInstallers(this.#clients.values())
       }
     }
+  }
+
+  #listInstallers(recipients: Iterable<Client>): void {
+    const ids = [...this.#clients].flatMap(([id, { isInstaller }]) => (isInstaller ? [id] : []))
+    for (const { frames, isNode, isInstaller } of recipients)
+      if (!isNode && !isInstaller) sendControl(frames, controlKind.installers, ids.join(' '))
   }
 
   #broadcast(kind: number, peer: NodeId): void {

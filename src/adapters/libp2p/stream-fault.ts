@@ -17,3 +17,8 @@ const streamFaults: ReadonlySet<string> = new Set([
 export function isStreamFault(error: unknown): boolean {
   return error instanceof Error && streamFaults.has(error.name)
 }
+
+/** A listener for `uncaughtException`. */
+export function ignoreStreamFaults(error: Error): void {
+  if (!isStreamFault(error)) throw error
+}

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { ConnectEvent } from '../../client/connect/connect.ts'
 import { isNodeId } from '../../core/model/ids.ts'
 import { nodeDomain } from '../../core/model/node-names.ts'
-import { relayName, splitRelays } from '../../core/model/relay.ts'
+import { splitRelays, uniqueRelays } from '../../core/model/relay.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Invocation, timeFlag } from '../command.ts'
 import { givenToken, tokenFlags } from '../given-token.ts'
@@ -15,7 +15,7 @@ export const connectCommands: readonly Command[] = [
   {
     path: ['connect'],
     summary: 'Reach a site behind NAT from this computer',
-    description: `Connects through a relay or a reachable node, proves the operator key, and keeps running. Meanwhile
+    description: `Connects on the LAN, through a relay or to a given node, proves the operator key, and keeps running. Meanwhile
 \`muster --host NODE.${nodeDomain}\`, kubectl and ssh reach the nodes. It needs no root, and this computer does not
 become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/muster-connect, or else in
 ~/.cache/muster-connect; for a second site at the same time, set $MUSTER_CONNECT_DIRECTORY and --api-port.`,
@@ -80,24 +80,18 @@ async function connect(invocation: Invocation): Promise<void> {
   ]
   const relays = [...(await relaysOf(flags)), ...(config?.discovery.relays ?? []), ...inToken.relays]
   const dhtBootstrap = config?.discovery.publicDht?.bootstrap
-  if (peers.length + relays.length === 0 && dhtBootstrap === undefined)
-    throw usage(
-      'the site names no relay and no peer: pass --relay HOST, or --peer with the address of a reachable node',
-    )
   const { readOperatorKey } = await import('../../client/operator.ts')
   const { connectDirectory } = await import('../../client/connect/local-socket.ts')
-  const { isStreamFault, runConnect } = await import('../../client/connect/connect.ts')
+  const { ignoreStreamFaults, runConnect } = await import('../../client/connect/connect.ts')
   reportExposure(terminal, keyPath, 'sign requests with it')
   const key = await (await readOperatorKey(keyPath)).open(() => passphraseOf(invocation, keyPath))
-  process.on('uncaughtException', (error) => {
-    if (!isStreamFault(error)) throw error
-  })
+  process.on('uncaughtException', ignoreStreamFaults)
   let isFirst = true
   await runConnect({
     token,
     subnetwork: config?.subnetwork,
     key,
-    relays: [...new Map(relays.map((relay) => [relayName(relay), relay])).values()],
+    relays: uniqueRelays(relays),
     peers: [...new Set(peers)],
     dhtBootstrap,
     pinned,

@@ -3,7 +3,7 @@ import { apiVersion } from '../../api/resources.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
 import { systemPaths } from '../../os/model/layout.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
-import { type ExitCode, messageOf, MusterError } from '../../errors/index.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { keepHeapSmall } from '../../system/small-heap.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
@@ -249,6 +249,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
   const ends = ['reboot', 'poweroff', 'no-reboot'].filter((name) => flags.isSet(name))
   if (ends.length > 1) throw usage(`use only one of --${ends.join(' and --')}`)
   const { InstallProgressFile } = await import('../../os/boot/install-progress.ts')
+  const { liveIdentity } = await import('../../os/boot/host-keys.ts')
   const screen = flags.isSet('unattended') ? new InstallProgressFile(root) : undefined
   const logProgress = progressLogger(say)
   const report = await runInstall({
@@ -273,6 +274,8 @@ async function install(invocation: Invocation): Promise<ExitCode> {
       for (const each of diagnostics) terminal.stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
     },
     beforeErasing: () => leaveTimeToCancel(invocation),
+    askToErase: screen && ((reason, disks) => screen.ask(reason, disks, invocation.signal)),
+    identity: liveIdentity(root),
     runStage: async (stage) => {
       const { readFacts } = await import('../../os/boot/machine.ts')
       // Stages belong to a live system. There are none if an image file is made on another system.
@@ -284,11 +287,13 @@ async function install(invocation: Invocation): Promise<ExitCode> {
       await applyStage(openMachine(root, say), stage)
     },
   }).catch((error: unknown) => {
-    screen?.failed(messageOf(error))
+    screen?.failed(error)
     throw error
   })
-  if (report.kind === 'skipped') say(report.reason)
-  else if (report.kind === 'boot-installed')
+  if (report.kind === 'skipped') {
+    screen?.skipped(report.reason)
+    say(report.reason)
+  } else if (report.kind === 'boot-installed')
     say(`muster is already installed on ${report.disk}: booting it. Remove the install media`)
   else if (report.kind !== 'dry-run') {
     const { version, fingerprint } = report.receipt

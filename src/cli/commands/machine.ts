@@ -77,7 +77,8 @@ no recovery key. A machine that was unlocked with its recovery key does this aut
     path: ['console'],
     subject: 'machine',
     summary: 'Show the status screen, and log status changes to the serial console',
-    description: 'Normally run by systemd on tty1. It does not read keyboard input.',
+    description:
+      'Normally run by systemd on tty1. It reads the keyboard only while the installer asks whether to erase a disk.',
     flags: {
       tty: { type: 'string', value: 'PATH', summary: 'terminal for the status screen' },
       log: {

@@ -14,6 +14,7 @@ import { usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { passphraseOf } from '../operator-key.ts'
 import { reportExposure } from '../report-exposure.ts'
+import { siteSocketOf } from '../site-access.ts'
 import { operatorOf, pageOptionsOf } from './page.ts'
 
 /** `muster dashboard`. */
@@ -23,14 +24,17 @@ export async function showSites(invocation: Invocation): Promise<void> {
   const page = pageOptionsOf(invocation)
   const finished = new AbortController()
   const signal = AbortSignal.any([invocation.signal, finished.signal])
-  const board = new Board(hosts.map((each) => each ?? hostname()))
+  const remote = await siteSocketOf(invocation)
+  const ownName = remote?.name ?? hostname()
+  const board = new Board(hosts.map((each) => each ?? ownName))
   const signer = new Signer(board, operatorOf(invocation), signal)
   let ownsScreen = false
   const clients = new Map(
     hosts.map((each) => [
-      each ?? hostname(),
+      each ?? ownName,
       new MusterClient({
         host: each,
+        remote,
         socket: each === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
         key,
         passphrase: (path) => signer.atTerminal(() => passphraseOf(invocation, path)),

@@ -12,7 +12,7 @@ import { proxyCommand } from './local-socket.ts'
 import type { RemoteSiteInit } from './remote-site.ts'
 import { nameOf, RemoteSite } from './remote-site.ts'
 
-export { isStreamFault } from '../../components/connect.ts'
+export { ignoreStreamFaults } from '../../components/connect.ts'
 
 /** Pauses between two looks at the site. */
 const [connectedPauseMs, retryPauseMs] = [3_000, 500]

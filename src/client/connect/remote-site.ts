@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { callRoute } from '../../api/call.ts'
 import type { MemberItem } from '../../api/resources.ts'
 import type { CallRoute, ResponseOf } from '../../api/routes.ts'
+import type { SiteResource } from '../../api/site-resources.ts'
 import type { OperatorClient, OperatorSession } from '../../components/connect.ts'
 import { KeyRefused } from '../../components/connect.ts'
 import type { TunnelTarget } from '../../core/model/connect.ts'
@@ -31,6 +32,8 @@ const dhtTexts = {
 export interface RemoteSiteInit {
   /** Multiaddrs of nodes that can be dialled. */
   readonly peers: readonly string[]
+  /** Multiaddrs at which nodes once were. Tried if neither the LAN nor a relay names one. */
+  readonly remembered?: readonly string[]
   /** If set, only this node is believed about who the others are. */
   readonly pinned: NodeId | undefined
 }
@@ -70,7 +73,7 @@ export class RemoteSite {
 
   /** Opens a target on the node with this name or id; before there is a plan, with this hostname. */
   async open(target: TunnelTarget, name: string): Promise<Duplex> {
-    const node = this.#find(name) ?? (await this.refresh().then(() => this.#find(name)))
+    const node = this.find(name) ?? (await this.refresh().then(() => this.find(name)))
     if (node !== undefined) return this.#openOn(node, target)
     throw new Error(`the site has no such node, only ${this.#nodes.map(nameOf).toSorted().join(', ')}`)
   }
@@ -79,7 +82,7 @@ export class RemoteSite {
   async openOnServer(target: TunnelTarget): Promise<Duplex> {
     const rank = ({ nodeId, liveness }: MemberItem): number =>
       Number(liveness !== 'alive') * 2 + Number(nodeId !== this.#server)
-    const servers = this.#nodes.filter(({ role, witness }) => role === 'control-plane' && witness !== true)
+    const servers = this.#nodes.filter(isServer)
     const failures: string[] = []
     for (const server of servers.toSorted((a, b) => rank(a) - rank(b))) {
       try {
@@ -98,7 +101,20 @@ export class RemoteSite {
     return (await callThrough(await this.openOnServer('agent'), 'GET /v1/kubeconfig')).kubeconfig
   }
 
-  #find(name: string): MemberItem | undefined {
+  /** The whole site, as the node of the last `refresh` sees it. */
+  async survey(): Promise<SiteResource> {
+    return callThrough(
+      await this.#client.openTunnel(this.#entry ?? (await this.#enter()), 'agent'),
+      'GET /v1/site',
+    )
+  }
+
+  /** Has this node name the others. */
+  enterAt(session: OperatorSession): void {
+    this.#entry = session
+  }
+
+  find(name: string): MemberItem | undefined {
     return (
       this.#nodes.find((node) => node.name === name) ??
       this.#nodes.find(({ nodeId }) =>
@@ -130,16 +146,18 @@ export class RemoteSite {
   }
 
   async #enter(): Promise<OperatorSession> {
-    const { peers, pinned } = this.#init
+    const { peers, pinned, remembered = [] } = this.#init
     const client = this.#client
+    const { present } = client
+    const hints = [...client.found, ...(present.length === 0 ? remembered : [])]
     const known = this.#nodes.filter(({ role }) => role !== '').map(({ nodeId }) => nodeId)
     // Once the cluster's nodes are known, no other holder of the token can take their place.
     const trusted = pinned === undefined ? known : [pinned, ...known]
-    const ids = (trusted.length > 0 ? trusted : client.present).filter((id) => !this.#banned.has(id))
+    const ids = (trusted.length > 0 ? trusted : present).filter((id) => !this.#banned.has(id))
     const endpointsOf = (id: NodeId): readonly string[] =>
       this.#nodes.find(({ nodeId }) => nodeId === id)?.endpoints ?? []
     const attempts = [
-      ...[...peers, ...sample(client.found, candidatesMax)].map((endpoint) => client.sessionAt(endpoint)),
+      ...[...peers, ...sample(hints, candidatesMax)].map((endpoint) => client.sessionAt(endpoint)),
       ...sample(ids, candidatesMax).map((id) => client.sessionWith({ id, endpoints: endpointsOf(id) })),
     ].map(async (attempt) => {
       const session = await attempt
@@ -158,6 +176,7 @@ export class RemoteSite {
       )
       const tried = [
         ...new Set([
+          present.length === 0 ? 'no node answers on the local network' : '',
           dhtTexts[client.publicDht?.kind ?? 'found'],
           ...relays,
           ...failures.map(errorText),
@@ -173,12 +192,20 @@ function bannedText(id: NodeId): string {
   return `node ${shortId(id)} is banned`
 }
 
-async function callThrough<R extends 'GET /v1/members' | 'GET /v1/conditions' | 'GET /v1/kubeconfig'>(
-  tunnel: Duplex,
-  route: R,
-): Promise<ResponseOf<R>> {
-  // Node's HTTP client expects this method of a socket.
-  const socket = Object.assign(tunnel, { setTimeout: () => tunnel })
+/** Node's HTTP client expects this method of a socket. The session's pings detect a dead node. */
+export function asSocket(tunnel: Duplex): Duplex {
+  return Object.assign(tunnel, { setTimeout: () => tunnel })
+}
+
+/** Whether a node serves the Kubernetes API. */
+export function isServer({ role, witness }: MemberItem): boolean {
+  return role === 'control-plane' && witness !== true
+}
+
+export async function callThrough<
+  R extends `GET /v1/${'members' | 'conditions' | 'kubeconfig' | 'status' | 'site'}`,
+>(tunnel: Duplex, route: R): Promise<ResponseOf<R>> {
+  const socket = asSocket(tunnel)
   const signal = AbortSignal.timeout(callTimeoutMs)
   try {
     return (await callRoute<CallRoute>({ path: 'a node', connect: async () => socket }, route, undefined, {

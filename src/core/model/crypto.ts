@@ -21,6 +21,7 @@ export type SigningLabel =
   | 'muster/release/1'
   | 'muster/site/1'
   | 'muster/connect/1'
+  | 'muster/erase/1'
   | 'muster/netboot/1'
   | 'muster/recovery-key/1'
 

@@ -40,3 +40,7 @@ export function splitRelays(entries: readonly string[]): {
   }
   return { peers, relays }
 }
+
+export function uniqueRelays(relays: readonly RelayAddress[]): readonly RelayAddress[] {
+  return [...new Map(relays.map((relay) => [relayName(relay), relay])).values()]
+}

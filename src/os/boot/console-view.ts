@@ -6,6 +6,8 @@ import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
 import { runsApplications } from '../../core/model/readiness.ts'
+import type { ErasableDisk } from '../../core/model/installer.ts'
+import { erasableText, expectedAnswer } from '../../core/model/installer.ts'
 import type { MachineFacts } from './machine.ts'
 
 /** Everything that the screen shows, as plain data of one moment. */
@@ -42,8 +44,11 @@ export interface InstallProgress {
   readonly of: number
   /** Bytes that this step has moved. */
   readonly bytes?: number | undefined
-  /** Why the installation failed. It is tried again. */
+  /** Why the installation has stopped, and how to go on. */
   readonly error?: string | undefined
+  readonly hint?: string | undefined
+  /** It waits until the owner gives up one of these. */
+  readonly erasable?: readonly ErasableDisk[] | undefined
   /** What was installed, and what comes next. */
   readonly result?: string | undefined
 }
@@ -57,7 +62,7 @@ const rows = 25
  * The screen as 24 lines of at most 79 characters: a line feed in the last row, or a character in the last column,
  * would scroll it. It needs no colours and works in any encoding.
  */
-export function consoleScreen(view: ConsoleView): readonly string[] {
+export function consoleScreen(view: ConsoleView, typed = ''): readonly string[] {
   const { facts, agent, install } = view
   const rule = '-'.repeat(columns - 1)
   const lines: string[] = [
@@ -82,7 +87,7 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
     )
     for (const error of view.errors.slice(0, 3)) lines.push(...field('', error).slice(0, 2))
   }
-  const foot = [rule, 'Log in: Alt+F2, SSH or serial console. Then run: muster status, muster why']
+  const foot = [rule, ...footLines(view, typed)]
   const room = rows - 1 - foot.length
   // The site gets only the rows that the machine itself does not need.
   const site = view.site
@@ -93,6 +98,18 @@ export function consoleScreen(view: ConsoleView): readonly string[] {
   return [...shown, ...Array.from({ length: room - shown.length }, () => ''), ...foot].map((line) =>
     line.slice(0),
   )
+}
+
+function footLines({ facts, install }: ConsoleView, typed: string): readonly string[] {
+  if (install?.erasable !== undefined)
+    return [
+      'Nothing has been written. To keep the data, power off. To ERASE it and install:',
+      ...field('either', `run in the site folder: muster install confirm ${facts.hostname}`),
+      ...field('or', `type ${expectedAnswer(install.erasable)} here and press Enter: ${typed}_`),
+    ]
+  if (facts.mode === 'live')
+    return ['To follow this from your computer, in the site folder: muster kubeconfig --wait']
+  return ['Log in over SSH (with a password also Alt+F2). Then: muster status, muster why']
 }
 
 function systemLine({ facts, partition }: ConsoleView): string {
@@ -116,7 +133,12 @@ function machineLine({ facts, fingerprint, agent }: ConsoleView): string {
 }
 
 function installLines(install: InstallProgress): readonly string[] {
-  if (install.error !== undefined) return field('install', `failed: ${install.error}. Retrying.`)
+  if (install.error !== undefined)
+    return [
+      ...field('install', `stopped: ${install.error}`),
+      ...(install.erasable ?? []).flatMap((disk, index) => field(`disk ${index + 1}`, erasableText(disk))),
+      ...field('to go on', install.hint ?? ''),
+    ]
   if (install.result !== undefined) return field('install', install.result)
   const width = 30
   const done = Math.round((width * Math.max(install.number - 1, 0)) / Math.max(install.of, 1))
@@ -204,6 +226,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
         ? ''
         : (install.error ?? install.result ?? `step ${install.number} of ${install.of}: ${install.title}`),
     ],
+    ['to go on', install?.erasable ? `muster install confirm ${view.facts.hostname}` : (install?.hint ?? '')],
     ['node', agent?.nodeId ?? ''],
     ['phase', agent === undefined ? '' : `${agent.phase}${agent.note === '' ? '' : `: ${agent.note}`}`],
     [

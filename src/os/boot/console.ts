@@ -6,8 +6,10 @@ import { openFile } from '../../system/disposable.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { missingPartitions } from '../install/mounted.ts'
 import { version } from '../../version.ts'
-import type { ConsoleView, InstallProgress } from './console-view.ts'
+import type { ConsoleView } from './console-view.ts'
 import { consoleMarkers, consoleScreen } from './console-view.ts'
+import { ErasePrompt } from './erase-prompt.ts'
+import { confirmErasing, readInstallProgress } from './install-progress.ts'
 import { readBoot, readFacts } from './machine.ts'
 import { ownLink } from './observe-network.ts'
 import { jsonAt, readIfThere } from './rooted-files.ts'
@@ -44,22 +46,33 @@ export async function runConsole(init: ConsoleInit, signal: AbortSignal): Promis
   let before: ConsoleView | undefined
   let drawn = ''
   let drawnAt = 0
+  const draw = (view: ConsoleView): void => {
+    const screen = consoleScreen(view, prompt.typed).join('\r\n')
+    // The boot's last messages must not hide why the installer has stopped.
+    const isDue = view.install?.error !== undefined || performance.now() - drawnAt >= init.redrawMs
+    if (screen === drawn && !isDue) return
+    // Overwrites the screen line by line and clears the rest: no flicker, and the kernel's messages disappear.
+    writeTo(init.tty, `\u001B[H\u001B[?25l${screen.replaceAll('\r\n', '\u001B[K\r\n')}\u001B[K\u001B[J`)
+    drawn = screen
+    drawnAt = performance.now()
+  }
+  const prompt = new ErasePrompt({
+    tty: init.tty,
+    onTyped: () => before && draw(before),
+    onConfirmed: ({ id }) => confirmErasing(init.root, id),
+  })
   while (!signal.aborted) {
     const startedAt = performance.now()
     const view = await readView(init)
     for (const line of consoleMarkers(before, view)) writeTo(init.log, `${line}\r\n`)
-    const screen = consoleScreen(view).join('\r\n')
-    // Overwrites the screen line by line and clears the rest: no flicker, and the kernel's messages disappear.
-    if (screen !== drawn || startedAt - drawnAt >= init.redrawMs) {
-      writeTo(init.tty, `\u001B[H\u001B[?25l${screen.replaceAll('\r\n', '\u001B[K\r\n')}\u001B[K\u001B[J`)
-      drawn = screen
-      drawnAt = startedAt
-    }
+    prompt.offer(view.install?.erasable ?? [])
+    draw(view)
     before = view
     // On a slow machine, updates are less frequent, and take at most a tenth of the time.
     const idleMs = Math.max(init.intervalMs, Math.min(9 * (performance.now() - startedAt), idleMsMax))
     await sleep(idleMs, undefined, { signal }).catch(() => undefined)
   }
+  prompt.offer([])
 }
 
 async function readView({ root, socketPath, siteFor }: ConsoleInit): Promise<ConsoleView> {
@@ -83,7 +96,7 @@ async function readView({ root, socketPath, siteFor }: ConsoleInit): Promise<Con
     members: members?.items,
     site,
     fingerprint: receipt?.fingerprint ?? '',
-    install: jsonAt<InstallProgress>(root, systemPaths.progress),
+    install: readInstallProgress(root),
     missing: facts.mode === 'installed' ? await missingPartitions(root) : [],
     errors: readReport(root).stages.flatMap(({ problems }) =>
       problems

@@ -1,6 +1,8 @@
 import { rmSync } from 'node:fs'
 import { configPaths, systemPaths } from '../model/layout.ts'
+import type { MachineIdentity } from '../install/install-image.ts'
 import type { Machine, MachineMode } from './machine.ts'
+import { readFacts } from './machine.ts'
 import { exists, makeDirectory, readIfThere, under, writeWhole } from './rooted-files.ts'
 
 const keyName = 'ssh_host_ed25519_key'
@@ -27,6 +29,14 @@ export async function placeHostKeys(machine: Machine, mode: MachineMode): Promis
   }
   writeWhole(root, `/etc/ssh/${keyName}.pub`, key.publicHalf, { mode: 0o644 })
   writeWhole(root, `/etc/ssh/${keyName}`, key.privateHalf, { mode: 0o600 })
+}
+
+/** The machine id and host key of a live system, for the installer to keep. Undefined on any other system. */
+export function liveIdentity(root: string): MachineIdentity | undefined {
+  const { mode, machineId } = readFacts(root)
+  if (mode !== 'live' || !/^[0-9a-f]{32}$/.test(machineId)) return undefined
+  const key = keyAt(root, `/etc/ssh/${keyName}`)
+  return { machineId, hostKey: key ? { [keyName]: key.privateHalf, [`${keyName}.pub`]: key.publicHalf } : {} }
 }
 
 /** The kept key. If it cannot be read from a damaged disk, the recovery continues with a new one. */

@@ -23,6 +23,9 @@ interface LsblkDevice {
   readonly fstype: string | null
   readonly pttype: string | null
   readonly partlabel: string | null
+  readonly parttype?: string | null
+  readonly partuuid?: string | null
+  readonly label?: string | null
   readonly mountpoints?: readonly (string | null)[]
   readonly children?: readonly LsblkDevice[]
 }
@@ -123,6 +126,12 @@ export function factsOf(
     signatures: [...signatures],
     table,
     partitions: partitions.map(({ partlabel }) => partlabel ?? ''),
+    volumes: partitions.map(({ parttype, fstype, label, partuuid }) => ({
+      type: parttype ?? '',
+      fileSystem: fstype ?? '',
+      label: label ?? '',
+      uuid: partuuid ?? '',
+    })),
     hasInstallation: false,
     receipt: undefined,
   }

@@ -8,7 +8,7 @@ import { podsOrder } from '../../core/k3s/shutdown.ts'
 //
 //   local-fs ─▶ early ─▶ muster (agent) ───────────────────────────▶ k3s
 //                 │  └─▶ health (installed) ─▶ boot-complete
-//                 ├─▶ install (live)
+//                 ├─▶ install, announce (live)
 //                 └─▶ console
 //   network-online ─▶ network stage        timer ─▶ reconcile stage
 //

@@ -71,6 +71,8 @@ export interface InstallRequest {
   readonly onDiagnostics: (diagnostics: readonly Diagnostic[]) => void
   readonly runStage: InstallMachineInit['runStage']
   readonly beforeErasing?: InstallMachineInit['beforeErasing']
+  readonly askToErase?: InstallMachineInit['askToErase']
+  readonly identity?: InstallMachineInit['identity']
 }
 
 /** Result of an installation. */
@@ -149,6 +151,8 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     isFirstOnly: netboot !== undefined && !request.force,
     dryRun: request.dryRun,
     onTable: request.onTable,
+    askToErase: request.dryRun ? undefined : request.askToErase,
+    identity: request.identity,
   })
   const afterwards =
     outcome.kind === 'dry-run' ? 'nothing' : outcome.kind === 'boot-installed' ? 'reboot' : options.afterwards

@@ -55,15 +55,21 @@ export interface CloudConfigFile {
   readonly text: string
 }
 
-export interface InstallInit {
+/** What makes a machine recognisable: its name derives from the id. */
+export interface MachineIdentity {
+  /** 32 random hex digits. */
+  readonly machineId: string
+  /** The files of the SSH host key, by name. Without them, the first boot generates one. */
+  readonly hostKey?: Readonly<Record<string, string>>
+}
+
+export interface InstallInit extends MachineIdentity {
   readonly architecture: Architecture
   /** Set if the boot partition and slot a are already written, as on a card image. */
   readonly isCard?: boolean
   readonly wishes: RequestedPartitions
   /** Files of the configuration, as they are in its directory. */
   readonly cloudConfig: readonly CloudConfigFile[]
-  /** 32 random hex digits. */
-  readonly machineId: string
   readonly newGuid: () => string
   /** Version of muster that installs. */
   readonly installer: string
@@ -229,7 +235,7 @@ class Installation {
   }
 
   async #writeConfig(moved: (bytes: number) => void): Promise<void> {
-    const { cloudConfig, machineId, encryption } = this.#init
+    const { cloudConfig, machineId, hostKey = {}, encryption } = this.#init
     const { version, imageId } = this.#manifest
     const records = withTrial(noRecords, { imageId, version, from: '' }, null)
     const file = (path: string, mode: number, content: string): NewFile => ({
@@ -242,6 +248,7 @@ class Installation {
       // These files contain the token.
       ...cloudConfig.map(({ name, text }) => file(`${configPaths.cloudConfig}/${name}`, 0o600, text)),
       file(configPaths.machineId, 0o444, `${machineId}\n`),
+      ...Object.entries(hostKey).map(([name, text]) => file(`${configPaths.sshKeys}/${name}`, 0o600, text)),
       file(configPaths.receipt, 0o644, encodeReceipt(this.receipt)),
       file(configPaths.images, 0o644, encodeRecords(records)),
       file(configPaths.manifests, 0o644, encodeManifests([[imageId, this.#components.image.signed]])),

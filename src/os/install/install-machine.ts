@@ -1,8 +1,10 @@
 import { randomBytes, randomUUID } from 'node:crypto'
+import type { ErasableDisk } from '../../core/model/installer.ts'
+import { erasableMax, erasableText } from '../../core/model/installer.ts'
 import { chooseDataDisks } from '../model/data-disks.ts'
-import type { DiskChoice } from '../model/disk-choice.ts'
-import { chooseDisk } from '../model/disk-choice.ts'
-import { diskText } from '../model/disk-selector.ts'
+import type { DiskChoice, DiskCriteria } from '../model/disk-choice.ts'
+import { chooseDisk, erasableDisks } from '../model/disk-choice.ts'
+import { diskText, isWritableDisk } from '../model/disk-selector.ts'
 import { bootTries, espPaths, loaderPaths, imageFiles, keyPaths } from '../model/layout.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { edgeBytes, planPartitions } from '../model/partitions.ts'
@@ -15,7 +17,8 @@ import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import type { BootSecurity } from './admit-entry.ts'
-import type { CloudConfigFile } from './install-image.ts'
+import { asErasable } from './erasable.ts'
+import type { CloudConfigFile, MachineIdentity } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
 import type { InstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
@@ -62,6 +65,12 @@ export interface InstallMachineInit {
   readonly onTable: (choice: DiskChoice) => void
   /** Called once the image is verified and the data to be erased is logged. Throws to cancel. */
   readonly beforeErasing?: (() => Promise<void>) | undefined
+  /** Asks the owner, if only disks with data are left. Returns the id of the one to erase, or undefined to look again. */
+  readonly askToErase?:
+    | ((reason: string, disks: readonly ErasableDisk[]) => Promise<string | undefined>)
+    | undefined
+  /** That of the live system, which the installed one keeps. Left out: it gets a new one. */
+  readonly identity?: MachineIdentity | undefined
   /** Runs a stage of the configuration. */
   readonly runStage: (stage: 'before-install' | 'after-install') => Promise<void>
 }
@@ -86,22 +95,24 @@ export async function installMachine(
   init: InstallMachineInit,
 ): Promise<InstallOutcome> {
   const { options, say } = init
-  const choose = async (image?: OpenImage): Promise<DiskChoice> =>
-    chooseDisk(await surveyDisks(installer), {
-      device: options.device,
-      selector: options.selector,
-      reserved: options.dataDisks.map(({ disk }) => disk),
-      isFirstOnly: init.isFirstOnly === true || init.refusal !== undefined,
-      minimumBytes: image === undefined ? 0 : minimumBytes(image, options),
-      wipe: options.wipe,
-      reinstall: options.reinstall,
-      medium: init.again
-        ? undefined
-        : { imageId: image?.manifest.imageId, configDigest: digestOf(init.cloudConfig) },
-      wasInstalled: !init.again && (await installer.firmware.wasInstalled()),
-    })
+  const criteriaFor = async (image?: OpenImage): Promise<DiskCriteria> => ({
+    device: options.device,
+    selector: options.selector,
+    reserved: options.dataDisks.map(({ disk }) => disk),
+    isFirstOnly: init.isFirstOnly === true || init.refusal !== undefined,
+    minimumBytes: image === undefined ? 0 : minimumBytes(image, options),
+    wipe: options.wipe,
+    reinstall: options.reinstall,
+    medium: init.again
+      ? undefined
+      : { imageId: image?.manifest.imageId, configDigest: digestOf(init.cloudConfig) },
+    wasInstalled: !init.again && (await installer.firmware.wasInstalled()),
+  })
   // With its install media attached, a machine must boot while the registry is down, and must not be wiped by a push.
-  const early = isInRegistry(init.source) || init.refusal ? await choose() : undefined
+  const early =
+    isInRegistry(init.source) || init.refusal
+      ? chooseDisk(await surveyDisks(installer), await criteriaFor())
+      : undefined
   if (early?.kind === 'boot-installed') {
     init.onTable(early)
     say(early.reason)
@@ -114,10 +125,10 @@ export async function installMachine(
   const { image } = verified
   const { manifest } = image
   say(`image ${manifest.version} (${manifest.imageId.slice(0, 12)}) is signed`)
-  const choice = await choose(image)
+  const choice = await chooseWithOwner(installer, await criteriaFor(image), init)
   init.onTable(choice)
   say(choice.reason)
-  if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: choice.reason })
+  if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: refusalText(choice) })
   if (choice.kind === 'install') checkDataDisks(choice, choice.disk, init)
   // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
   const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
@@ -135,6 +146,44 @@ export async function installMachine(
     say('the firmware did not store a boot entry: it will boot the disk through the fallback path')
   await init.runStage('after-install')
   return { kind: 'installed', disk: choice.disk.path, receipt, registered }
+}
+
+/** The disks are read again after each answer: a confirmation counts only for a disk that is still as it was shown. */
+async function chooseWithOwner(
+  installer: InstallerComponents,
+  criteria: DiskCriteria,
+  { askToErase, say }: InstallMachineInit,
+): Promise<DiskChoice> {
+  let confirmed: string | undefined
+  let logged = ''
+  for (;;) {
+    const disks = await surveyDisks(installer)
+    const choice = chooseDisk(disks, criteria)
+    const candidates = erasableDisks(disks, criteria).slice(0, erasableMax)
+    if (choice.kind !== 'none' || askToErase === undefined || candidates.length === 0) return choice
+    const erasable = candidates.map(asErasable)
+    const disk = candidates[erasable.map(({ id }) => id).indexOf(confirmed ?? '')]
+    if (disk !== undefined)
+      return { kind: 'install', disk, table: choice.table, reason: `erasing ${disk.path} is confirmed` }
+    const line = `waiting for confirmation to erase a disk: ${erasable.map(erasableText).join('; ')}`
+    if (line !== logged) say(line)
+    logged = line
+    const reason = criteria.wasInstalled
+      ? 'This machine was installed before, but that disk is missing'
+      : 'There is no empty disk to install to'
+    confirmed = await askToErase(
+      choice.cause === 'ambiguous' ? 'Several disks could be used' : reason,
+      erasable,
+    )
+  }
+}
+
+/** With the verdict on each disk: the screen and the laptop do not show the table. */
+function refusalText({ reason, table }: DiskChoice): string {
+  const verdicts = table
+    .filter(({ disk, eligible }) => !eligible && isWritableDisk(disk) && !reason.includes(disk.path))
+    .map((row) => `${row.disk.path} ${row.reason}`)
+  return [reason, ...verdicts].join('; ')
 }
 
 /** Throws what `prepareEncryption` throws. */
@@ -168,7 +217,13 @@ async function installOn(
   installer: InstallerComponents,
   path: string,
   image: OpenImage,
-  { options, cloudConfig, onProgress, say }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
+  {
+    options,
+    cloudConfig,
+    onProgress,
+    say,
+    identity,
+  }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
   await using disk = closing(await installer.openDisk(path, 'claim'))
@@ -184,6 +239,7 @@ async function installOn(
       wishes: options.partitions,
       cloudConfig,
       machineId: randomBytes(16).toString('hex'),
+      ...identity,
       newGuid: randomUUID,
       installer: version,
       encryption: hasRemains

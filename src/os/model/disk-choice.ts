@@ -100,6 +100,14 @@ export function chooseDisk(disks: readonly DiskFacts[], criteria: DiskCriteria):
     : { kind: 'none', cause: 'no-disk', table, reason: 'this machine has no suitable disk' }
 }
 
+/** The disks that only their data keeps from being chosen, the best first. */
+export function erasableDisks(disks: readonly DiskFacts[], criteria: DiskCriteria): readonly DiskFacts[] {
+  return rankDisks(disks, { ...criteria, wipe: 'foreign', wasInstalled: false })
+    .filter(({ eligible, content }) => eligible && content !== 'empty')
+    .map(({ disk }) => disk)
+    .filter((disk) => criteria.device === 'auto' || isNamed(disk, criteria))
+}
+
 /** Every disk with its verdict, the best first. */
 function rankDisks(disks: readonly DiskFacts[], criteria: DiskCriteria): readonly RankedDisk[] {
   return disks

@@ -40,6 +40,8 @@ export interface DiskFacts {
   readonly table: string
   /** Names of its partitions; empty names included. */
   readonly partitions: readonly string[]
+  /** What udev knows of each partition; empty texts for what it does not. */
+  readonly volumes?: readonly Readonly<Record<'type' | 'fileSystem' | 'label' | 'uuid', string>>[]
   /** Has the partition table of a muster installation, and nothing else in its place. */
   readonly hasInstallation: boolean
   /** What it was installed from, if that can be read. */

@@ -127,6 +127,8 @@ export const systemPaths = {
   stageWanted: '/run/muster/stage-',
   /** JSON: how far an installation is, for the screen: {title, number, of, bytes?}, or {error}. Replaced whole. */
   progress: '/run/muster/install.json',
+  /** Holds the id of the disk that the owner lets the waiting installer erase. */
+  eraseConfirmed: '/run/muster/erase-confirmed',
   /** First in the search path of a configuration's commands while the early part of a boot runs them. */
   earlyPrograms: '/usr/lib/muster/early',
   /** Lock for changes of images and boot entries. */

@@ -85,6 +85,7 @@ async function startClient(prove: OperatorClientInit['prove']) {
     relays: [],
     environment: {},
     prove,
+    signErase: () => expect.unreachable(),
   })
   onTestFinished(() => client.stop())
   return client

@@ -123,7 +123,7 @@ describe('the screen', () => {
       /\[#{9}\.{21}\] step 4 of 10\n\s+Writing, 3 MiB/,
     )
     expect(consoleScreen({ ...live, install: { ...install, error: 'no disk' } }).join('\n')).toContain(
-      'failed: no disk',
+      'stopped: no disk',
     )
     const ended = consoleScreen({ ...live, install: { ...install, result: 'done: version 1' } }).join('\n')
     expect(ended).toContain('done: version 1')

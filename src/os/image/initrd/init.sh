@@ -338,6 +338,8 @@ mount --bind /proc $top/proc
 if [ "$mode" = live ]; then end_unsealing; else unlock_disk; fi
 [ -z "$server" ] || fetch_config
 case $mode in
+  # The installer keeps this id. systemd would take a virtual machine's UUID, which clones and reinstallations share.
+  live) tr -d - </proc/sys/kernel/random/uuid >$top/etc/machine-id ;;
   installed)
     if ! mount_ext4 muster-config /config rw,nosuid,nodev; then
       sleep 25

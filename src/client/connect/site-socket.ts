@@ -1,0 +1,187 @@
+import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { RemoteSocket } from '../../api/call.ts'
+import type { MemberItem } from '../../api/resources.ts'
+import type { OperatorClient } from '../../components/connect.ts'
+import { KeyRefused, openOperatorClient, TokenRefused } from '../../components/connect.ts'
+import type { OperatorKey } from '../../components/keys.ts'
+import { tokenOf } from '../../components/keys.ts'
+import { readConfig } from '../../config/index.ts'
+import type { NodeId } from '../../core/model/ids.ts'
+import { splitRelays, uniqueRelays } from '../../core/model/relay.ts'
+import { multiaddrHost } from '../../core/overlay/path.ts'
+import { messageOf, MusterError, usage } from '../../errors/index.ts'
+import type { Environment } from '../../system/proxy.ts'
+import type { SiteFolder } from '../folder/site-folder.ts'
+import { tokensOf, usableConfig } from '../folder/tokens.ts'
+import { printable } from '../review.ts'
+import { asSocket, isServer, nameOf, RemoteSite } from './remote-site.ts'
+
+export { ignoreStreamFaults } from '../../components/connect.ts'
+
+/** How long a command searches for the site. A lookup in the public DHT takes longer. */
+const [searchMs, dhtSearchMs] = [15_000, 60_000]
+const retryPauseMs = 500
+
+/** How long the LAN and the relays get for their first answer, before addresses that may be dead are dialled. */
+const [firstAnswerMs, firstAnswerPollMs] = [1_000, 20]
+
+export interface SiteSocketInit {
+  readonly folder: SiteFolder
+  readonly key: () => Promise<OperatorKey>
+  /** Name or id of the node to talk to. By default it is a server. */
+  readonly node: string | undefined
+  readonly environment: Environment
+}
+
+/** The site under one token. */
+export interface SiteLink {
+  readonly client: OperatorClient
+  readonly site: RemoteSite
+}
+
+/** The agent's API of a site that is known only by its folder. All requests go to one node, for as long as it responds. */
+export class SiteSocket implements RemoteSocket {
+  /** Of the site. */
+  readonly name: string
+  readonly path: string
+  readonly #init: SiteSocketInit
+  readonly #links = new Map<string, Promise<SiteLink>>()
+  readonly #closing = new AbortController()
+  #key: Promise<OperatorKey> | undefined
+  #current: SiteLink | undefined
+  #chosen: Promise<{ readonly site: RemoteSite; readonly node: NodeId }> | undefined
+
+  constructor(init: SiteSocketInit) {
+    this.#init = init
+    this.name = init.folder.settings().name
+    this.path = init.node ?? `site ${this.name}`
+  }
+
+  /** Throws ERR_SITE_NOT_FOUND if the site has never responded, and ERR_OPERATOR_KEY. */
+  async connect(signal?: AbortSignal): Promise<Duplex> {
+    const open = async (): Promise<Duplex> => {
+      const chosen = (this.#chosen ??= this.#choose())
+      try {
+        const { site, node } = await chosen
+        return asSocket(await site.open('agent', node))
+      } catch (error) {
+        if (this.#chosen === chosen) this.#chosen = undefined
+        throw error
+      }
+    }
+    return unlessAborted(this.#chosen === undefined ? open() : open().catch(open), signal)
+  }
+
+  /** The servers that this computer reaches without a relay, each with an address that it reaches. */
+  async servers(): Promise<readonly { readonly name: string; readonly address: string }[]> {
+    const { client, site } = await this.#search()
+    const servers = site.nodes.filter(isLiveServer).map(async (node) => {
+      const address = await client.directAddress({ id: node.nodeId, endpoints: node.endpoints })
+      return address === undefined ? [] : [{ name: nameOf(node), address }]
+    })
+    return (await Promise.all(servers)).flat().toSorted((a, b) => a.name.localeCompare(b.name))
+  }
+
+  /** One for each token that the site may have. They are read each time, since this command may rotate the token. */
+  async links(): Promise<readonly SiteLink[]> {
+    const tokens = await tokensOf(this.#init.folder)
+    const key = await (this.#key ??= this.#init.key())
+    this.#closing.signal.throwIfAborted()
+    for (const token of tokens) if (!this.#links.has(token)) this.#links.set(token, this.#open(token, key))
+    return Promise.all(this.#links.values())
+  }
+
+  /** Tries once to reach a node. Rejects with a `MusterError` if a retry is of no use, and otherwise with what was tried. */
+  async refresh(): Promise<SiteLink> {
+    const attempts = (await this.links()).map((link) => link.site.refresh().then(() => link))
+    this.#current = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+      const failure: unknown = errors.find((each) => !(each instanceof TokenRefused))
+      if (failure === undefined)
+        throw new MusterError('ERR_SITE_TOKEN', { path: this.#init.folder.path('config') })
+      if (failure instanceof KeyRefused)
+        throw new MusterError('ERR_OPERATOR_KEY', { detail: 'it is not an operator key of this cluster' })
+      throw new Error(printable(messageOf(failure)), { cause: failure })
+    })
+    const members = this.#current.site.nodes.filter(({ role }) => role !== '')
+    const known = members.map(({ name, nodeId, role, endpoints }) => ({
+      name,
+      nodeId,
+      role,
+      addresses: endpoints.flatMap((each) => multiaddrHost(each) ?? []),
+    }))
+    if (known.length > 0) await this.#init.folder.rememberNodes(known)
+    return this.#current
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await Promise.allSettled(this.#links.values().map(async (link) => (await link).client.stop()))
+  }
+
+  async #open(text: string, key: OperatorKey): Promise<SiteLink> {
+    const { folder, environment } = this.#init
+    const config = readConfig([usableConfig(folder)], 'agent').config!
+    const { discovery, subnetwork } = config
+    const token = tokenOf(text)
+    const inToken = splitRelays(token.bootstrapPeers)
+    const relays = uniqueRelays([...discovery.relays, ...inToken.relays])
+    const dhtBootstrap = discovery.publicDht?.bootstrap
+    const client = await openOperatorClient({ token, subnetwork, key, relays, dhtBootstrap, environment })
+    for (let ms = 0; ms < firstAnswerMs && client.present.length === 0; ms += firstAnswerPollMs)
+      await sleep(firstAnswerPollMs)
+    const remembered = folder
+      .nodes()
+      .flatMap(({ addresses }) => addresses)
+      .map((address) => `/ip${address.includes(':') ? 6 : 4}/${address}/tcp/${config.listen.port}`)
+    const peers = [...new Set([...discovery.staticPeers, ...inToken.peers])]
+    return { client, site: new RemoteSite(client, { peers, remembered, pinned: undefined }) }
+  }
+
+  async #search(): Promise<SiteLink> {
+    const usesDht = (await this.links()).some(({ client }) => client.publicDht !== undefined)
+    const giveUpAt = performance.now() + (usesDht ? dhtSearchMs : searchMs)
+    for (;;) {
+      try {
+        return await this.refresh()
+      } catch (error) {
+        const isLate = performance.now() >= giveUpAt
+        // A site that has responded may be rebooting. Callers retry that, as for any agent.
+        if (error instanceof MusterError || (isLate && this.#current !== undefined)) throw error
+        if (isLate) throw new MusterError('ERR_SITE_NOT_FOUND', { path: this.path, detail: messageOf(error) })
+      }
+      await sleep(retryPauseMs, undefined, { signal: this.#closing.signal })
+    }
+  }
+
+  /** Consecutive commands choose the same node, which matters for what is local to one, such as a netboot window. */
+  async #choose(): Promise<{ readonly site: RemoteSite; readonly node: NodeId }> {
+    const { site, client } = await this.#search()
+    const { node: name } = this.#init
+    if (name !== undefined) {
+      const node = site.find(name)?.nodeId
+      if (node !== undefined) return { site, node }
+      throw usage(`the site has no node ${name}, only ${site.nodes.map(nameOf).toSorted().join(', ')}`)
+    }
+    const isStarting = ({ phase }: MemberItem): number => Number(phase !== 'k3s-ready')
+    const servers = site.nodes.filter(isLiveServer).toSorted((a, b) => isStarting(a) - isStarting(b))
+    for (const { nodeId: id, endpoints } of servers) {
+      if (await client.sessionWith({ id, endpoints }).catch(() => undefined)) return { site, node: id }
+    }
+    return { site, node: await site.refresh() }
+  }
+}
+
+function isLiveServer(node: MemberItem): boolean {
+  return isServer(node) && node.liveness === 'alive'
+}
+
+/** The work is shared, so an abort ends only this wait for it. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>()
+  const abort = (): void => reject(signal?.reason)
+  if (signal?.aborted === true) abort()
+  signal?.addEventListener('abort', abort)
+  work.then(resolve, reject)
+  return promise.finally(() => signal?.removeEventListener('abort', abort))
+}
