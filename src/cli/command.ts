@@ -16,7 +16,7 @@ export interface Flag {
   readonly choices?: readonly string[]
   readonly default?: string
   /** Its default in a site folder, given the flags that were typed. */
-  readonly inSite?: (site: SiteFolder, typed: FlagValues) => string | undefined
+  readonly inSite?: (site: SiteFolder, typed: FlagValues) => string | readonly string[] | undefined
   readonly multiple?: boolean
   /** An empty value is harmless. Elsewhere it is refused: it usually comes from a variable that is not set. */
   readonly mayBeEmpty?: true
@@ -116,8 +116,8 @@ export class FlagValues {
     return this.#values.get(name) ?? []
   }
 
-  with(name: string, value: string): FlagValues {
-    return new FlagValues(new Map(this.#values).set(name, [value]))
+  with(name: string, value: string | readonly string[]): FlagValues {
+    return new FlagValues(new Map(this.#values).set(name, [value].flat()))
   }
 
   isSet(name: string): boolean {

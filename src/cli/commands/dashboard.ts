@@ -20,6 +20,10 @@ page can admit machines, and pause or resume a rollout. You confirm a ban, a rem
     web: { type: 'boolean', summary: 'serve a page for the browser' },
     ...portFlag,
     ...signingFlags,
+    key: {
+      ...signingFlags.key,
+      inSite: (site, typed) => (typed.isSet('web') ? site.existing('operatorKey') : undefined),
+    },
     ...agentFlags,
   },
   examples: [

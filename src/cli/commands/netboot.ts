@@ -37,11 +37,12 @@ export const netbootCommands: readonly Command[] = [
     description: `Serves PXE and UEFI HTTP boot next to the network's own DHCP server, and needs root for their ports. Every machine
 that boots from this network gets the configuration with the token, unless you limit that with --machines or --mac.
 An installed machine is never installed again. See docs/guides/netboot.md.`,
-    positionals: [{ name: 'ISO' }],
+    positionals: [{ name: 'ISO', inSite: (site) => site.isos()[0] }],
     flags: {
       config: {
         type: 'string',
         value: 'FILE',
+        inSite: (site) => site.path('config'),
         summary: 'cloud-config to serve instead of the one on the ISO',
       },
       ...windowFlags,

@@ -14,8 +14,8 @@ export const rolloutCommands: readonly Command[] = [
     subject: 'agent',
     summary: 'Roll out a new image to every node',
     description: `Nodes download the image from each other and reboot into it one at a time; see docs/guides/upgrading.md.
-\`muster upgrade --site\` does the same.`,
-    flags: { ...siteFlags, ...requestFlags },
+\`muster upgrade --site\` does the same. In a site folder, the default image is that of \`muster iso\`.`,
+    flags: { ...siteFlags, site: { ...siteFlags['site']!, inSite: (site) => site.isos() }, ...requestFlags },
     examples: [
       'muster --host admin@192.0.2.7 rollout start --image muster.tar --operator-key muster-operator.key',
       'muster rollout start --image oci:registry.example.com/os:stable --follow --operator-key site.key',

@@ -75,6 +75,12 @@ export class SiteFolder {
     return existsSync(this.path(file)) ? this.path(file) : undefined
   }
 
+  /** The ISOs that have been made, one for each architecture. */
+  isos(): readonly string[] {
+    const paths = ['muster.iso', 'arm64/muster.iso'].map((name) => resolve(this.path('output'), name))
+    return paths.filter((path) => existsSync(path))
+  }
+
   /** Throws ERR_SITE_FOLDER. */
   settings(): SiteSettings {
     try {
