@@ -13,6 +13,7 @@ export const features: Readonly<Record<string, Step>> = {
   'k3s flags': lab('main-job', 'k3s takes new flags'),
   'pods, DNS and volumes': lab('application', 'bootstrap'),
   'path MTU': lab('application', 'drops large packets'),
+  forwarder: lab('application', 'kill -9'),
   'configuration rollouts': lab('application', 'config apply'),
   'image rollouts': lab('application', 'image rollout'),
   'replacement of a server': lab('application', 'replacement'),

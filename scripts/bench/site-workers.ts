@@ -10,7 +10,8 @@ import { createNetwork } from '../../src/adapters/libp2p/index.ts'
 import { linksWithoutStretch } from '../../src/adapters/libp2p/link-setup.ts'
 import { defaultLimits } from '../../src/adapters/libp2p/settings.ts'
 import { nativeBytes } from '../../src/adapters/tun/native-bytes.ts'
-import { createOverlayDevice, kernelEnds } from '../../src/adapters/tun/overlay-device.ts'
+import { kernelEnds, LocalPlane } from '../../src/adapters/tun/data-plane.ts'
+import { TunOverlay } from '../../src/adapters/tun/overlay-device.ts'
 import { Agent } from '../../src/agent/agent.ts'
 import type { Entry } from '../../src/agent/features/events/entry.ts'
 import { noBase } from '../../src/agent/features/events/entry.ts'
@@ -122,19 +123,24 @@ async function networkOf(self: NodeId, identitySeed: Uint8Array): Promise<[Netwo
 /** A real data plane without a device. Its only peer is the agent. */
 function overlayOf(self: NodeId): OverlayDevice {
   const file = { isNew: false, canOffload: true, tray: nativeBytes(65_536), drain: nothing, close: nothing }
-  const real = createOverlayDevice(
+  const psk = Buffer.from(keys.overlayKey).toString('hex')
+  const relayKey = Buffer.from(relayKeyOf(keys, tokenPrimitives)).toString('hex')
+  const real = new TunOverlay(
     {
       clock,
       links: {
         configure: async () => ({ changes: [], problems: [], networks: [] }),
         isConfigured: () => true,
       },
-      ends: {
-        ...kernelEnds,
-        attach: (device) => ({ ...file, device, room: () => 0, write: () => true, flush: () => 0 }),
-      },
+      plane: new LocalPlane({
+        clock,
+        ends: {
+          ...kernelEnds,
+          attach: (device) => ({ ...file, device, room: () => 0, write: () => true, flush: () => 0 }),
+        },
+      }),
     },
-    { psk: keys.overlayKey, relayKey: relayKeyOf(keys, tokenPrimitives), self, port: 0 },
+    { settings: { psk, relayKey, self, port: 0 } },
   )
   return {
     start: () => real.start(),

@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib'
 import { completionScript } from '../../src/cli/completion.ts'
 import { commands, sections } from '../../src/cli/commands.ts'
 import { overlayDeviceName } from '../../src/core/k3s/files.ts'
-import { agentUnit, configuredLines, deviceUnit } from '../../src/os/boot/agent-unit.ts'
+import { agentUnit, configuredLines, deviceUnit, forwarderUnits } from '../../src/os/boot/agent-unit.ts'
 import { nativeModule, repository } from '../../src/os/image/agent-files.ts'
 import { runProgram } from '../../src/os/image/run.ts'
 import { manualPages } from './manual-pages.ts'
@@ -47,6 +47,7 @@ export async function buildDebianPackage(
   for (const entry of nativeModule(parts.native)) write(entry.path, entry.content ?? '')
   write('usr/lib/systemd/system/muster.service', agentUnit())
   write('usr/lib/systemd/system/muster-device.service', deviceUnit(overlayDeviceName, configuredLines))
+  for (const [name, text] of Object.entries(forwarderUnits())) write(`usr/lib/systemd/system/${name}`, text)
   write('usr/lib/systemd/system/muster-relay.service', {
     from: new URL('debian/muster-relay.service', import.meta.url).pathname,
   })

@@ -61,7 +61,7 @@ interface Lifetime {
 /** One start of the agent: configuration, adapters, core, features. */
 async function run(options: AgentOptions, ownConfig: OwnConfig, lifetime: Lifetime): Promise<void> {
   const beganAt = realTime.now()
-  const { root, services } = options
+  const { root, services, program } = options
   const { host } = lifetime
   const config = configOf(ownConfig, options)
   const tap = new LogTap(host?.logger ?? createLogger(config.logLevel, options.logFormat))
@@ -72,6 +72,7 @@ async function run(options: AgentOptions, ownConfig: OwnConfig, lifetime: Lifeti
     logger.warn({ reason: 'TokenContradicted' }, `${String(path)} ${message}`)
   const keys = keysOf(token, tokenPrimitives)
   const settings = { root, services, config, ownConfig, token, keys, logger, tap }
+  const ending = new AbortController()
   let features: Features
   const components = await (host?.createComponents ?? createComponents)({
     ...settings,
@@ -82,8 +83,8 @@ async function run(options: AgentOptions, ownConfig: OwnConfig, lifetime: Lifeti
     k3sPath: options.k3sPath ?? config.k3s.path,
     hostname: hostnameOf(config, root),
     tokenPeers: token.bootstrapPeers,
+    forwarder: program && { program, ending: lifetime.end, onNewAddress: () => ending.abort('restart') },
   })
-  const ending = new AbortController()
   try {
     const { time, network } = components
     const node = await createNode(components, settings)
@@ -142,7 +143,10 @@ async function serve(
     if (ending.signal.reason instanceof Error) throw ending.signal.reason
     if (!end.aborted)
       return logger.info({ reason: 'StartingAgain' }, 'restarting the agent with a different configuration')
-    logger.info({ reason: 'Stopping' }, 'agent stopping; k3s keeps running and the overlay interface is kept')
+    logger.info(
+      { reason: 'Stopping' },
+      'agent stopping; k3s keeps running, and the overlay too for three minutes',
+    )
     notifier.notify({ stopping: true })
   } finally {
     const isClean = asked.aborted

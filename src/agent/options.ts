@@ -8,4 +8,6 @@ export interface AgentOptions extends ConfigPlaces {
   /** What runs k3s: systemd, or the agent itself with plain processes. */
   readonly services: 'systemd' | 'process'
   readonly logFormat: LogFormat
+  /** The command that starts `muster`, for the forwarder's process. Without it, this process forwards the packets. */
+  readonly program?: readonly string[]
 }

@@ -1,35 +1,12 @@
 #!/usr/bin/env node
 import process from 'node:process'
-import { runCommandLine } from './run.ts'
 
-// Connects the command line to this process. Commands get its streams and a signal as values.
-
-const controller = new AbortController()
-for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-  // The first signal asks the command to stop. The second one has its default effect and ends the process.
-  process.once(name, () => controller.abort(name))
+// `muster forwarder DIRECTORY` is started by the agent or systemd, and loads nothing of the command line.
+const [command, directory] = process.argv.slice(2)
+if (command === 'forwarder' && directory?.startsWith('/') === true) {
+  const { runForwarder } = await import('../components/forwarder.ts')
+  await runForwarder(directory)
+} else {
+  const { runThisProcess } = await import('./this-process.ts')
+  await runThisProcess()
 }
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  // `muster … | head` is not an error.
-  if (error.code === 'EPIPE') process.exit(process.exitCode ?? 0)
-  process.stderr.write(`muster: the output cannot be written: ${error.message}\n`)
-  process.exit(1)
-})
-process.stderr.on('error', (error: NodeJS.ErrnoException) => {
-  // stderr is a file on a full disk. A lost message must not abort the command.
-  if (error.code === 'ENOSPC' || error.code === 'EDQUOT') return
-  // The terminal is gone: stop as after ^C, so that the command can undo what it has begun.
-  if (error.code !== 'EPIPE' && error.code !== 'EIO') throw error
-  controller.abort('stderr is closed')
-})
-
-const code = await runCommandLine(
-  process.argv.slice(2),
-  { stdin: process.stdin, stdout: process.stdout, stderr: process.stderr, environment: process.env },
-  controller.signal,
-)
-process.exitCode = code
-// After ^C, a shell stops its loop only if the signal killed the program. A command that ended well despite the signal,
-// such as a shell on a host, must not stop the loop.
-if (controller.signal.reason === 'SIGINT' && code !== 0)
-  process.once('exit', () => process.kill(process.pid, 'SIGINT'))

@@ -18,8 +18,7 @@ import { systemdServices } from '../adapters/service/systemd.ts'
 import { openState } from '../adapters/store/open-state.ts'
 import { createServiceNotifier } from '../adapters/systemd/notify.ts'
 import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
-import { createOverlayDevice, kernelEnds } from '../adapters/tun/overlay-device.ts'
-import { kernelDialer } from '../adapters/tun/relay-dialer.ts'
+import { TunOverlay } from '../adapters/tun/overlay-device.ts'
 import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
 import type { BackupFiles } from './backups.ts'
@@ -74,6 +73,7 @@ import { relayKeyOf } from '../core/token/relay-key.ts'
 import { secretsAtStart } from '../core/token/secrets.ts'
 import { MusterError } from '../errors/index.ts'
 import { protocolVersion, version } from '../version.ts'
+import { createDataPlane, type ForwarderInit } from './data-plane.ts'
 import { createKubernetes, type Kubernetes, readNodeFlags } from './kubernetes.ts'
 import { type OpenPublished, publishedImages } from './registry.ts'
 import { isInstalled, safeLevel } from './safe-level.ts'
@@ -100,6 +100,7 @@ export interface ComponentsInit {
   readonly hostname: string | undefined
   /** Peers and relays that the token names, in addition to those of the configuration. */
   readonly tokenPeers: readonly string[]
+  readonly forwarder?: ForwarderInit | undefined
   readonly logger: Logger
 }
 
@@ -156,7 +157,7 @@ export interface Components {
   readonly overlayKey: string
   /** Why the identity is in doubt; undefined when it is not. */
   readonly quarantine: string | undefined
-  /** Releases the state directory and the overlay's socket, and stops watching processes. */
+  /** Releases the state directory and the forwarder, and stops watching processes. */
   close(): Promise<void>
 }
 
@@ -228,19 +229,21 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         : { ...systemdServices({ exec: runProgram }), close: () => undefined }
     closers.push(async () => services.close())
     const relayKey = relayKeyOf(keys, tokenPrimitives)
-    // The overlay starts before anything slow: after a crash, k3s traffic is waiting for it.
-    const links = createLinks({ run: runProgram })
-    const overlay = createOverlayDevice(
-      { links, clock: realTime, ends: { ...kernelEnds, dialer: kernelDialer(proxyEnvironment(config)) } },
+    // In quarantine, another machine may have the same identity and address: its peers must hear of this one first.
+    const plane = await createDataPlane(root, init.forwarder, opened.decision.kind === 'quarantine')
+    const overlay = new TunOverlay(
+      { links: createLinks({ run: runProgram }), clock: realTime, plane },
       {
-        psk: keys.overlayKey,
-        relayKey,
-        relayBytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : undefined,
-        self,
-        port: config.listen.overlayPort,
-        device: overlayDeviceName,
-        // Another machine may have the same identity and address: then its peers must hear of this one first.
-        ...(opened.decision.kind === 'quarantine' ? {} : { memory: join(root, '/run/muster') }),
+        settings: {
+          psk: hex(keys.overlayKey),
+          relayKey: hex(relayKey),
+          relayBytesPerSecond: config.relay.enabled ? config.relay.bytesPerSecond : undefined,
+          self,
+          port: config.listen.overlayPort,
+          environment: Object.fromEntries(
+            Object.entries(proxyEnvironment(config)).filter(([name]) => /_proxy$|^SSL_CERT_/i.test(name)),
+          ),
+        },
         mtu: async (hosts) => config.overlay.mtu ?? mtuOverLinks(runProgram, overlayDeviceName, hosts),
         onEvent: ({ level, reason, message }) => logger[level]({ reason }, message),
         onDeviceMade: () => void rebuildPodNetwork(services, logger),

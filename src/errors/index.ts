@@ -386,6 +386,11 @@ const catalogue = {
     hint: 'The agent needs /dev/net/tun (`modprobe tun`) and CAP_NET_ADMIN, and no other program may use the device.',
     exitCode: 1,
   },
+  ERR_FORWARDER: {
+    message: "The overlay's packet forwarder does not work: {detail}.",
+    hint: 'See `journalctl -u muster-forwarder`. Without that unit, run `muster forwarder /run/muster` as root to see why.',
+    exitCode: 1,
+  },
   ERR_API_GUARD: {
     message: 'Cannot set up the firewall for the k3s API: {detail}.',
     hint: 'Install nftables (`nft`) and run the agent as root. k3s does not start without the firewall.',

@@ -7,6 +7,7 @@ interface Libc {
   readonly ioctl: (descriptor: number, request: number, argument: number) => number
   readonly read: (descriptor: number, to: number, size: number) => number
   readonly write: (descriptor: number, from: number, size: number) => number
+  readonly flock: (descriptor: number, operation: number) => number
   readonly socket: (family: number, type: number, protocol: number) => number
   readonly bind: (descriptor: number, address: number, size: number) => number
   readonly getsockname: (descriptor: number, address: number, size: number) => number
@@ -48,6 +49,7 @@ function load(): Libc {
     ioctl: library.func('int ioctl(int descriptor, unsigned long request, uintptr_t argument)'),
     read: library.func('intptr_t read(int descriptor, uintptr_t to, size_t size)'),
     write: library.func('intptr_t write(int descriptor, uintptr_t from, size_t size)'),
+    flock: library.func('int flock(int descriptor, int operation)'),
     socket: library.func('int socket(int family, int type, int protocol)'),
     bind: library.func('int bind(int descriptor, uintptr_t address, uint32_t size)'),
     getsockname: library.func('int getsockname(int descriptor, uintptr_t address, uintptr_t size)'),

@@ -1,37 +1,19 @@
 import { overlayDeviceName } from '../../core/k3s/files.ts'
 import type { Instant } from '../../core/model/ids.ts'
 import type { OverlayIntent } from '../../core/overlay/intent.ts'
-import type { LinkIntent, Links, NetworkBehind, RouteConflict } from '../../core/overlay/links.ts'
+import type { LinkIntent, Links, RouteConflict } from '../../core/overlay/links.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
+import type { DataPlane, OverlayEvent } from './data-plane.ts'
 
 /** Time between two quick checks that the link still has its addresses. Each is one system call. */
 export const watchIntervalMs = 2_000
 /** Time between two full checks (routes, MTU), which run `ip` up to seven times. */
 const fullCheckIntervalMs = 30_000
 
-/** Something that an operator may want to know. */
-export interface OverlayEvent {
-  readonly level: 'info' | 'warn' | 'error'
-  /** CamelCase, for example `OverlayRepaired`. */
-  readonly reason: string
-  readonly message: string
-}
-
-/** The controller's handle on the device. */
-export interface HeldDevice {
-  readonly device: string
-  /** The device was missing. */
-  readonly isNew: boolean
-  close(): void
-}
-
 export interface LinkControllerComponents {
   readonly links: Links
   readonly clock: { now(): Instant }
-  /** Attaches to the device and makes it if it is missing. Throws ERR_OVERLAY_DEVICE. */
-  attach(device: string, onLost: (detail: string) => void): HeldDevice
-  /** Called after each full check. */
-  onNetworks(networks: readonly NetworkBehind[]): void
+  readonly plane: Pick<DataPlane, 'attach' | 'update'>
 }
 
 export interface LinkControllerInit {
@@ -62,7 +44,6 @@ export type KeptLink = LinkIntent & Pick<OverlayIntent, 'mtuMin' | 'peers'>
 export class LinkController {
   readonly #components: LinkControllerComponents
   readonly #init: LinkControllerInit
-  #held: HeldDevice | undefined
   #intent: KeptLink | undefined
   #up = false
   #detail = 'not started'
@@ -121,10 +102,8 @@ export class LinkController {
   }
 
   async stop(): Promise<void> {
+    this.#intent = undefined
     await this.#enqueue(async () => {
-      this.#held?.close()
-      this.#held = undefined
-      this.#intent = undefined
       this.#up = false
       this.#detail = 'stopped'
     })
@@ -145,14 +124,7 @@ export class LinkController {
     const wanted = linkText(intent)
     if (this.#applied !== wanted) this.#applied = ''
     try {
-      if (this.#held?.device !== intent.device) {
-        this.#held?.close()
-        this.#held = undefined
-      }
-      if (this.#held === undefined) {
-        this.#held = this.#components.attach(intent.device, (detail) => this.#onLost(detail))
-        if (this.#held.isNew) this.#init.onDeviceMade?.()
-      }
+      if (await this.#components.plane.attach(intent.device)) this.#init.onDeviceMade?.()
       // Set before the check, so that a change that comes meanwhile causes another one.
       this.#fullCheckAt = this.#components.clock.now() + fullCheckIntervalMs
       // The first endpoint of a peer is the one that is known to work.
@@ -164,7 +136,7 @@ export class LinkController {
         networks,
         conflicts = [],
       } = await this.#components.links.configure({ ...intent, mtu })
-      this.#components.onNetworks(networks)
+      await this.#components.plane.update({ mtu, networks })
       this.#mtu = mtu
       this.#conflicts = conflicts
       const hasChanged = problems.join() !== this.#problems.join()
@@ -189,9 +161,7 @@ export class LinkController {
     if (intent === undefined || this.#changes > 0) return
     const isDue = this.#components.clock.now() >= this.#fullCheckAt
     // With IPv6 switched off, the quick check would never pass. The full one is enough.
-    const isWrong =
-      this.#held === undefined ||
-      (this.#problems.length === 0 && !this.#components.links.isConfigured(intent))
+    const isWrong = this.#problems.length === 0 && !this.#components.links.isConfigured(intent)
     if (this.#up && !isDue && !isWrong) return
     if (this.#up && isWrong) this.#fail(`${intent.device} lost its addresses or was brought down`)
     void this.#enqueue(async () => {
@@ -203,12 +173,11 @@ export class LinkController {
     })
   }
 
-  #onLost(detail: string): void {
-    this.#held = undefined
+  /** The data plane has lost the device. */
+  detached(detail: string): void {
+    this.linksChanged()
     const device = this.#intent?.device ?? overlayDeviceName
-    this.#fail(
-      new MusterError('ERR_OVERLAY_DEVICE', { device, detail: `it disappeared (${detail})` }).message,
-    )
+    this.#fail(new MusterError('ERR_OVERLAY_DEVICE', { device, detail }).message)
     this.check()
   }
 

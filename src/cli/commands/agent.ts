@@ -1,4 +1,5 @@
 import { setFlagsFromString } from 'node:v8'
+import { thisProgram } from '../../system/this-program.ts'
 import { type Command, type Flag } from '../command.ts'
 
 /** Flags that say which cloud-config files to read. */
@@ -69,6 +70,7 @@ Logs every state change to stderr. Normally started by systemd.`,
         root: flags.text('root') ?? '',
         k3sPath: k3s && (await k3sFile(k3s, 'program', invocation)),
         services: flags.text('services') === 'process' ? 'process' : 'systemd',
+        program: thisProgram(),
         logFormat: format === 'json' ? 'json' : 'text',
       },
       signal,

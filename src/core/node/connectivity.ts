@@ -162,7 +162,11 @@ export class Connectivity {
     const members = membersById(view)
     const isOurs = (id: NodeId): boolean =>
       !this.#isFenced && !isOnOtherHistory(members.get(id)?.record, header)
-    const intent = all && { ...all, peers: all.peers.filter(({ id }) => isOurs(id)) }
+    const peers = all?.peers.filter(({ id }) => isOurs(id)) ?? []
+    const isAwaited = (id: NodeId): boolean =>
+      !members.has(id) && !this.#isFenced && !banned.includes(id) && !peers.some((peer) => peer.id === id)
+    const awaited = body.assignments.map(({ nodeId }) => nodeId).filter(isAwaited)
+    const intent = all && { ...all, peers, awaited, epoch: header.epoch }
     if (intent === undefined || sameData(intent, this.#intent)) return
     this.#intent = intent
     this.#context.outbox.push({ kind: 'overlay', intent })

@@ -1,4 +1,4 @@
-import type { NodeId } from '../model/ids.ts'
+import { compareIds, type NodeId } from '../model/ids.ts'
 import type { LinkIntent, RouteConflict } from './links.ts'
 import type { UdpEndpoint } from './path.ts'
 
@@ -23,6 +23,18 @@ export interface OverlayIntent extends LinkIntent {
   readonly mtuMin: number
   /** Sorted by id, without this node. */
   readonly peers: readonly OverlayPeer[]
+  /** The plan's epoch. */
+  readonly epoch?: number
+  /** Nodes that would be peers if their records had arrived. After a restart of the agent, that is all of them. */
+  readonly awaited?: readonly NodeId[]
+}
+
+/** The intent with its awaited peers as the previous one knew them, so that their traffic goes on. */
+export function withAwaitedPeers(intent: OverlayIntent, previous: OverlayIntent | undefined): OverlayIntent {
+  if (previous?.address6 !== intent.address6 || previous.epoch !== intent.epoch) return intent
+  const awaited = new Set(intent.awaited)
+  const peers = [...intent.peers, ...previous.peers.filter(({ id }) => awaited.has(id))]
+  return { ...intent, peers: peers.toSorted((a, b) => compareIds(a.id, b.id)) }
 }
 
 /** The overlay that this node has now. */

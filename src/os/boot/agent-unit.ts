@@ -41,3 +41,15 @@ function withoutEarlyBoot(unit: string, replacement: readonly string[]): string 
   if (first === -1 || last < first) throw new Error('the unit has no block of early-boot lines')
   return lines.toSpliced(first, last - first + 1, ...replacement).join('\n')
 }
+
+/** The forwarder's units by their names. `muster.service` wants the socket, which starts the service. */
+export function forwarderUnits(): Readonly<Record<string, string>> {
+  return {
+    'muster-forwarder.socket': embeddedText(
+      new URL('../rootfs/usr/lib/systemd/system/muster-forwarder.socket', import.meta.url),
+    ),
+    'muster-forwarder.service': embeddedText(
+      new URL('../rootfs/usr/lib/systemd/system/muster-forwarder.service', import.meta.url),
+    ),
+  }
+}

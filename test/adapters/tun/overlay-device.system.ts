@@ -2,9 +2,6 @@
 // to the MTU, a restart of one side, roaming, forged and lying frames, a deleted device.
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DropCounts } from '../../../src/adapters/tun/forwarder.ts'
 import type { OverlayPeer } from '../../../src/core/overlay/intent.ts'
@@ -221,26 +218,6 @@ describe.skipIf(!canNetns)(`the overlay between two processes${skipReason}`, () 
     await b.process.kill()
     b.run('ip', 'link', 'delete', 'muster0')
     expect(await makesDevice()).toBe(true)
-  })
-
-  it('goes on by itself after it was killed, with the same key, before anybody tells it its peers', async () => {
-    const memory = mkdtempSync(join(tmpdir(), 'muster-overlay-'))
-    try {
-      await b.process.kill()
-      await b.start(0, memory)
-      const { key, port } = b
-      await Promise.all([b.apply([a]), a.apply([b])])
-      expect(a.ping(b.address4)).toBe(true)
-      await b.process.kill()
-      expect(a.ping(b.address4, '-W', '1')).toBe(false)
-      await b.start(port, memory)
-      expect(b.key).toBe(key)
-      await eventually('a ping after the restart', () => a.ping(b.address4, '-W', '1'))
-      await eventually('the link is looked after', async () => (await b.report()).state.up)
-      expect((await b.report()).state.peers).toMatchObject([{ id: a.id, drops: {} }])
-    } finally {
-      rmSync(memory, { recursive: true })
-    }
   })
 
   it('leaves a foreign device of its name alone and says whose fault it is', async () => {

@@ -5,8 +5,10 @@ import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { runProgram } from '../../../src/adapters/exec.ts'
 import { createLinks } from '../../../src/adapters/netlink/links.ts'
-import type { OverlayEnds, UserspaceOverlay } from '../../../src/adapters/tun/overlay-device.ts'
-import { createOverlayDevice, kernelEnds } from '../../../src/adapters/tun/overlay-device.ts'
+import { kernelEnds, LocalPlane, type OverlayEnds } from '../../../src/adapters/tun/data-plane.ts'
+import { TunOverlay } from '../../../src/adapters/tun/overlay-device.ts'
+import { runForwarder } from '../../../src/adapters/tun/process/server.ts'
+import { createDataPlane } from '../../../src/components/data-plane.ts'
 import { KeyAgreement } from '../../../src/adapters/tun/key-agreement.ts'
 import { SessionTable } from '../../../src/adapters/tun/session-table.ts'
 import { TunFile } from '../../../src/adapters/tun/tun-file.ts'
@@ -39,7 +41,9 @@ export type HostCommand =
   /** How late a timer was at most since the last time this was asked. */
   | { readonly do: 'lateness' }
 
-const [self = 'node', port = '0', memory = '', without = ''] = process.argv.slice(2)
+const [self = 'node', port = '0', root = '', without = ''] = process.argv.slice(2)
+// As its own forwarder, this program goes no further.
+if (self === 'forwarder') await runForwarder(port).then(() => once(process, 'exit'))
 const psk = new Uint8Array(32).fill(7)
 const say = (value: object): void => void process.stdout.write(`${JSON.stringify(value)}\n`)
 
@@ -49,11 +53,18 @@ const plainEnds: OverlayEnds = {
   attach: (device, events) => new TunFile(device, events, false),
 }
 const ends = without === 'offload' ? plainEnds : kernelEnds
-const overlay: UserspaceOverlay = createOverlayDevice(
-  { links: createLinks({ run: runProgram }), clock: realTime, ends },
+const local = new LocalPlane({ clock: realTime, ends })
+const forwarder = {
+  program: process.argv.slice(0, 2),
+  ending: new AbortController().signal,
+  onNewAddress: () => process.exit(1),
+}
+const plane = root === '' ? local : await createDataPlane(root, forwarder, false)
+const secret = Buffer.from(psk).toString('hex')
+const overlay = new TunOverlay(
+  { links: createLinks({ run: runProgram }), clock: realTime, plane },
   {
-    ...{ psk, self, port: Number(port), ...(memory === '' ? {} : { memory }) },
-    ...{ relayKey: psk, relayBytesPerSecond: 1e12 },
+    settings: { psk: secret, relayKey: secret, self, port: Number(port), relayBytesPerSecond: 1e12 },
     onEvent: (event) => say({ event }),
     onDeviceMade: () => say({ deviceMade: true }),
   },
@@ -70,7 +81,7 @@ async function obey(command: HostCommand): Promise<void> {
       say({ applied: true })
       break
     case 'state':
-      say({ state: overlay.state(), drops: overlay.drops(), rss: process.memoryUsage.rss() })
+      say({ state: overlay.state(), drops: local.drops(), rss: process.memoryUsage.rss() })
       break
     case 'raw':
       await sendAll(

@@ -7,7 +7,7 @@ import { bundled } from '../../support/bundled.ts'
 import type { NetHost, NetProcess } from '../../support/netns.ts'
 import type { HostCommand } from './overlay-host.ts'
 
-const hostFile = bundled(fileURLToPath(new URL('overlay-host.ts', import.meta.url)))
+export const hostFile = bundled(fileURLToPath(new URL('overlay-host.ts', import.meta.url)))
 
 export interface Report {
   readonly state: OverlayState
@@ -31,11 +31,11 @@ export class OverlayNode {
   }
 
   /**
-   * @param memory where its keys and counters outlive it; empty: nowhere
+   * @param root of the machine, if a forwarder is to carry the packets
    * @param without what its kernel lacks
    */
-  async start(port = 0, memory = '', without: 'offload' | '' = ''): Promise<void> {
-    this.#process = this.host.node(hostFile, this.id, String(port), memory, without)
+  async start(port = 0, root = '', without: 'offload' | '' = '', program = hostFile): Promise<void> {
+    this.#process = this.host.node(program, this.id, String(port), root, without)
     const started = await this.#process.until('start', (line) => field(line, 'started'))
     ;({ port: this.port, publicKey: this.key } = started as { port: number; publicKey: string })
   }

@@ -3,8 +3,8 @@ import type { Duplex } from 'node:stream'
 import { vi } from 'vitest'
 import type { FrameSocket } from '../../../src/adapters/tun/channel.ts'
 import { nativeBytes } from '../../../src/adapters/tun/native-bytes.ts'
-import type { UserspaceOverlay } from '../../../src/adapters/tun/overlay-device.ts'
-import { createOverlayDevice } from '../../../src/adapters/tun/overlay-device.ts'
+import { LocalPlane } from '../../../src/adapters/tun/data-plane.ts'
+import { TunOverlay } from '../../../src/adapters/tun/overlay-device.ts'
 import type { LinkIntent, LinkReport } from '../../../src/core/overlay/links.ts'
 import { frameKinds, readFrameHeader } from '../../../src/core/overlay/frame.ts'
 import { offloadHeaderBytes } from '../../../src/core/overlay/offload.ts'
@@ -21,7 +21,7 @@ export class PlayedNode {
   readonly id: string
   readonly index: number
   readonly hosts: readonly string[]
-  readonly overlay: UserspaceOverlay
+  readonly overlay: TunOverlay
   /** Each datagram that its socket took. */
   readonly sent: { readonly from: string; readonly to: string; readonly bytes: number }[] = []
   readonly sentToPorts = new Set<number>()
@@ -54,62 +54,61 @@ export class PlayedNode {
     this.id = `node-${index}`
     this.index = index
     this.hosts = hosts
-    this.overlay = createOverlayDevice(
-      {
-        links: { configure: (intent) => this.configure(intent), isConfigured: () => true },
-        clock: { now: () => Date.now() },
-        ends: {
-          bind: async (_, { onDatagrams, onDrained }) => {
-            this.onDatagram = (datagram, host, from) => {
-              if (this.isReleased && !isWhole(datagram)) return
-              onDatagrams(native(datagram), datagram.length, datagram.length, { host, port: from })
-              onDrained()
-            }
-            return this.#socket(net)
-          },
-          dialer: {
-            lookUp: async (host) => [host],
-            connect: (endpoints) => net.connect(this, endpoints),
-            open: (relay) => net.connect(this, [relay]),
-          },
-          listen: (_, onStream) => {
-            this.onStream = onStream
-            return () => undefined
-          },
-          attach: (device, { onPacket, onDrained }) => {
-            this.onPacket = (packet) => {
-              const size = offloadHeaderBytes + packet.length
-              onPacket(native(Buffer.concat([new Uint8Array(offloadHeaderBytes), packet])), size)
-              onDrained()
-            }
-            this.onInput = (input) => {
-              onPacket(native(input), input.length)
-              onDrained()
-            }
-            const tray = nativeBytes(65_536)
-            return {
-              ...{ device, isNew: false, canOffload: true, tray },
-              room: () => 0,
-              write: (size, isPartial) => {
-                this.packets.push({ bytes: Uint8Array.from(tray.bytes.subarray(0, size)), isPartial })
-                return ++this.received > 0
-              },
-              flush: () => 0,
-              drain: () => undefined,
-              close: () => undefined,
-            }
-          },
+    const clock = { now: () => Date.now() }
+    const plane = new LocalPlane({
+      clock,
+      ends: {
+        bind: async (_, { onDatagrams, onDrained }) => {
+          this.onDatagram = (datagram, host, from) => {
+            if (this.isReleased && !isWhole(datagram)) return
+            onDatagrams(native(datagram), datagram.length, datagram.length, { host, port: from })
+            onDrained()
+          }
+          return this.#socket(net)
+        },
+        dialer: () => ({
+          lookUp: async (host) => [host],
+          connect: (endpoints) => net.connect(this, endpoints),
+          open: (relay) => net.connect(this, [relay]),
+        }),
+        listen: (_, onStream) => {
+          this.onStream = onStream
+          return () => undefined
+        },
+        attach: (device, { onPacket, onDrained }) => {
+          this.onPacket = (packet) => {
+            const size = offloadHeaderBytes + packet.length
+            onPacket(native(Buffer.concat([new Uint8Array(offloadHeaderBytes), packet])), size)
+            onDrained()
+          }
+          this.onInput = (input) => {
+            onPacket(native(input), input.length)
+            onDrained()
+          }
+          const tray = nativeBytes(65_536)
+          return {
+            ...{ device, isNew: false, canOffload: true, tray },
+            room: () => 0,
+            write: (size, isPartial) => {
+              this.packets.push({ bytes: Uint8Array.from(tray.bytes.subarray(0, size)), isPartial })
+              return ++this.received > 0
+            },
+            flush: () => 0,
+            drain: () => undefined,
+            close: () => undefined,
+          }
         },
       },
-      {
-        psk: new Uint8Array(32),
-        relayKey,
-        relayBytesPerSecond: 1e6,
-        self: this.id,
-        port,
-        mtu: async () => this.mtu,
-      },
-    )
+    })
+    const settings = {
+      psk: '00'.repeat(32),
+      relayKey: Buffer.from(relayKey).toString('hex'),
+      relayBytesPerSecond: 1e6,
+      self: this.id,
+      port,
+    }
+    const links = { configure: (intent: LinkIntent) => this.configure(intent), isConfigured: () => true }
+    this.overlay = new TunOverlay({ links, clock, plane }, { settings, mtu: async () => this.mtu })
   }
 
   async apply(others: readonly PlayedNode[], change: Partial<OverlayIntent> = {}): Promise<void> {

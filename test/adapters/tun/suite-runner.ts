@@ -2,14 +2,15 @@
 // line a case. The child of overlay-suite.system.ts.
 import { runProgram } from '../../../src/adapters/exec.ts'
 import { createLinks } from '../../../src/adapters/netlink/links.ts'
-import { createOverlayDevice } from '../../../src/adapters/tun/overlay-device.ts'
+import { LocalPlane } from '../../../src/adapters/tun/data-plane.ts'
+import { TunOverlay } from '../../../src/adapters/tun/overlay-device.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { overlaySuite } from '../../../src/testing/overlay-suite.ts'
 
 for (const { name, run } of overlaySuite) {
-  const device = createOverlayDevice(
-    { links: createLinks({ run: runProgram }), clock: realTime },
-    { psk: new Uint8Array(32), relayKey: new Uint8Array(32), self: '12D3KooWSelf', port: 0 },
+  const device = new TunOverlay(
+    { links: createLinks({ run: runProgram }), clock: realTime, plane: new LocalPlane({ clock: realTime }) },
+    { settings: { psk: '00', relayKey: '00', self: '12D3KooWSelf', port: 0 } },
   )
   let failure = ''
   try {

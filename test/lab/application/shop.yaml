@@ -18,6 +18,14 @@ data:
     #!/bin/sh
     printf '\r\n'
     wget -q -O - http://ledger.default.svc.cluster.local./cgi-bin/catalogue | wc -c
+  ticker: |
+    #!/bin/sh
+    printf '\r\n'
+    for tick in $(seq 200); do echo "$tick"; usleep 50000; done
+  follow: |
+    #!/bin/sh
+    printf '\r\n'
+    printf 'GET /cgi-bin/ticker HTTP/1.0\r\n\r\n' | nc ledger.default.svc.cluster.local. 80
   order: |
     #!/bin/sh
     printf '\r\n'

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { address4Of } from '../../../src/lab/addresses.ts'
+import { endAgent } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabFault } from '../../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
+import { hostOf } from '../../../src/lab/state.ts'
 import { isAlive } from '../../../src/lab/processes.ts'
 import { until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
@@ -22,6 +24,7 @@ import { checkShop, samplesSince, shopAnswers, volumeHost } from './shop.ts'
 export const steps = {
   bootstrap: (): Promise<void> => Promise.resolve(),
   'a path that drops large packets': downloadOverNarrowPath,
+  'kill -9 of all agents, then of a forwarder': killDuringStream,
   'config apply': addVolume,
   'image rollout': rollOutImage,
   'power cut of the first node': (lab: Lab): Promise<void> => cutPower(lab, 0),
@@ -91,6 +94,41 @@ async function downloadOverNarrowPath(lab: Lab): Promise<void> {
       )
     assert.deepEqual((await Promise.all(downloads)).map(Number), [1e7, 1e7, 1e7])
   })
+}
+
+/** One TCP stream from the ledger's pod to a pod on another node begins before the kills, and ends before any agent is back. */
+async function killDuringStream(lab: Lab): Promise<void> {
+  const [name = ''] = await hostsWithoutVolumes(lab)
+  const { index, root } = hostOf(lab.state, name)
+  const file = join(root, 'ticks')
+  writeFileSync(file, '')
+  const ticks = (): number => readFileSync(file, 'utf8').match(/^\d+$/gm)?.length ?? 0
+  const flowsOn = (from: number): Promise<true> =>
+    eventually(
+      lab,
+      () => `the stream stalls at tick ${from}`,
+      30,
+      async () => ticks() > from || undefined,
+    )
+  const stream = succeed(
+    lab,
+    name,
+    'curl',
+    '-sSN',
+    '--noproxy',
+    '*',
+    '-o',
+    file,
+    `http://${address4Of(index)}:8053/cgi-bin/follow`,
+  )
+  await flowsOn(0)
+  await Promise.all(lab.hosts.map((host) => endAgent(lab.state, host, 'SIGKILL')))
+  await flowsOn(ticks())
+  await succeed(lab, name, 'sh', '-c', 'kill -9 "$(cat "$0")"', join(root, 'run/muster/forwarder.pid'))
+  assert.ok(ticks() < 200, 'the stream ended before the last kill')
+  await stream
+  assert.equal(ticks(), 200)
+  await Promise.all(hostsOn(lab).map((host) => lab.start(host)))
 }
 
 /** From here on, a server with the first ISO's manifest would delete a volume. */

@@ -1,0 +1,1 @@
+export { runForwarder } from '../adapters/tun/process/server.ts'
