@@ -8,7 +8,7 @@ const pauses = { firstMs: 4_000, maxMs: 300_000 }
 
 /**
  * Backs off an agent that cannot start. systemd restarts it immediately, forever. That is right after a crash, since
- * the overlay stops without the agent, but an error that needs an operator would flood the journal and keep a CPU busy.
+ * the overlay soon stops without it, but an error that needs an operator would flood the journal and keep a CPU busy.
  * systemd's `RestartSteps` does not help: version 252 lacks it, and later versions count all restarts since boot, so a
  * crash months later would cost minutes. Instead, each failed start delays its own exit a little longer. The first
  * exits immediately, in case it was started by hand.
