@@ -143,7 +143,7 @@ export class LocalPlane implements DataPlane {
     this.#forwarder = forwarder
     this.#paths = paths
     this.#running = new DisposableStack()
-    this.#running.use(setInterval(() => forwarder.checkWidths(), checkWidthsMs).unref())
+    this.#running.adopt(setInterval(() => forwarder.checkWidths(), checkWidthsMs).unref(), clearInterval)
     if (bytesPerSecond !== undefined) this.#running.defer(this.#relayStreams(socket.port, paths))
     return { port: socket.port, publicKey: agreement.publicKey }
   }
