@@ -1,7 +1,10 @@
+import { setMaxListeners } from 'node:events'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ChunkExchange } from '../core/ports.ts'
 import { counted } from '../core/status/phrases.ts'
 import type { Time } from '../system/time.ts'
+import { ahead } from '../system/ahead.ts'
+import { chunksOf } from '../system/chunk-index.ts'
 
 /**
  * How long to wait for the followed peer if it does not have the next chunk yet. Nodes start seconds apart, and
@@ -24,13 +27,16 @@ const paces = { spreading: { pauseMs: 200, stallMs: 60_000 }, stored: { pauseMs:
 /** How often a peer with this answer is asked for a stored chunk. A slow disk also answers `absent`. */
 const roundsMax = { absent: 2, silent: 4, busy: Number.POSITIVE_INFINITY }
 
+/** How many chunks of a stream are requested or buffered at a time. */
+const aheadMax = 16
+
 type Answer = Uint8Array | 'absent' | 'busy' | 'silent'
 
 export interface ChunkFetcherInit {
   readonly chunks: Pick<ChunkExchange, 'fetch'>
   /** Peers that may have chunks, in order of preference. */
   readonly sources: () => readonly NodeId[]
-  /** Asked before the peers. It has chunks only on the node that downloads an image from a registry. */
+  /** Asked before the peers: this node's own disk, or a registry. */
   readonly origin?: ((chunk: Hash) => Promise<Uint8Array | undefined>) | undefined
   readonly time: Time
 }
@@ -61,6 +67,36 @@ export class ChunkFetcher {
       if (bytes === undefined) throw new Error(describeStall(sources().length))
       return bytes
     })
+  }
+
+  /** These chunks in order, with several requests in flight. Throws what `missing` returns if no peer sends one. */
+  async *stream(
+    chunks: Iterable<Hash>,
+    signal: AbortSignal,
+    missing: () => Error,
+  ): AsyncGenerator<Uint8Array> {
+    const ended = new AbortController()
+    const either = AbortSignal.any([signal, ended.signal])
+    setMaxListeners(0, either)
+    const get = async (chunk: Hash): Promise<Uint8Array> => {
+      either.throwIfAborted()
+      const bytes = (await this.#init.origin?.(chunk)) ?? (await this.download(chunk, either))
+      if (bytes === undefined) throw missing()
+      return bytes
+    }
+    try {
+      yield* ahead(aheadMax, get)(chunks)
+    } finally {
+      ended.abort()
+    }
+  }
+
+  /** The bytes of the file whose index has this hash. Each chunk comes from whichever node has a good copy. */
+  async *file(id: Hash, signal: AbortSignal, missing: (detail: string) => Error): AsyncGenerator<Uint8Array> {
+    const index = (await this.#init.origin?.(id)) ?? (await this.download(id, signal))
+    const chunks = index && chunksOf(index)
+    if (chunks === undefined) throw missing('no reachable node has it')
+    yield* this.stream(chunks, signal, () => missing('no reachable node has an undamaged copy'))
   }
 
   /** A chunk that is in flight or has just arrived, for the peer that follows this node. */

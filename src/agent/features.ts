@@ -15,7 +15,7 @@ import { statusFeature } from './features/status/index.ts'
 import { tokenFeature } from './features/token/index.ts'
 import { volumesFeature } from './features/volumes/index.ts'
 import { isMachine } from './own-config.ts'
-import { assemble, type Context, type Feature } from './runtime/feature.ts'
+import { assemble, type Context, type Feature, readChunkOf } from './runtime/feature.ts'
 
 export interface Features {
   readonly all: readonly Feature[]
@@ -69,5 +69,6 @@ export async function createFeatures(context: Context): Promise<Features> {
     statusFeature(context, events, apiAddress),
     config.metrics && (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events),
   ])
+  context.chunks.serve((chunk) => readChunkOf(features.all, chunk))
   return { ...features, backups: backups.service, system: releases.system }
 }

@@ -16,7 +16,6 @@ import type { Environment } from '../system/proxy.ts'
 
 // Composition root of the agent's backups. The code for age, compression and S3 is loaded when it is first needed.
 
-export { chunksOf } from '../adapters/backups/chunk-index.ts'
 export { FileCheck } from '../adapters/backups/file-check.ts'
 export type { ManifestDraft } from '../adapters/backups/seal.ts'
 export type { BackupStore, StoredBackup } from '../adapters/backups/store.ts'

@@ -167,3 +167,10 @@ export function readIfPossible(path: string): string | undefined {
     return undefined
   }
 }
+
+/** Up to `length` bytes of a file. */
+export async function readPart(path: string, offset: number, length: number): Promise<Buffer> {
+  await using file = await open(path, 'r')
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset)
+  return buffer.subarray(0, bytesRead)
+}

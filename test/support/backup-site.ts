@@ -214,7 +214,7 @@ export class BackupSite implements AsyncDisposable {
       logger,
       time: this.#time,
     })
-    node.backups.sharedChunks().serve(async () => undefined)
+    node.serve = (chunk) => node.backups.readChunk(chunk)
     new Runtime({ time: this.#time, logger, signal }).start(node.backups)
   }
 

@@ -7,7 +7,7 @@ import type { Hash } from '../../core/model/ids.ts'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
-import { backupChunkBytes, indexOf } from './chunk-index.ts'
+import { fileChunkBytes, indexOf } from '../../system/chunk-index.ts'
 import type { BackupHeader } from './header.ts'
 import { damaged, hashedParts, headerBytesMax, readHeader } from './header.ts'
 
@@ -72,7 +72,7 @@ export class FileCheck {
       })
     if (this.#bytes > bytes || this.#sealed.copy().digest('hex') !== sealedHash)
       throw damaged(name, 'its checksum does not match')
-    const last = this.#bytes % backupChunkBytes === 0 ? [] : [this.#chunk.copy().digest('hex')]
+    const last = this.#bytes % fileChunkBytes === 0 ? [] : [this.#chunk.copy().digest('hex')]
     const index = indexOf([...this.#chunks, ...last])
     const id = sha256(index)
     if (wanted !== undefined && id !== wanted) throw damaged(name, 'it does not match its id')
@@ -101,11 +101,11 @@ export class FileCheck {
 
   #addToChunks(part: Uint8Array): void {
     for (let rest = part; rest.length > 0;) {
-      const fitting = rest.subarray(0, backupChunkBytes - (this.#bytes % backupChunkBytes))
+      const fitting = rest.subarray(0, fileChunkBytes - (this.#bytes % fileChunkBytes))
       this.#chunk.update(fitting)
       this.#bytes += fitting.length
       rest = rest.subarray(fitting.length)
-      if (this.#bytes % backupChunkBytes !== 0) return
+      if (this.#bytes % fileChunkBytes !== 0) return
       this.#chunks.push(this.#chunk.digest('hex'))
       this.#chunk = createHash('sha256')
     }
@@ -115,7 +115,7 @@ export class FileCheck {
 /** The bytes of a file. Each part is overwritten by the next, so that reading leaves no garbage. */
 export async function* borrowedParts(path: string): AsyncGenerator<Uint8Array> {
   await using file = await open(path, 'r')
-  const buffer = Buffer.allocUnsafe(backupChunkBytes)
+  const buffer = Buffer.allocUnsafe(fileChunkBytes)
   for (;;) {
     const { bytesRead } = await file.read(buffer)
     if (bytesRead === 0) return
@@ -131,11 +131,4 @@ export async function* fileParts(path: string, signal?: AbortSignal): AsyncGener
     signal?.throwIfAborted()
     throw new MusterError('ERR_BACKUP_READ', { path, detail: describeErrno(cause) }, { cause })
   }
-}
-
-/** Up to `length` bytes of a file. */
-export async function readPart(path: string, offset: number, length: number): Promise<Buffer> {
-  await using file = await open(path, 'r')
-  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset)
-  return buffer.subarray(0, bytesRead)
 }

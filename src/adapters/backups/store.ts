@@ -5,11 +5,19 @@ import type { Crypto } from '../../core/model/crypto.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
-import { isCode, isMissing, makeDirectory, namesIn, syncPath, writeDurably } from '../../system/files.ts'
-import { sha256 } from '../../system/sha256.ts'
-import { backupChunkBytes, offsetOf } from './chunk-index.ts'
+import {
+  isCode,
+  isMissing,
+  makeDirectory,
+  namesIn,
+  readPart,
+  syncPath,
+  writeDurably,
+} from '../../system/files.ts'
+import { sha256, sha256InPool } from '../../system/sha256.ts'
+import { fileChunkBytes, offsetOf } from '../../system/chunk-index.ts'
 import type { CheckedBackup } from './file-check.ts'
-import { borrowedParts, FileCheck, readPart } from './file-check.ts'
+import { borrowedParts, FileCheck } from './file-check.ts'
 import { headerBytesMax, readHeader } from './header.ts'
 import type { BackupSink } from './seal.ts'
 
@@ -188,8 +196,8 @@ export class BackupStore {
     const owner = this.ownerOf(chunk)
     if (owner === undefined || owner.id === chunk) return owner?.index
     const offset = offsetOf(owner.index, chunk) ?? 0
-    const bytes = await readPart(owner.path, offset, backupChunkBytes).catch(() => undefined)
-    if (bytes !== undefined && sha256(bytes) === chunk) return bytes
+    const bytes = await readPart(owner.path, offset, fileChunkBytes).catch(() => undefined)
+    if (bytes !== undefined && (await sha256InPool(bytes)) === chunk) return bytes
     await this.check(owner)
     return undefined
   }

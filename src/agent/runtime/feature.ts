@@ -2,7 +2,7 @@ import type { Route } from '../../api/routes.ts'
 import type { Components, Logger } from '../../components/index.ts'
 import type { AgentConfig } from '../../config/index.ts'
 import type { Waiting } from '../../core/model/condition.ts'
-import type { NodeId } from '../../core/model/ids.ts'
+import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { NodeGlance, NodeView } from '../../core/node/node-view.ts'
 import type { ConditionDraft } from '../../core/status/condition-log.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -53,6 +53,8 @@ export interface Feature {
   readonly routes?: Partial<Handlers>
   conditions?(view: NodeView): readonly (ConditionDraft | undefined)[]
   waiting?(): readonly Waiting[]
+  /** A chunk for a peer, by its SHA-256. Features are asked in turn, so a miss must be quick. */
+  readChunk?(chunk: Hash): Promise<Uint8Array | undefined>
   /** Stands between the core and k3s, for example to delay a step. */
   aroundK3s?(k3s: K3sSteps): K3sSteps
   /** Called before the core's first turn, and before any controller runs. */
@@ -67,6 +69,15 @@ export interface Serving<Path extends string> extends Feature {
     Handlers,
     Extract<Route, `${'GET' | 'POST'} ${'' | '/v1'}/${Path}${'' | `/${string}`}`>
   >
+}
+
+/** A chunk from the first feature that can read it. */
+export async function readChunkOf(all: readonly Feature[], chunk: Hash): Promise<Uint8Array | undefined> {
+  for (const feature of all) {
+    const bytes = await feature.readChunk?.(chunk).catch(() => undefined)
+    if (bytes !== undefined) return bytes
+  }
+  return undefined
 }
 
 type RoutesIn<List extends readonly unknown[]> = Route &

@@ -16,7 +16,6 @@ it.each([
   async (_, release, expected, served) => {
     const calls: string[] = []
     const note = (name: string) => async (): Promise<void> => void calls.push(name)
-    const readers: Installations['readChunk'][] = []
     const controller = new ReleaseController({
       installations: {
         look: async () => ({ state: 'done', detail: '' }),
@@ -25,7 +24,7 @@ it.each([
         readChunk: async () => undefined,
         imageSets: { seed: note('seed'), keep: note('keep') },
       },
-      chunks: { serve: (read) => void readers.push(read), fetch: async () => 'absent' },
+      chunks: { serve: quiet, fetch: async () => 'absent' },
       origin: async () => Buffer.from('pulled'),
       node: { restart: () => ({ isOver: true, message: '' }), stay: quiet },
       run: async () => ({ exitCode: 0, stdout: '', stderr: '' }),
@@ -40,7 +39,7 @@ it.each([
     }
     await controller.receive({ image: release, config: null }, work)
     controller.want({ ...intent, image: release })
-    expect((await readers[0]!('chunk'))?.toString()).toBe(served)
+    expect((await controller.readChunk('chunk'))?.toString()).toBe(served)
     expect(calls).toEqual(expected)
   },
 )

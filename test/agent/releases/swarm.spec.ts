@@ -5,7 +5,7 @@ import { pipe } from 'it-pipe'
 import { describe, expect, it } from 'vitest'
 import { ChunkFetcher } from '../../../src/agent/chunk-fetcher.ts'
 import { inRow } from '../../../src/core/node/rollout-member.ts'
-import { ahead } from '../../../src/os/releases/ahead.ts'
+import { ahead } from '../../../src/system/ahead.ts'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 

@@ -14,7 +14,7 @@ import type { Hash } from '../../../core/model/ids.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
 import { sameData } from '../../../core/model/same-data.ts'
-import type { Backups, ChunkExchange, Distribution } from '../../../core/ports.ts'
+import type { Backups, Distribution } from '../../../core/ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { MusterError } from '../../../errors/index.ts'
 import { within } from '../../../system/time.ts'
@@ -126,13 +126,8 @@ export class BackupController implements Backups, Controller {
     await Promise.all([this.#taker.settled(), this.#copying.settled, this.#upkeep.settled])
   }
 
-  /** The same exchange, which also serves the chunks of backups. */
-  sharedChunks(): ChunkExchange {
-    const { chunks } = this.#init
-    return {
-      fetch: (from, chunk, signal) => chunks.fetch(from, chunk, signal),
-      serve: (read) => chunks.serve(async (chunk) => (await this.#holdings.readChunk(chunk)) ?? read(chunk)),
-    }
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
+    return this.#holdings.readChunk(chunk)
   }
 
   /** Undefined unless this node is in an active cluster. */

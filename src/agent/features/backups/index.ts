@@ -24,6 +24,7 @@ export function backupsFeature(
   })
   return {
     service,
+    readChunk: (chunk) => service.readChunk(chunk),
     controllers: [service],
     conditions: () => [service.condition],
     routes: backupRoutes(service, context.time),

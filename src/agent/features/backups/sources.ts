@@ -1,5 +1,4 @@
 import type { BackupItem } from '../../../api/resources.ts'
-import { chunksOf } from '../../../components/backups.ts'
 import { decodeCatalogue, isPlausible } from '../../../core/backups/catalogue.ts'
 import type { KnownBackup } from '../../../core/backups/manifest.ts'
 import { newestFirst, verifiedManifest } from '../../../core/backups/manifest.ts'
@@ -79,18 +78,9 @@ export class Sources {
       this.#peers()
         .toSorted((a, b) => rank(a) - rank(b))
         .map(({ nodeId }) => nodeId)
-    const fetcher = new ChunkFetcher({ ...this.#init, sources }, 'stored')
-    const get = async (chunk: Hash): Promise<Uint8Array | undefined> =>
-      (await this.#init.holdings.readChunk(chunk)) ?? fetcher.download(chunk, signal)
-    const index = await get(id)
-    const chunks = index && chunksOf(index)
-    if (chunks === undefined) throw notFound(id, 'no reachable node has it')
-    for (const chunk of chunks) {
-      signal.throwIfAborted()
-      const bytes = await get(chunk)
-      if (bytes === undefined) throw notFound(id, 'no reachable node has an undamaged copy')
-      yield bytes
-    }
+    const origin = (chunk: Hash): Promise<Uint8Array | undefined> => this.#init.holdings.readChunk(chunk)
+    const fetcher = new ChunkFetcher({ ...this.#init, sources, origin }, 'stored')
+    yield* fetcher.file(id, signal, (detail) => notFound(id, detail))
   }
 
   /** The connected nodes whose version has backups. */

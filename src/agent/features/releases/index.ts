@@ -50,7 +50,6 @@ export async function releasesFeature(
     ...context,
     ...others,
     installations: installations ?? configOnlyInstallations(configOnly),
-    chunks: others.backups.sharedChunks(),
     origin: poller && ((chunk) => poller.fetch(chunk)),
   })
   const intake = new Intake({ prepare: (releases, work) => system.receive(releases, work) }, open)
@@ -58,6 +57,7 @@ export async function releasesFeature(
   return {
     system,
     controllers: [system, system.check, poller, imageTrial(context), trial].flatMap((one) => one || []),
+    readChunk: (chunk) => system.readChunk(chunk),
     routes: {
       'GET /v1/rollout': progress,
       'GET /v1/site-config': async () => {

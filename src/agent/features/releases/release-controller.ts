@@ -111,7 +111,10 @@ export class ReleaseController implements MachineSystem, Controller {
     this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
     this.check = new OperatorCheck({ ...init, onResult: () => this.#sendReport() })
     signal.addEventListener('abort', () => this.#preparing.abort())
-    chunks.serve((chunk) => this.#fetcher.find(chunk) ?? this.#read(chunk))
+  }
+
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
+    return this.#fetcher.find(chunk) ?? this.#read(chunk)
   }
 
   watch(onReport: (report: SystemReport) => void): void {
